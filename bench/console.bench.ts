@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { Browser } from "../test/console/harness/browser.ts";
-import { SimulatedHosts } from "../test/console/harness/simulated-hosts.ts";
+import { Browser } from "../test/e2e/console/harness/browser.ts";
+import { SimulatedHosts } from "../test/e2e/console/harness/simulated-hosts.ts";
 import { etcdProgram } from "../test/support/etcd.ts";
 import { openClient } from "../test/support/harness.ts";
 import { freePort, run, startProcess } from "../test/support/process.ts";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { builtPackage } from "../test/installed/built-package.ts";
+import { builtPackage } from "../test/support/built-package.ts";
 import { startLogstore } from "../test/support/harness.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";
 import { eventually, temporaryFolder } from "../test/support/process.ts";

@@ -7,7 +7,7 @@ import { packageVersion } from "../base/version.ts";
 import { root } from "../scripts/build/dependency-cache.js";
 import { makePackages } from "../scripts/package/make-packages.ts";
 import { ARCHES, PROGRAM_NAMES } from "../scripts/package/programs.ts";
-import { npmPackage } from "../test/installed/npm-package.ts";
+import { npmPackage } from "../test/packaging/npm/npm-package.ts";
 import { etcdProgram } from "../test/support/etcd.ts";
 import { startLogstore } from "../test/support/harness.ts";
 import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../test/support/kafka.ts";

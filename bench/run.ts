@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { basename, join } from "node:path";
-import { builtPackage } from "../test/installed/built-package.ts";
+import { builtPackage } from "../test/support/built-package.ts";
 import type { BinName } from "../test/support/process.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import { readOptions } from "./runner/options.ts";

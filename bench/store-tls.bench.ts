@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { Authority } from "../test/store/tls/tls-fixture.ts";
 import { etcdctl } from "../test/support/etcd.ts";
+import { Authority } from "../test/unit/store/tls/tls-fixture.ts";
 import type { Benchmark, Row } from "./runner/row.ts";
 import { inTurns } from "./runner/turns.ts";
 import { bothStores, type Cluster } from "./store/cluster.ts";

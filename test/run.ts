@@ -14,7 +14,7 @@ import { brokerUsers, longestFirst, programStarters, quickTests } from "./suppor
  *
  *   npm test                                       all of them
  *   npm run test:quick                             only the quick ones
- *   node test/run.ts test/base test/tidy.test.ts   those that are named, by file or folder
+ *   node test/run.ts test/unit/base test/tidy.test.ts   those that are named, by file or folder
  *   TEST_PROGRAMS=$PWD node test/run.ts …          with commands that start from the source, and not from the packages' bundles
  */
 const { values, positionals } = parseArgs({
@@ -42,7 +42,7 @@ if (long.length + quick.length === 0) {
   process.exitCode = 2;
 } else {
   if (long.some(programStarters(read)))
-    process.env[PROGRAMS_VARIABLE] ??= await (await import("./installed/built-package.ts")).builtPackage();
+    process.env[PROGRAMS_VARIABLE] ??= await (await import("./support/built-package.ts")).builtPackage();
   const results = run({
     files: [...long.map((file) => path.join(root, file)), ...bundles(quick)],
     cwd: root,

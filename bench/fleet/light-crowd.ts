@@ -15,7 +15,7 @@ import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
 import type { TailTask } from "../../logagent/runtime/types.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
-import { agentView, taskStatus } from "../../test/logagent/status/task-status.ts";
+import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 
 /**
  * As scripts/demo/fleet/crowd.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,

@@ -3,7 +3,6 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { StatusResponse } from "../../store/proto/gen/rpc.ts";
-import type { Authority } from "../../test/store/tls/tls-fixture.ts";
 import { etcdProgram } from "../../test/support/etcd.ts";
 import {
   eventually,
@@ -12,6 +11,7 @@ import {
   startProcess,
   temporaryFolder,
 } from "../../test/support/process.ts";
+import type { Authority } from "../../test/unit/store/tls/tls-fixture.ts";
 import type { Row, Setting } from "../runner/row.ts";
 import { type Usage, usageOf } from "../runner/usage.ts";
 import { LeanClient, type Target } from "./lean-client.ts";

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { runtimeLog } from "../logagent/container/runtime-log.ts";
 import { type ConsumedRecord, consumeAll } from "../support/consume.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";
 import { eventually, runBin } from "../support/process.ts";
+import { runtimeLog } from "../unit/logagent/pipeline/container/runtime-log.ts";
 
 const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
 const START_MS = Date.UTC(2030, 0, 2, 3, 4, 5);

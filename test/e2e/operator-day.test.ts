@@ -3,7 +3,7 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { agentStatusSchema } from "../../conf/agent-status.ts";
 import { root } from "../../scripts/build/dependency-cache.js";
-import { GuideMachine, printedVariables } from "../compat/guide-machines.ts";
+import { GuideMachine, printedVariables } from "../compat/etcd/guide-machines.ts";
 import { consumeAll } from "../support/consume.ts";
 import { etcdProgram } from "../support/etcd.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka.ts";

@@ -5,8 +5,8 @@ import { sharedKafka, withAdmin } from "../support/kafka.ts";
 import { startKafkaCluster } from "../support/kafka-cluster.ts";
 import { startOldestKafka } from "../support/oldest-kafka.ts";
 import { eventually } from "../support/process.ts";
-import { intercept } from "./transaction-contract.ts";
-import { soon, TransactionFixture } from "./transaction-fixture.ts";
+import { intercept } from "./kafka/transaction-contract.ts";
+import { soon, TransactionFixture } from "./kafka/transaction-fixture.ts";
 
 function replicasOf(brokers: readonly string[], topic: string): Promise<number | undefined> {
   return eventually(() =>

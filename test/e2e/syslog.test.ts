@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { eachOnce, SLOW, startSyslogHarness } from "../senders/syslog-harness.ts";
+import { eachOnce, SLOW, startSyslogHarness } from "../interop/syslog-senders/syslog-harness.ts";
 import { sharedKafka } from "../support/kafka.ts";
 import { eventually, run, runBin } from "../support/process.ts";
 

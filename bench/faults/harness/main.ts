@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import { PartError } from "../../../scripts/build/dependency-cache.js";
-import { builtPackage } from "../../../test/installed/built-package.ts";
+import { builtPackage } from "../../../test/support/built-package.ts";
 import { ensureKafka, ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { startLogstore } from "../../../test/support/harness.ts";
 import { temporaryFolder } from "../../../test/support/process.ts";

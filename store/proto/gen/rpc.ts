@@ -16,7 +16,7 @@ import { Event, KeyValue } from "./kv.ts";
  * Service, message and field names, numbers and types are facts of the published interface (go.etcd.io/etcd/api/v3
  * v3.7.3: rpc.proto, kv.proto, auth.proto, raft_internal.proto;
  * go.etcd.io/etcd/server/v3: v3lock.proto, v3election.proto); the comments are ours.
- * test/store/proto.test.ts holds bytes that the published Go package wrote, so a wrong number here fails a test.
+ * test/integration/store/proto.test.ts holds bytes that the published Go package wrote, so a wrong number here fails a test.
  *
  * After a change: `npm run proto` writes store/proto/gen again; commit both. Why ts-proto:
  * docs/adr/0001-protobuf-generator.md.

@@ -18,13 +18,13 @@ const CHANCE = ["fast-check", "base/random.ts"];
  * alone at the end while the other cores have nothing to do.
  */
 const LONG = [
-  "test/sim/",
-  "test/model/",
-  "test/fleet/",
+  "test/simulation/raft/",
+  "test/simulation/file-input/",
+  "test/simulation/fleet/",
   "test/e2e/",
-  "test/installed/",
-  "test/compat/",
-  "test/deploy/",
+  "test/packaging/npm/",
+  "test/compat/etcd/",
+  "test/packaging/deploy/",
 ];
 
 /** The long ones first, then those that start programs, then the rest. */

@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { StoreClient } from "../../../../store/client/client.ts";
-import { builtPackage } from "../../../installed/built-package.ts";
+import { builtPackage } from "../../../support/built-package.ts";
 import { openClient, startLogstore } from "../../../support/harness.ts";
 import { startKafka } from "../../../support/kafka.ts";
 import { freePort, PROGRAMS_VARIABLE } from "../../../support/process.ts";

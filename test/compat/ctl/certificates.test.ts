@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readNamedTlsFiles } from "../../../base/tls-files.ts";
+import { residentBytes } from "../../../ctl/check/resident-bytes.ts";
+import { Certificates } from "../../support/certificates.ts";
+import { eventually, freePort, runBin, temporaryFolder } from "../../support/process.ts";
+import { startLogctl } from "../../unit/ctl/in-background.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+import { STORES } from "../../unit/store/client/stores.ts";
+
+for (const { name, start } of STORES) {
+  test(`logctl logs in to ${name} by a certificate: as root, as an enrolled agent, and at a mirror's destination`, async () => {
+    const certificates = new Certificates(temporaryFolder("certificates"));
+    const server = certificates.sign("server");
+    const root = certificates.sign("root");
+    const agent = certificates.sign("logagent-web1");
+    const address = `127.0.0.1:${await freePort()}`;
+    await using _secure = await start([
+      `--listen-client-urls=https://${address}`,
+      `--advertise-client-urls=https://${address}`,
+      `--cert-file=${server.cert}`,
+      `--key-file=${server.key}`,
+      `--trusted-ca-file=${certificates.ca.cert}`,
+      "--client-cert-auth",
+    ]);
+    const flags = ({ cert, key }: typeof root, prefix = "--") => [
+      `${prefix}cacert=${certificates.ca.cert}`,
+      `${prefix}cert=${cert}`,
+      `${prefix}key=${key}`,
+    ];
+    const said = async (who: typeof root, line: string) => {
+      const { stdout, stderr } = await logctl([...line.split(" "), ...flags(who)], { endpoint: address });
+      return `${stdout}${stderr}`;
+    };
+    // As a process: Node's own warnings would show on its stderr.
+    const added = await runBin("logctl", [
+      "user",
+      "add",
+      "root",
+      "--no-password",
+      `--endpoints=${address}`,
+      ...flags(root),
+    ]);
+    assert.deepEqual(added, { code: 0, stdout: "User root created\n", stderr: "" });
+    assert.equal(await said(root, "auth enable"), "Authentication Enabled\n");
+    assert.ok((await said(root, "defrag")).startsWith(`Finished defragmenting etcd member[${address}]. `));
+
+    assert.ok((await said(root, "endpoint health")).startsWith(`${address} is healthy`));
+    // For `check datascale`. etcdctl asks for the page without TLS here, and fails (etcd issue 16699).
+    const options = {
+      endpoints: [address],
+      tlsByDefault: true,
+      tls: await readNamedTlsFiles({ ...root, ca: certificates.ca.cert }, ({ path }) => new Error(path)),
+    };
+    assert.ok((await residentBytes(options, { signal: AbortSignal.timeout(60_000) })) > 2 ** 20);
+
+    const enrolled = await said(root, "fleet enroll --ip=web1 --no-password -w json");
+    const store = { endpoints: [`https://${address}`], tls: { ca: certificates.ca.cert } };
+    assert.deepEqual(JSON.parse(enrolled.split("\n")[0] ?? ""), { ip: "web1", store });
+    assert.equal(await said(agent, "del /logagent/web1/status"), "0\n");
+    assert.equal(await said(agent, "del /logagent/web2/status"), "Error: etcdserver: permission denied\n");
+
+    await using source = await start();
+    await logctl(["put", "key", "value"], { endpoint: source.endpoint });
+    await using _mirror = startLogctl(["make-mirror", address, ...flags(root, "--dest-")], source.endpoint);
+    await eventually(async () => assert.equal(await said(root, "get key"), "key\nvalue\n"), {
+      timeoutMs: 60_000,
+    });
+  });
+}

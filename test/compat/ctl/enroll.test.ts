@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { readFile, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { after, before, suite, test } from "node:test";
+import { parse } from "yaml";
+import { StoreClient } from "../../../store/client/client.ts";
+import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
+
+const signal = AbortSignal.timeout(240_000);
+const WAIT = { timeoutMs: 60_000 };
+
+for (const { name, start } of STORES) {
+  suite(`logctl fleet enroll, with ${name} asking for logins`, () => {
+    let store: RunningStore;
+    let root: StoreClient;
+
+    const asRoot = async (...args: string[]) => {
+      const { code, stdout, stderr } = await logctl([...args, "--user=root:secret"], {
+        endpoint: store.endpoint,
+      });
+      assert.equal(code, 0, stderr);
+      return { stdout: stdout.toString(), stderr };
+    };
+    const enroll = (...args: string[]) => asRoot("fleet", "enroll", ...args);
+    const clientOf = (yaml: string) => {
+      const { endpoints, username: user, password } = parse(yaml).store;
+      return StoreClient.create({ endpoints, credentials: { user, password } });
+    };
+
+    before(async () => {
+      store = await start(["--bcrypt-cost=4"]);
+      root = StoreClient.create({
+        endpoints: [store.endpoint],
+        credentials: { user: "root", password: "secret" },
+      });
+      const early = await enroll("--ip=early");
+      assert.match(early.stderr, /^Warning: the store asks nobody for a login; .*auth enable/);
+      await asRoot("user", "add", "root:secret");
+      await asRoot("auth", "enable");
+    });
+    after(async () => {
+      root.close();
+      await store[Symbol.asyncDispose]();
+    });
+
+    test("real agents do all their work with what it prints", async () => {
+      const { stdout, stderr } = await enroll("--ip", "fd00::7", "--prefix", "/fleet/");
+      assert.equal(stderr, "");
+      const folder = temporaryFolder("enrolled");
+      const startAgent = async (name: string) => {
+        const config = path.join(folder, `${name}.yaml`);
+        await writeFile(
+          config,
+          `${stdout}sink: {type: file, path: ${name}-out}\ndataDir: ${name}-data\nallow: ["**"]\nhttp: off\n`,
+        );
+        return spawnBin("logagent", ["run", "--config", config], { env: { LOGAGENT_LOG_LEVEL: "debug" } });
+      };
+      const keys = async (prefix: string) => (await root.range(prefix, { prefix: true, signal })).kvs;
+      await writeFile(path.join(folder, "a.log"), "a line\n");
+      await using first = await startAgent("first");
+      await eventually(async () => assert.equal((await keys("/fleet/fd00::7/status")).length, 1), WAIT);
+
+      await root.put(
+        "/fleet/fd00::7/collect_config",
+        JSON.stringify([{ path: path.join(folder, "a.log"), topic: "t" }]),
+        { signal },
+      );
+      await eventually(
+        async () => assert.equal(await readFile(path.join(folder, "first-out/t.log"), "utf8"), "a line\n"),
+        WAIT,
+      );
+      await eventually(async () => assert.equal((await keys("/.logagent/seen/fleet/")).length, 1), WAIT);
+
+      await using second = await startAgent("second");
+      await eventually(async () => assert.equal((await keys("/fleet/fd00::7/status/")).length, 1), WAIT);
+      await first.waitForLine("identity-contested", WAIT);
+
+      await second.stop();
+      await first.stop();
+      // An agent logs each call that fails, also the one that gives its lease back.
+      assert.doesNotMatch(first.output() + second.output(), /permission denied/);
+    });
+
+    test("the user can do nothing else", async () => {
+      using agent = clientOf((await enroll("--ip", "10.0.0.1")).stdout);
+      const { id: lease } = await agent.leaseGrant(600, { signal });
+      await agent.put("/logagent/10.0.0.1/status", "{}", { lease, signal });
+      assert.ok((await agent.leaseKeepAlive(lease, { signal })).ttlSeconds > 0);
+      for (const forbidden of [
+        () => agent.put("/logagent/10.0.0.1/collect_config", "[]", { signal }),
+        () => agent.delete("/logagent/10.0.0.1/collect_config", { signal }),
+        () => agent.put("/logagent/10.0.0.1/status2", "", { signal }),
+        () => agent.get("/logagent/10.0.0.10/collect_config", { signal }),
+        () => agent.put("/logagent/10.0.0.10/status", "", { signal }),
+        () => agent.put("/.logagent/seen/logagent/10.0.0.10/collect_config", "", { signal }),
+        () => agent.range("/logagent/", { prefix: true, signal }),
+        () => agent.auth.userList({ signal }),
+      ]) {
+        await assert.rejects(forbidden, { code: "Rejected", detail: "etcdserver: permission denied" });
+      }
+    });
+
+    test("a second run changes nothing, and the first password holds", async () => {
+      const first = await enroll("--ip=twice");
+      const { authRevision } = await root.auth.status({ signal });
+      const second = await enroll("--ip=twice");
+      assert.equal((await root.auth.status({ signal })).authRevision, authRevision);
+      assert.equal(second.stdout, first.stdout.replace(/ {2}password: .*\n/, ""));
+      assert.match(second.stderr, /^Note: user logagent-twice was there already/);
+      using agent = clientOf(first.stdout);
+      await agent.get("/logagent/twice/collect_config", { signal });
+    });
+
+    test("a role from before groups gets the new rights, and no warning", async () => {
+      await asRoot("role", "add", "logagent-older");
+      await asRoot("role", "grant-permission", "logagent-older", "read", "/logagent/older/collect_config");
+      const { stdout, stderr } = await enroll("--ip=older");
+      assert.equal(stderr, "");
+      using agent = clientOf(stdout);
+      assert.equal((await agent.get("/logagent/groups/web/collect_config", { signal })).kv, undefined);
+    });
+
+    test("it mends what is missing, and names what is too much", async () => {
+      await enroll("--ip=mended");
+      const whole = (await asRoot("user", "get", "logagent-mended", "--detail")).stdout;
+      await asRoot("role", "revoke-permission", "logagent-mended", "/logagent/mended/status");
+      await asRoot(
+        "role",
+        "grant-permission",
+        "logagent-mended",
+        "readwrite",
+        "/logagent/mended/collect_config",
+        "--prefix",
+      );
+      await asRoot("user", "revoke-role", "logagent-mended", "logagent-mended");
+      await enroll("--ip=mended");
+      assert.equal((await asRoot("user", "get", "logagent-mended", "--detail")).stdout, whole);
+      await asRoot("role", "grant-permission", "logagent-mended", "read", "more");
+      await asRoot("user", "grant-role", "logagent-mended", "logagent-early");
+      assert.match(
+        (await enroll("--ip=mended")).stderr,
+        /has more permissions.*\n.*other roles too: logagent-early\n$/,
+      );
+    });
+
+    test("--new-password replaces the password, also of a user that had none", async () => {
+      const without = await enroll("--ip=renewed", "--name=web1", "--no-password");
+      assert.doesNotMatch(without.stdout, /username|password/);
+      assert.match(without.stderr, /common name web1\n$/);
+      const renew = async () =>
+        clientOf((await enroll("--ip=renewed", "--name=web1", "--new-password", "-w", "json")).stdout);
+      using old = await renew();
+      using renewed = await renew();
+      await renewed.get("/logagent/renewed/collect_config", { signal });
+      await assert.rejects(old.get("/logagent/renewed/collect_config", { signal }), {
+        code: "Unauthenticated",
+      });
+    });
+
+    test("a prompt stays out of what it prints", async () => {
+      const { stdout, stderr } = await logctl(["fleet", "enroll", "--ip=007", "--user=root"], {
+        endpoint: store.endpoint,
+        stdin: "secret\n",
+      });
+      assert.deepEqual([parse(stdout.toString()).ip, stderr], ["007", "Password: \n"]);
+    });
+
+    test("wrong usage makes no user and no role", async () => {
+      const { authRevision } = await root.auth.status({ signal });
+      for (const line of [
+        "",
+        "--ip=auto",
+        "--ip=a/b",
+        "--ip=",
+        "--ip=a --name=root",
+        "--ip=a --no-password --new-password",
+        "--ip=a -w table",
+      ]) {
+        const args = `fleet enroll --user=root:secret ${line}`.trim().split(" ");
+        assert.equal((await logctl(args, { endpoint: store.endpoint })).code, 2, line);
+      }
+      assert.equal((await root.auth.status({ signal })).authRevision, authRevision);
+    });
+  });
+}

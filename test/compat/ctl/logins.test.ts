@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { after, before, suite, test } from "node:test";
+import { Metadata } from "@grpc/grpc-js";
+import { clientLimits } from "../../../conf/client-config.ts";
+import { Connection } from "../../../store/client/connection.ts";
+import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import { METHODS } from "../../../store/client/method.ts";
+import { freePort } from "../../support/process.ts";
+import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
+
+for (const { name, start } of STORES) {
+  suite(`logctl reaches ${name}, and logs in`, () => {
+    let store: RunningStore;
+    let endpoint: string;
+
+    const said = async (...args: string[]) => {
+      const { code, stdout, stderr } = await logctl(args, { endpoint });
+      return `${code} ${stdout}${stderr}`;
+    };
+
+    before(async () => {
+      store = await start(["--bcrypt-cost=4"]);
+      endpoint = store.endpoint;
+    });
+    after(() => store[Symbol.asyncDispose]());
+
+    test("within the sizes that the flags name", async () => {
+      assert.match(
+        await said("put", "large", "x".repeat(200), "--max-request-bytes=100"),
+        /^1 Error: .*larger than/,
+      );
+      assert.equal(await said("put", "large", "x".repeat(200)), "0 OK\n");
+      assert.match(await said("get", "large", "--max-recv-bytes=100"), /^1 Error: .*larger than/);
+    });
+
+    test("defrag asks each member, also after one that is away", async () => {
+      assert.match(
+        await said("defrag", "--cluster"),
+        new RegExp(`^0 Finished defragmenting etcd member\\[${endpoint}\\]. took \\S+\n$`),
+      );
+      const away = `127.0.0.1:${await freePort()}`;
+      const both = await said("defrag", `--endpoints=${away},${endpoint}`, "--command-timeout=3s");
+      assert.match(
+        both,
+        new RegExp(
+          `^1 Finished .*\nFailed to defragment etcd member\\[${away}\\]. took \\S+ \\(context deadline exceeded: .*\\)\n$`,
+        ),
+      );
+    });
+
+    test("a terminal does not show a password, and lets a person mend it", async () => {
+      const { code, output } = await logctlOnTerminal(
+        ["user", "add", "root", `--endpoints=${endpoint}`],
+        { ready: "Password of root: ", keys: "secrez\x7ft\r" },
+        { ready: "confirmation: ", keys: "secret\r" },
+      );
+      assert.deepEqual(
+        [code, output],
+        [0, "Password of root: \r\nType password of root again for confirmation: \r\nUser root created\r\n"],
+      );
+      assert.equal(await said("auth", "enable"), "0 Authentication Enabled\n");
+    });
+
+    test("a terminal shows what is typed after the password", async () => {
+      const { code, output } = await logctlOnTerminal(
+        ["txn", "-i", "--user=root", `--endpoints=${endpoint}`],
+        { ready: "Password: ", keys: "secret\r" },
+        { ready: "compares:", keys: "\rget a\r\r\r" },
+      );
+      assert.equal(code, 0);
+      assert.match(output, /^Password: \r\ncompares:.*get a.*SUCCESS/s);
+    });
+
+    test("Ctrl-C ends a prompt", async () => {
+      const { code } = await logctlOnTerminal(["get", "a", "--user=root", `--endpoints=${endpoint}`], {
+        ready: "Password: ",
+        keys: "se\x03",
+      });
+      assert.equal(code, 130);
+    });
+
+    test("a password is asked for once, however many members are asked", async () => {
+      const { code, stdout } = await logctl(["defrag", "--cluster", "--user=root"], {
+        endpoint,
+        stdin: "secret\n",
+      });
+      assert.equal(code, 0);
+      assert.match(stdout.toString(), /^Password: \nFinished .*\n$/);
+    });
+
+    test("a prompt without an answer is wrong usage", async () => {
+      const message = "Error: --user root has no password, expected --user root:PASSWORD or --password\n";
+      assert.equal(await said("get", "a", "--user=root"), `2 Password: \n${message}`);
+    });
+
+    test("with a token that somebody else has fetched", async () => {
+      const connection = new Connection(parseEndpoint(endpoint), { limits: clientLimits({}), tls: {} });
+      const call = { timeoutMs: 30_000, signal: AbortSignal.timeout(60_000), metadata: new Metadata() };
+      await connection.settled(call);
+      const { token } = await connection.unary(
+        METHODS.authenticate,
+        { name: "root", password: "secret" },
+        call,
+      );
+      connection.close();
+      assert.equal(await said("put", "a", "1", `--auth-jwt-token=${token}`), "0 OK\n");
+      assert.equal(
+        await said("get", "a", "--auth-jwt-token=other"),
+        "1 Error: etcdserver: invalid auth token\n",
+      );
+    });
+  });
+}

@@ -1,0 +1,154 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { splitWords } from "../../../../ctl/txn-lines.ts";
+import { StoreClient } from "../../../../store/client/client.ts";
+import { memberId } from "../../../../store/membership/member-id.ts";
+import { eventually, temporaryFolder } from "../../../support/process.ts";
+import { type RunningStore, STORES } from "../../../unit/store/client/stores.ts";
+import { protobufText, sameText } from "./same-text.ts";
+import type { FullStep } from "./steps.ts";
+import { type Output, TOOLS } from "./tools.ts";
+
+/** The same on all sides, so that ids are too. Nobody connects to it. */
+export const FIRST_PEER_URL = "http://store.example:2380";
+/** With it the first member's id is so small that it stands before any that is added. So lists have one order. */
+const TOKEN = "tour-984834";
+const FIRST_ID = memberId([FIRST_PEER_URL], TOKEN);
+const FLAGS = [
+  `--initial-advertise-peer-urls=${FIRST_PEER_URL}`,
+  `--initial-cluster=one=${FIRST_PEER_URL}`,
+  `--initial-cluster-token=${TOKEN}`,
+  "--bcrypt-cost=4",
+];
+const WAIT = { timeoutMs: 120_000 };
+const CALL = { signal: new AbortController().signal };
+
+export interface SideOptions {
+  readonly tool: keyof typeof TOOLS;
+  readonly server: "etcd" | "logstore";
+  /** `$PEER1` is the first. */
+  readonly peerUrls: readonly string[];
+}
+
+/** One tool on a store of its own. */
+export class Side implements AsyncDisposable {
+  readonly options: SideOptions;
+  readonly #store: RunningStore;
+  /** The tour's own look at the store. */
+  readonly #client: StoreClient;
+  readonly #file = path.join(temporaryFolder("tour"), "file");
+  readonly #ids: bigint[] = [];
+  readonly #newest = { lease: 0n, member: 0n };
+
+  private constructor(options: SideOptions, store: RunningStore) {
+    this.options = options;
+    this.#store = store;
+    const limits = { tryTimeoutMs: WAIT.timeoutMs, callTimeoutMs: WAIT.timeoutMs };
+    this.#client = StoreClient.create({ endpoints: [store.endpoint], limits });
+  }
+
+  static async start(options: SideOptions): Promise<Side> {
+    const { start } = STORES.find(({ name }) => name === options.server) ?? assert.fail(options.server);
+    return new Side(
+      options,
+      await start(options.server === "etcd" ? [...FLAGS, "--unsafe-no-fsync"] : FLAGS),
+    );
+  }
+
+  /** What the step prints, without ids and times. */
+  async run(step: FullStep): Promise<Output> {
+    const output = await this.#runInAnyFormat(step);
+    await this.#learnIds(step, output);
+    if (step.revokesLeases) {
+      for (const id of (await this.#client.leases(CALL)).ids) await this.#client.leaseRevoke(id, CALL);
+    }
+    const own = { texts: { $ENDPOINT: this.#store.endpoint, $FILE: this.#file }, ids: this.#ids };
+    const same = (text: string): string => (step.same ?? String)(sameText(text, own));
+    const isBinary = step.line.includes("-w protobuf");
+    const code =
+      output.code !== 0 && this.options.tool === "etcdctl" ? (step.code ?? output.code) : output.code;
+    if (step.isTimed) assert.equal(code, output.stdout.endsWith("\nPASS\n") ? 0 : 1, output.stdout);
+    return {
+      code: step.isTimed ? 0 : code,
+      stdout: same(isBinary ? protobufText(output.stdout) : output.stdout),
+      stderr: same(output.stderr),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#client.close();
+    await this.#store[Symbol.asyncDispose]();
+  }
+
+  /**
+   * logctl refuses a format before it asks the store, and etcdctl after. So logctl runs the line again in `simple`, to keep the
+   * stores alike. If that fails, its failure is the one that etcdctl has met.
+   */
+  async #runInAnyFormat(step: FullStep): Promise<Output> {
+    const output = await this.#runOnce(step);
+    if (this.options.tool === "etcdctl" || !output.stderr.includes("not supported as output format"))
+      return output;
+    const again = await this.#runOnce({ ...step, line: step.line.replace(/-w \w+/, "-w simple") });
+    return again.code !== 0 && again.stdout === "" ? again : output;
+  }
+
+  async #runOnce({ line, stdin = "", env, until }: FullStep): Promise<Output> {
+    const interrupt = new AbortController();
+    const seen = { stdout: "", client: this.#client };
+    let hasEnded = false;
+    const running = TOOLS[this.options.tool]({
+      args: splitWords(await this.#filled(line)),
+      stdin: await this.#filled(stdin),
+      env: {
+        // etcdctl refuses a variable beside its flag.
+        ...(line.includes("--endpoints") ? {} : { ETCDCTL_ENDPOINTS: this.#store.endpoint }),
+        ETCDCTL_COMMAND_TIMEOUT: "60s",
+        ETCDCTL_DIAL_TIMEOUT: "60s",
+        ...env,
+      },
+      interrupt: interrupt.signal,
+      onOut: (soFar) => {
+        seen.stdout = soFar;
+      },
+    }).finally(() => {
+      hasEnded = true;
+    });
+    if (until === undefined) return running;
+    await eventually(async () => assert.ok(hasEnded || (await until(seen)), line), WAIT).finally(() =>
+      interrupt.abort(),
+    );
+    return running;
+  }
+
+  async #filled(text: string): Promise<string> {
+    const revision = text.includes("$REVISION") ? (await this.#client.get("any", CALL)).header.revision : 0;
+    return text
+      .replaceAll("$ENDPOINT", this.#store.endpoint)
+      .replaceAll("$FILE", this.#file)
+      .replaceAll("$REVISION", String(revision))
+      .replaceAll("$LEASE", this.#newest.lease.toString(16))
+      .replaceAll("$ADDED", this.#newest.member.toString(16))
+      .replaceAll("$FIRST", FIRST_ID.toString(16))
+      .replaceAll(/\$PEER(\d+)/g, (word, number) => this.options.peerUrls[number - 1] ?? assert.fail(word));
+  }
+
+  /** Some formats do not print a new id, so the store is asked. The lease of a lock is gone by now, and is read from its key. */
+  async #learnIds({ line }: FullStep, { stdout }: Output): Promise<void> {
+    const learn = (kind: "lease" | "member", ids: readonly bigint[]): void => {
+      for (const id of ids.filter((one) => one !== FIRST_ID && !this.#ids.includes(one))) {
+        this.#ids.push(id);
+        this.#newest[kind] = id;
+      }
+    };
+    if (line.includes("lease grant")) learn("lease", (await this.#client.leases(CALL)).ids);
+    if (line.includes("member add")) {
+      const { members } = await this.#client.memberList({ ...CALL, linearizable: false });
+      learn(
+        "member",
+        members.map(({ id }) => id),
+      );
+    }
+    const held = /queue\/([0-9a-f]{8,16})/.exec(stdout)?.[1];
+    if (held !== undefined) learn("lease", [BigInt(`0x${held}`)]);
+  }
+}

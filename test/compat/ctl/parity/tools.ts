@@ -1,0 +1,65 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { Interrupted } from "../../../../ctl/interrupted.ts";
+import { etcdProgram } from "../../../support/etcd.ts";
+import { logctl } from "../../../unit/ctl/run-logctl.ts";
+
+/** `stdout` has a character for each byte. */
+export interface Output {
+  readonly code: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export interface Call {
+  readonly args: readonly string[];
+  readonly stdin: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** Aborted: the command gets SIGINT. */
+  readonly interrupt: AbortSignal;
+  readonly onOut: (soFar: string) => void;
+}
+
+const RUN_MS_MAX = 240_000;
+/** logctl's exit code for each of etcdctl's. It has 1 for a failure, and 2 for wrong usage. */
+const EXIT_CODES: Readonly<Record<number, number>> = { 2: 1, 3: 2, 4: 2, 5: 1, 128: 2 };
+
+/** The two tools. Exit codes are those of logctl. */
+export const TOOLS = { etcdctl: runEtcdctl, logctl: runLogctl } as const;
+
+async function runEtcdctl({ args, stdin, env, interrupt, onOut }: Call): Promise<Output> {
+  // With one thread it starts faster.
+  const options = {
+    env: { ...process.env, GOMAXPROCS: "1", ...env },
+    timeout: RUN_MS_MAX,
+    killSignal: "SIGKILL",
+  } as const;
+  const child = spawn(await etcdProgram("etcdctl"), args, options);
+  let [stdout, stderr] = ["", ""];
+  child.stdout.setEncoding("latin1").on("data", (text: string) => {
+    stdout += text;
+    onOut(stdout);
+  });
+  child.stderr.setEncoding("utf8").on("data", (text: string) => {
+    stderr += text;
+  });
+  // A command that does not read its input closes the pipe.
+  child.stdin.on("error", () => undefined).end(stdin);
+  interrupt.addEventListener("abort", () => child.kill("SIGINT"));
+  const [code, signal] = await once(child, "close");
+  return {
+    // A verb without an end of its own dies of the signal. logctl ends it with 0.
+    code: signal === "SIGINT" ? 0 : (EXIT_CODES[code] ?? code),
+    stdout,
+    // etcdctl logs as JSON, lets stty complain of an input that is no terminal, and draws a bar into a pipe too.
+    stderr: stderr.replace(/\r?\d+ \/ \d+ \[.*?(?:\n|$)/gs, "").replace(/^(?:\{.*\}|stty: .*)\n/gm, ""),
+  };
+}
+
+async function runLogctl({ args, stdin, env, interrupt, onOut }: Call): Promise<Output> {
+  const ending = new AbortController();
+  interrupt.addEventListener("abort", () => ending.abort(new Interrupted("SIGINT")));
+  const signal = AbortSignal.any([ending.signal, AbortSignal.timeout(RUN_MS_MAX)]);
+  const result = await logctl(args, { stdin, env: { PATH: process.env.PATH, ...env }, signal, onOut });
+  return { ...result, stdout: result.stdout.toString("latin1") };
+}

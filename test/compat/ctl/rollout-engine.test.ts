@@ -1,0 +1,362 @@
+import assert from "node:assert/strict";
+import { after, before, suite, test } from "node:test";
+import { errorCode } from "../../../base/errors.ts";
+import {
+  applyChanges,
+  finishLeftovers,
+  pauseRollout,
+  resumeRollout,
+  undoRollout,
+} from "../../../ctl/rollout/engine/engine.ts";
+import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history/history.ts";
+import { readStanding, Seat } from "../../../ctl/rollout/keys/seat.ts";
+import { readRolloutStatus, statusText } from "../../../ctl/rollout/terminal/status.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
+import { openClient, STORES } from "../../support/harness.ts";
+import { statusOf } from "../../unit/ctl/fleet-keys.ts";
+import { Fixture, HOUR_MS, list, paceOf, signal } from "../../unit/ctl/rollout/fixture.ts";
+
+const ALL = "groups/all/collect_config";
+const WEB = "groups/web/collect_config";
+
+const hosts = (count: number) => Array.from({ length: count }, (_, index) => `h${index}`);
+const ownLists = (count: number, topic: string) =>
+  Object.fromEntries(hosts(count).map((ip) => [`${ip}/collect_config`, list(topic)]));
+
+for (const [name, start] of Object.entries(STORES)) {
+  suite(`the engine of rollouts, on ${name}`, () => {
+    const stack = new AsyncDisposableStack();
+    let client: StoreClient;
+    before(async () => {
+      client = stack.use(openClient(stack.use(await start()).endpoint));
+    });
+    after(() => stack.disposeAsync());
+
+    /** One living host, and a rollout of `all` from "old" to "new" that bakes its first step for an hour. */
+    async function baking(pace = paceOf([50, 100], HOUR_MS)) {
+      const fixture = new Fixture(client);
+      await fixture.put(ALL, list("old"));
+      await fixture.answer("one");
+      const stop = new AbortController();
+      const ending = applyChanges(
+        fixture.ports({ signal: stop.signal }),
+        await fixture.request({ [ALL]: list("new") }, { pace }),
+      );
+      ending.catch(() => undefined);
+      await fixture.says(/reaches 1 of 1 living host: one/);
+      await fixture.answer("one");
+      await fixture.says(/baking/);
+      const interrupt = async () => {
+        stop.abort(new Error("Ctrl-C"));
+        await assert.rejects(ending, /Ctrl-C/);
+      };
+      return { fixture, ending, interrupt };
+    }
+
+    test("a small change is one transaction with its record", async () => {
+      const fixture = new Fixture(client);
+      await fixture.put(WEB, list("old"));
+      const request = await fixture.request(
+        { [WEB]: undefined, ...ownLists(120, "new") },
+        { message: "why not" },
+      );
+      const { revision } = await applyChanges(fixture.ports(), request);
+      assert.equal(revision, request.fleet.revision + 1);
+      assert.deepEqual(await fixture.values(), ownLists(120, "new"));
+      const [change] = (await readHistory(fixture.ports())).changes;
+      assert.partialDeepStrictEqual(change, {
+        revision,
+        user: "ann",
+        message: "why not",
+        what: "group web; 120 hosts",
+      });
+    });
+
+    test("10,000 keys change together", async () => {
+      const fixture = new Fixture(client);
+      const ending = await applyChanges(fixture.ports(), await fixture.request(ownLists(10_000, "new")));
+      assert.equal(ending.outcome, "applied");
+      assert.deepEqual(await fixture.values(), ownLists(10_000, "new"));
+      assert.equal((await readHistory(fixture.ports())).changes[0]?.edits.length, 10_000);
+    });
+
+    test("lists that are too large for one request change together, and one that is too large for any changes nothing", async () => {
+      const fixture = new Fixture(client);
+      const large = ownLists(3, "x".repeat(600_000));
+      assert.equal((await applyChanges(fixture.ports(), await fixture.request(large))).outcome, "applied");
+      const ending = await applyChanges(
+        fixture.ports(),
+        await fixture.request({ [ALL]: list("a"), [WEB]: "x".repeat(1_700_000) }),
+      );
+      assert.match(ending.why ?? "", /the store refused a write: .*too large/);
+      assert.deepEqual(await fixture.values(), large);
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a key that changes between the read and the write stops the whole change", async () => {
+      const fixture = new Fixture(client);
+      const [small, large] = [
+        await fixture.request(ownLists(2, "new")),
+        await fixture.request(ownLists(200, "new")),
+      ];
+      const revision = await fixture.put("h1/collect_config", list("hand"));
+      const message = new RegExp(`h1/collect_config \\(revision ${revision}\\) meanwhile`);
+      await assert.rejects(applyChanges(fixture.ports(), small), { code: "ECHANGED", message });
+      assert.match((await applyChanges(fixture.ports(), large)).why ?? "", message);
+      assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("after a death at any write, hosts run all or nothing, and the next terminal ends it", async () => {
+      const outcomes = new Set<string | undefined>();
+      for (let dying = 1; ; dying += 1) {
+        const fixture = new Fixture(client);
+        const dead = fixture.intercepted(async (send, count) =>
+          count > dying ? assert.fail("dead") : send(),
+        );
+        const request = await fixture.request(ownLists(130, "new"));
+        if (await applyChanges(fixture.ports({ client: dead }), request).catch(() => undefined)) break;
+        const running = new Set(await fixture.ownLists(hosts(130)));
+        assert.equal(running.size, 1);
+        assert.match(
+          statusText(await readRolloutStatus(fixture.ports())),
+          /Nobody steers it\. The next logctl apply/,
+        );
+        const ending = await [finishLeftovers, resumeRollout, () => undoRollout(fixture.ports(), "")][
+          dying % 3
+        ]?.(fixture.ports());
+        assert.equal(ending?.outcome, running.has(undefined) ? "taken back" : "applied");
+        assert.deepEqual(await fixture.values(), running.has(undefined) ? {} : ownLists(130, "new"));
+        await fixture.assertOnlyHistoryIsLeft();
+        outcomes.add(ending?.outcome);
+      }
+      assert.deepEqual([...outcomes], ["taken back", "applied"]);
+    });
+
+    test("a write whose answer is lost is done once, and told as done", async () => {
+      for (const count of [1, 130]) {
+        const fixture = new Fixture(client);
+        const lossy = fixture.intercepted(async (send) => {
+          const result = await send();
+          if (!result.succeeded) return result;
+          throw new ClientError("DeadlineExceeded", "no answer", { detail: "no answer", retryable: false });
+        });
+        const ending = await applyChanges(
+          fixture.ports({ client: lossy }),
+          await fixture.request(ownLists(count, "new")),
+        );
+        assert.equal(ending.outcome, "applied");
+        assert.deepEqual(await fixture.values(), ownLists(count, "new"));
+        assert.equal((await readHistory(fixture.ports())).changes.length, 1);
+        await fixture.assertOnlyHistoryIsLeft();
+      }
+    });
+
+    test("a put while the values move into the plain keys stays", async () => {
+      const fixture = new Fixture(client);
+      let hasPut = false;
+      const raced = fixture.intercepted(async (send, _, { success = [] }) => {
+        const settles = success.some(
+          (one) => one.kind === "put" && String(one.key).endsWith("/h7/collect_config"),
+        );
+        if (settles && !hasPut) hasPut = (await fixture.put("h7/collect_config", list("hand"))) > 0;
+        return send();
+      });
+      const ending = await applyChanges(
+        fixture.ports({ client: raced }),
+        await fixture.request(ownLists(130, "new")),
+      );
+      assert.match(ending.why ?? "", /stays: .*h7\/collect_config/);
+      assert.deepEqual(await fixture.values(), {
+        ...ownLists(130, "new"),
+        "h7/collect_config": list("hand"),
+      });
+    });
+
+    test("an undo while the values move into the plain keys is too late, and disturbs nothing", async () => {
+      const fixture = new Fixture(client);
+      let undo: Promise<unknown> | undefined;
+      const slow = fixture.intercepted(async (send) => {
+        if ((await readStanding(fixture.ports())).state?.phase !== "settling") return send();
+        if (undo !== undefined) return undo.then(send);
+        undo = undoRollout(fixture.ports({ user: "bob" }), "").catch(errorCode);
+        await fixture.says(/ann holds the lock/);
+        return send();
+      });
+      const ending = await applyChanges(
+        fixture.ports({ client: slow }),
+        await fixture.request(ownLists(130, "new")),
+      );
+      assert.equal(ending.outcome, "applied");
+      assert.equal(await undo, "ETOOLATE");
+    });
+
+    test("what was put or deleted by hand is overwritten only by who has seen it", async () => {
+      const fixture = new Fixture(client);
+      const apply = async (topic: string, more = {}) =>
+        applyChanges(fixture.ports(), await fixture.request({ [WEB]: list(topic) }, more));
+      const first = await fixture.put(WEB, list("before any history"));
+      await assert.rejects(apply("a", { seenRevision: first - 1 }), /by hand/);
+      const { revision } = await apply("a");
+      await apply("b", { seenRevision: first });
+      const put = await fixture.put(WEB, list("hand"));
+      const message = new RegExp(`web/collect_config \\(revision ${put}\\) by hand.*--overwrite`);
+      await assert.rejects(apply("c"), { code: "ECHANGED", message });
+      await assert.rejects(apply("c", { seenRevision: revision }), { message });
+      await apply("c", { seenRevision: put });
+      const stillThere = await fixture.put("other", "");
+      const deleted = await fixture.delete(WEB);
+      await assert.rejects(apply("d", { seenRevision: stillThere }), /\(deleted\) by hand/);
+      await apply("d", { seenRevision: deleted });
+      await fixture.put(WEB, list("hand"));
+      await apply("e", { overwrite: true });
+    });
+
+    test("the history drops its oldest changes, and outlives a compaction", async () => {
+      const fixture = new Fixture(client);
+      const oldest = await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("a") }));
+      const records = hosts(HISTORY_CHANGES_MAX - 1).map((id) =>
+        putRecord(fixture.prefix, { ...oldest, id }),
+      );
+      for (const success of [records.slice(0, 100), records.slice(100)])
+        await client.txn({ success }, { signal });
+      const { revision } = await applyChanges(fixture.ports(), await fixture.request({ [WEB]: list("b") }));
+      await client.compact(revision, { signal });
+      const { changes, isTrimmed } = await readHistory(fixture.ports());
+      assert.deepEqual([changes.length, isTrimmed], [HISTORY_CHANGES_MAX, true]);
+      assert.ok(changes.every(({ id }) => id !== oldest.id));
+      assert.partialDeepStrictEqual(changes.at(-1)?.edits, [{ before: list("a"), after: list("b") }]);
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a step waits for a living host that reads staged keys, and older agents get their key at the end", async () => {
+      const fixture = new Fixture(client);
+      await fixture.put("h0/status", JSON.stringify(statusOf({ ip: "h0" })));
+      const ending = applyChanges(
+        fixture.ports(),
+        await fixture.request(ownLists(2, "new"), { pace: paceOf([0.0001, 100]) }),
+      );
+      await fixture.says(/waiting for a living host/);
+      await fixture.answer("h1");
+      await fixture.says(
+        /Too old for steps.*h0\n.*reaches 1 of 1 living host: h1\n.*waiting for the reached hosts/,
+      );
+      await fixture.answer("h1");
+      assert.equal((await ending).outcome, "applied");
+      assert.deepEqual(await fixture.values(), ownLists(2, "new"));
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a put in the middle of a rollout takes it back, and stays", async () => {
+      const { fixture, ending } = await baking();
+      const revision = await fixture.put(ALL, list("hand"));
+      assert.match(
+        (await ending).why ?? "",
+        new RegExp(`all/collect_config \\(revision ${revision}\\) meanwhile`),
+      );
+      assert.deepEqual(await fixture.values(), { [ALL]: list("hand") });
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a put of the old value takes a rollout back too", async () => {
+      const { fixture, ending } = await baking();
+      await fixture.put(ALL, list("old"));
+      assert.equal((await ending).outcome, "taken back");
+      assert.deepEqual(await fixture.values(), { [ALL]: list("old") });
+    });
+
+    test("an undo takes the hosts back although the store is full", async () => {
+      const { fixture, interrupt } = await baking();
+      await interrupt();
+      const full = fixture.intercepted(async (send, _, { success = [] }) => {
+        if (success.every(({ kind }) => kind !== "put")) return send();
+        throw new ClientError("NoSpace", "database space exceeded", { detail: "", retryable: false });
+      });
+      await assert.rejects(undoRollout(fixture.ports({ client: full }), ""), { code: "EFULL" });
+      assert.equal((await fixture.values())["groups/all/rollout"], undefined);
+      assert.equal((await undoRollout(fixture.ports(), "")).outcome, "taken back");
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a switch that is deleted by hand takes the rollout back", async () => {
+      const { fixture, ending } = await baking();
+      await fixture.delete("groups/all/rollout");
+      assert.match((await ending).why ?? "", /deleted or replaced .*all\/rollout/);
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("a second operator may change other keys, pause, resume and undo", async () => {
+      const { fixture, ending } = await baking();
+      const bob = fixture.ports({ user: "bob" });
+      const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann steers it/ };
+      await assert.rejects(applyChanges(bob, await fixture.request({ [ALL]: list("bob") })), busy);
+      await assert.rejects(
+        applyChanges(bob, await fixture.request({ [WEB]: list("bob") }, { pace: paceOf([100]) })),
+        busy,
+      );
+      await applyChanges(bob, await fixture.request({ [WEB]: list("bob") }));
+      await pauseRollout(bob);
+      await fixture.says(/paused by bob/);
+      assert.equal(await resumeRollout(bob), undefined);
+      assert.equal((await undoRollout(bob, "not today")).outcome, "taken back");
+      assert.equal((await ending).why, "undone by bob: not today");
+      assert.deepEqual(await fixture.values(), { [ALL]: list("old"), [WEB]: list("bob") });
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("who has lost the lease writes nothing, and takes the lock again only if it is free", async () => {
+      const { fixture, interrupt } = await baking();
+      await interrupt();
+      const seatOf = async (user: string) => {
+        const seen = await readStanding(fixture.ports());
+        return new Seat(fixture.ports({ user }), { id: seen.state?.change.id ?? "", seen });
+      };
+      const loseLease = async () =>
+        client.leaseRevoke((await readStanding(fixture.ports())).lease ?? 0n, { signal });
+      const write = { success: [{ kind: "delete" as const, key: `${fixture.prefix}/${ALL}` }] };
+      await using ann = await seatOf("ann");
+      assert.ok(await ann.look());
+      await loseLease();
+      assert.equal(await ann.write(write), false);
+      assert.ok(await ann.look());
+      await loseLease();
+      await using bob = await seatOf("bob");
+      assert.ok(await bob.look());
+      assert.deepEqual([await ann.write(write), await ann.look()], [false, undefined]);
+      assert.equal((await fixture.values())[ALL], list("old"));
+    });
+
+    /** The rollout's terminal ends while it waits for the host. */
+    async function abandoned() {
+      const fixture = new Fixture(client);
+      await fixture.answer("one");
+      const stop = new AbortController();
+      const request = await fixture.request({ [ALL]: list("new") }, { pace: paceOf([100]) });
+      const ending = applyChanges(fixture.ports({ signal: stop.signal }), request);
+      await fixture.says(/waiting for the reached hosts/);
+      stop.abort(new Error("Ctrl-C"));
+      await assert.rejects(ending, /Ctrl-C/);
+      return fixture;
+    }
+
+    test("the next terminal sees what went wrong while nobody steered", async () => {
+      const fixture = await abandoned();
+      await fixture.answer("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
+      assert.match(
+        (await resumeRollout(fixture.ports()))?.why ?? "",
+        /at 100%, 1 of 1 reached host lost bytes: one\. one: 5\.0 kB/,
+      );
+      assert.deepEqual(await fixture.values(), {});
+      await fixture.assertOnlyHistoryIsLeft();
+    });
+
+    test("after a compaction the gates go on without the earlier statuses", async () => {
+      const fixture = await abandoned();
+      await fixture.answer("one", { flags: ["topic-waiting:new"] });
+      await client.compact(await fixture.put("other", ""), { signal });
+      assert.match((await resumeRollout(fixture.ports()))?.why ?? "", /topic new takes nothing/);
+      await fixture.says(/compacted/);
+    });
+  });
+}

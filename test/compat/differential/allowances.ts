@@ -1,0 +1,171 @@
+import { isReadOnly } from "../../../store/apply/validate.ts";
+import { AUTH_ERRORS, GRPC_CODE, STORE_ERRORS } from "../../../store/proto/errors.ts";
+import type {
+  AlarmResponse,
+  AuthenticateResponse,
+  LeaseGrantResponse,
+  LeaseLeasesResponse,
+  LeaseTimeToLiveResponse,
+  RangeStreamResponse,
+  RequestOp,
+  ResponseHeader,
+  StatusResponse,
+  TxnRequest,
+} from "../../../store/proto/gen/rpc.ts";
+import type { Answer } from "./connection.ts";
+import { pathOfDifference } from "./difference.ts";
+import type { Explained } from "./explained.ts";
+import type { Method } from "./methods.ts";
+import type { Both } from "./stores.ts";
+
+export interface Circumstances {
+  readonly method: Method;
+  /** Its fields. Undefined for bytes that are no message, and for several requests. */
+  readonly request: object | undefined;
+  /** How far apart the two stores may have done the same thing. */
+  readonly skewSeconds: number;
+  readonly hasExtendedLeases: () => boolean;
+  readonly note: (name: Explained) => void;
+}
+
+const NO_MESSAGE = "grpc: error unmarshalling request";
+const TOO_LARGE = /^(?:grpc: r|R)eceived message larger than max \((\d+) vs\.? (\d+)\)$/;
+/** What a new etcd says until it has written down its version. */
+const EARLY_STORAGE_VERSIONS: ReadonlySet<string> = new Set(["", "3.5.0", "3.6.0"]);
+const textsOf = (...errors: (readonly [number, string])[]) => new Set(errors.map(([, text]) => text));
+const LOGIN_ERRORS = textsOf(
+  AUTH_ERRORS.UserEmpty,
+  AUTH_ERRORS.InvalidAuthToken,
+  AUTH_ERRORS.PermissionDenied,
+);
+/** What etcd finds before it looks at the caller. */
+const EARLY_ERRORS = textsOf(
+  STORE_ERRORS.EmptyKey,
+  STORE_ERRORS.ValueProvided,
+  STORE_ERRORS.LeaseProvided,
+  STORE_ERRORS.InvalidSortOption,
+  STORE_ERRORS.TooManyOps,
+  STORE_ERRORS.DuplicateKey,
+  STORE_ERRORS.KeyNotFound,
+  STORE_ERRORS.RequestTooLarge,
+  STORE_ERRORS.NoSpace,
+  STORE_ERRORS.Corrupt,
+  AUTH_ERRORS.PasswordTooLong,
+  [0, NO_MESSAGE],
+  [0, "RangeStream does not support custom sort orders"],
+  [0, "RangeStream does not support revision filters"],
+);
+
+/** Gives the two answers without what explained.ts lets differ. */
+export function comparable(answers: Both<Answer>, circumstances: Circumstances): Both<Answer> {
+  const { method, note, skewSeconds } = circumstances;
+  const [etcd, ours] = [evened(answers[0], circumstances), evened(answers[1], circumstances)];
+  const refusal = etcd.text === ours.text ? undefined : ownRefusal([etcd, ours], circumstances);
+  if (refusal !== undefined) {
+    note(refusal);
+    return [etcd, etcd];
+  }
+  if (method === "Status") {
+    const [theirs, mine] = [etcd.messages[0], ours.messages[0]] as (StatusResponse | undefined)[];
+    if (theirs && mine && EARLY_STORAGE_VERSIONS.has(theirs.storageVersion))
+      theirs.storageVersion = mine.storageVersion;
+  }
+  if (method === "LeaseTimeToLive") {
+    const [theirs, mine] = [etcd.messages[0], ours.messages[0]] as (LeaseTimeToLiveResponse | undefined)[];
+    if (theirs && mine && theirs.TTL > 0 && mine.TTL <= mine.grantedTTL) {
+      const isNear = Math.abs(theirs.TTL - mine.TTL) <= skewSeconds;
+      if (isNear || (mine.TTL > theirs.TTL && circumstances.hasExtendedLeases())) mine.TTL = theirs.TTL;
+    }
+  }
+  if (pathOfDifference(...answers) !== undefined && pathOfDifference(etcd, ours) === undefined)
+    note(etcd.code === GRPC_CODE.ok ? (EVENED[method] ?? "own numbers") : "words of a library");
+  return [etcd, ours];
+}
+
+const EVENED: Partial<Record<Method, Explained>> = {
+  RangeStream: "pieces",
+  Alarm: "no order",
+  LeaseLeases: "no order",
+  LeaseTimeToLive: "no order",
+};
+const KEY_METHODS: ReadonlySet<Method> = new Set(["Range", "RangeStream", "Put", "DeleteRange", "Txn"]);
+
+/** Why only our store has refused a call, or has refused it for another reason. Nothing was written in either. */
+function ownRefusal([etcd, ours]: Both<Answer>, { method, request }: Circumstances): Explained | undefined {
+  const txn = method === "Txn" ? (request as TxnRequest | undefined) : undefined;
+  if (ours.text === STORE_ERRORS.Corrupt[1]) {
+    const isRead = method === "Range" || method === "RangeStream" || (txn !== undefined && isReadOnly(txn));
+    return isRead ? "reads under CORRUPT" : undefined;
+  }
+  // The rights to keys are checked as late as in etcd.
+  const isAboutKeys = ours.text === AUTH_ERRORS.PermissionDenied[1] && KEY_METHODS.has(method);
+  if (isAboutKeys && etcd.text === STORE_ERRORS.Corrupt[1] && txn !== undefined && isReadOnly(txn))
+    return "nested read";
+  if (!LOGIN_ERRORS.has(ours.text) || isAboutKeys) return undefined;
+  // etcd lets each caller ask for its own user, and the name of a stranger is empty.
+  const asksForNobody = method === "UserGet" && Reflect.get(request ?? {}, "name") === "";
+  const needsNoRight = asksForNobody || (txn !== undefined && namesNoKey(txn));
+  return EARLY_ERRORS.has(etcd.text) || needsNoRight ? "login first" : undefined;
+}
+
+function namesNoKey({ compare, success, failure }: TxnRequest): boolean {
+  const isEmpty = ({ request }: RequestOp) => request?.$case === "requestTxn" && namesNoKey(request.value);
+  return compare.length === 0 && success.every(isEmpty) && failure.every(isEmpty);
+}
+
+/** Of the term, only its presence is compared. */
+export function evenTerm({ header }: { readonly header?: ResponseHeader | undefined }): void {
+  if (header !== undefined) header.raftTerm = Math.sign(header.raftTerm);
+}
+
+function evened({ code, text, messages }: Answer, circumstances: Circumstances): Answer {
+  const isStream = circumstances.method === "RangeStream";
+  for (const message of messages)
+    evenTerm(isStream ? ((message as RangeStreamResponse).rangeResponse ?? {}) : message);
+  return {
+    code,
+    text: text.startsWith(NO_MESSAGE)
+      ? NO_MESSAGE
+      : text.replace(TOO_LARGE, "message larger than max ($1 vs. $2)"),
+    messages: isStream
+      ? joined(messages as RangeStreamResponse[])
+      : messages.map((message) => evenedMessage(message, circumstances)),
+  };
+}
+
+function evenedMessage(message: object, { method, request }: Circumstances): object {
+  switch (method) {
+    case "Authenticate":
+      return { ...message, token: (message as AuthenticateResponse).token !== "" };
+    case "LeaseGrant":
+      if (Reflect.get(request ?? {}, "ID") !== 0n) return message;
+      return { ...message, ID: (message as LeaseGrantResponse).ID > 0n };
+    case "LeaseLeases":
+      return { ...message, leases: (message as LeaseLeasesResponse).leases.map(({ ID }) => `${ID}`).sort() };
+    case "LeaseTimeToLive":
+      return { ...message, keys: (message as LeaseTimeToLiveResponse).keys.toSorted(Buffer.compare) };
+    case "Alarm": {
+      const { alarms } = message as AlarmResponse;
+      return { ...message, alarms: alarms.map(({ memberID, alarm }) => `${memberID} ${alarm}`).sort() };
+    }
+    case "Status": {
+      const { dbSize, dbSizeInUse, raftIndex, raftAppliedIndex, raftTerm, ...rest } =
+        message as StatusResponse;
+      const own = [dbSize, dbSizeInUse, raftIndex, raftAppliedIndex, raftTerm].map(Math.sign);
+      // Go's protobuf library puts one or two spaces between fields, by a hash of the program.
+      return { ...rest, own, errors: rest.errors.map((text) => text.replaceAll("  ", " ")).sort() };
+    }
+    default:
+      return message;
+  }
+}
+
+/** A piece before the last one must have keys and nothing else. If it has more, the pieces are compared as they are. */
+function joined(pieces: readonly RangeStreamResponse[]): object[] {
+  const ranges = pieces.map(({ rangeResponse }) => rangeResponse);
+  const isPlain = ranges
+    .slice(0, -1)
+    .every((range) => range && !range.header && !range.more && range.count === 0);
+  if (ranges.length === 0 || !isPlain) return [...pieces];
+  return [{ ...ranges.at(-1), kvs: ranges.flatMap((range) => range?.kvs ?? []) }];
+}

@@ -1,0 +1,145 @@
+import { GRPC_CODE } from "../../../store/proto/errors.ts";
+import type { AuthenticateResponse, ResponseHeader } from "../../../store/proto/gen/rpc.ts";
+import { comparable } from "./allowances.ts";
+import type { Answer } from "./connection.ts";
+import { assertSame } from "./difference.ts";
+import type { Explained } from "./explained.ts";
+import { encodeRequest, type Method } from "./methods.ts";
+import type { Caller, Revisions } from "./operations.ts";
+import type { Both, Stores } from "./stores.ts";
+import { count, type Tally } from "./tally.ts";
+
+export type Tokens = Both<string | undefined>;
+
+export const LARGE_VALUE_BYTES = 10_000;
+const NO_TOKENS: Tokens = [undefined, undefined];
+const NEVER_GIVEN: Tokens = ["unknown.1", "unknown.1"];
+
+/** The fields of requests that tell what has become of logins and history. */
+interface KnownFields {
+  readonly name?: string;
+  readonly password?: string;
+  readonly options?: { readonly noPassword?: boolean };
+  readonly revision?: number;
+  readonly value?: Buffer;
+}
+
+/** Makes each call on both stores at once and compares the answers. It knows what a client would: revisions, passwords, tokens. */
+export class Calls implements Revisions {
+  readonly stores: Stores;
+  readonly tally: Tally;
+  revision = 1;
+  compactRevision = -1;
+  /** Of the last put of a large value. */
+  largeValueRevision = 0;
+  requiresLogins = false;
+  /** Of the slowest operation so far. */
+  slowestMs = 0;
+  readonly #passwords = new Map<string, string>();
+  readonly #withoutPassword = new Set<string>();
+  readonly #tokens = new Map<string, Tokens>();
+  #staleTokens = NEVER_GIVEN;
+
+  constructor(stores: Stores, tally: Tally) {
+    this.stores = stores;
+    this.tally = tally;
+  }
+
+  readonly note = (name: Explained): void => count(this.tally.explained, name);
+
+  /** Throws Difference. A refusal that both give is an answer. */
+  async call<Message>(as: Caller, method: Method, request: object): Promise<Both<Answer<Message>>> {
+    const answers = await this.send(as, method, [encodeRequest(method, request)], request);
+    if (answers[0].code === GRPC_CODE.ok) this.#learn(method, request, answers);
+    return answers as Both<Answer<Message>>;
+  }
+
+  async send(
+    as: Caller,
+    method: Method,
+    requests: readonly Buffer[],
+    request?: object,
+  ): Promise<Both<Answer>> {
+    const answers = await this.uncompared(as, method, [requests, requests]);
+    const skewSeconds = 2 + Math.ceil(this.slowestMs / 1000);
+    const both = comparable(answers, {
+      method,
+      request,
+      skewSeconds,
+      hasExtendedLeases: this.stores.hasExtendedLeases,
+      note: this.note,
+    });
+    assertSame(method, both);
+    const { code, text, messages } = both[0];
+    if (code === GRPC_CODE.ok) count(this.tally.answered, method);
+    else count(this.tally.errors, text.replace(/\d+ vs\./, "N vs."));
+    for (const { header } of messages as { header?: ResponseHeader }[])
+      this.revision = Math.max(this.revision, header?.revision ?? 0);
+    return answers;
+  }
+
+  async uncompared(as: Caller, method: Method, requests: Both<readonly Buffer[]>): Promise<Both<Answer>> {
+    const tokens = await this.tokensOf(as);
+    const [etcd, ours] = this.stores.connections;
+    return Promise.all([
+      etcd.call(method, requests[0], tokens[0]),
+      ours.call(method, requests[1], tokens[1]),
+    ]);
+  }
+
+  /** Logs the caller in if that is needed, and if its password is known. */
+  async tokensOf(as: Caller): Promise<Tokens> {
+    if (as === "stale") return this.#staleTokens;
+    const password = this.#passwords.get(as);
+    if (this.requiresLogins && password !== undefined && !this.#tokens.has(as))
+      await this.call("nobody", "Authenticate", { name: as, password });
+    return this.#tokens.get(as) ?? NO_TOKENS;
+  }
+
+  /** Whether a token outlives a kill depends on how much of the log a store reads again. */
+  forgetTokens(): void {
+    this.#tokens.clear();
+    this.#staleTokens = NEVER_GIVEN;
+  }
+
+  #learn(method: Method, request: KnownFields, answers: Both<Answer>): void {
+    const { name = "", password = "" } = request;
+    switch (method) {
+      case "Put":
+        if ((request.value?.length ?? 0) > LARGE_VALUE_BYTES) this.largeValueRevision = this.revision;
+        break;
+      case "Compact":
+        this.compactRevision = request.revision ?? 0;
+        break;
+      case "AuthEnable":
+        this.requiresLogins = true;
+        break;
+      case "AuthDisable":
+        if (this.requiresLogins) for (const user of this.#tokens.keys()) this.#signOut(user);
+        this.requiresLogins = false;
+        break;
+      case "Authenticate": {
+        const tokenOf = ({ messages }: Answer) => (messages[0] as AuthenticateResponse).token;
+        if (!this.#tokens.has(name)) this.#tokens.set(name, [tokenOf(answers[0]), tokenOf(answers[1])]);
+        break;
+      }
+      case "UserAdd":
+        if (request.options?.noPassword) this.#withoutPassword.add(name);
+        else this.#passwords.set(name, password);
+        break;
+      case "UserChangePassword":
+      case "UserDelete":
+        this.#signOut(name);
+        this.#passwords.delete(name);
+        if (method === "UserDelete") this.#withoutPassword.delete(name);
+        else if (password !== "" && !this.#withoutPassword.has(name)) this.#passwords.set(name, password);
+        break;
+      default:
+    }
+  }
+
+  #signOut(name: string): void {
+    this.#staleTokens = this.#tokens.get(name) ?? this.#staleTokens;
+    this.#tokens.delete(name);
+  }
+}

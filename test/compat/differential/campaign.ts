@@ -1,0 +1,102 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import type { Fault } from "./connection.ts";
+import { generate, ROUND_OPERATIONS } from "./generate.ts";
+import type { Operation } from "./operations.ts";
+import { type Failure, playRound } from "./round.ts";
+import { shrink } from "./shrink.ts";
+import { addTally, emptyTally, type Tally } from "./tally.ts";
+
+/** Where the progress of a long run and the cases of failures are kept. */
+export const FOLDER = path.resolve(import.meta.dirname, "../../../.cache/differential");
+const SHOWN_OPERATIONS_MAX = 12;
+
+/** How far a run is. It is plain JSON. */
+export interface Progress {
+  readonly seed: number;
+  readonly operations: number;
+  readonly finishedRounds: number[];
+  readonly tally: Tally;
+}
+
+export interface FailedRound {
+  readonly seed: number;
+  readonly round: number;
+  /** Up to the one at which the failure showed. */
+  readonly operations: readonly Operation[];
+  readonly failure: Failure;
+}
+
+export function beginning(options: Pick<Progress, "seed" | "operations">): Progress {
+  return { ...options, finishedRounds: [], tally: emptyTally() };
+}
+
+/**
+ * Plays the rounds that `progress` does not have yet, and enters each that passes. Several run at one time, because each waits
+ * much. After a failure no further one begins.
+ */
+export async function playRounds(
+  progress: Progress,
+  options: {
+    readonly parallel: number;
+    readonly onRound?: () => void;
+    readonly onFailure?: (failed: FailedRound) => void;
+    readonly play?: typeof playRound;
+  },
+): Promise<FailedRound[]> {
+  const { seed, finishedRounds } = progress;
+  const { play = playRound } = options;
+  const all = Array.from({ length: Math.ceil(progress.operations / ROUND_OPERATIONS) }, (_, round) => round);
+  const waiting = all.filter((round) => !finishedRounds.includes(round));
+  const failed: FailedRound[] = [];
+  const work = async () => {
+    for (let round = waiting.shift(); round !== undefined && failed.length === 0; round = waiting.shift()) {
+      const count = Math.min(ROUND_OPERATIONS, progress.operations - round * ROUND_OPERATIONS);
+      const operations = generate({ seed, round, count });
+      const { tally, failure } = await play(operations);
+      if (failure === undefined) {
+        addTally(progress.tally, tally);
+        finishedRounds.push(round);
+        options.onRound?.();
+      } else {
+        const one = { seed, round, failure, operations: operations.slice(0, failure.index + 1) };
+        failed.push(one);
+        options.onFailure?.(one);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: options.parallel }, work));
+  return failed;
+}
+
+export function failureText({ seed, round, failure, operations }: FailedRound): string {
+  return [
+    `Seed ${seed}, round ${round}, operation ${failure.index}: ${JSON.stringify(operations.at(-1))}`,
+    failure.message,
+    `The same again: npm run differential -- --seed ${seed} --round ${round}`,
+  ].join("\n");
+}
+
+/** Shrinks a failure, and writes the operations that are left into a file in `folder`. */
+export async function shrinkToFile(
+  { seed, round, failure, operations }: FailedRound,
+  options: { readonly triesMax: number; readonly folder: string; readonly fault?: Fault },
+): Promise<{ readonly file: string; readonly text: string }> {
+  let { message } = failure;
+  const fails = async (part: readonly Operation[]) => {
+    const again = (await playRound(part, options.fault)).failure;
+    if (again?.place === failure.place) message = again.message;
+    return again?.place === failure.place;
+  };
+  const lines = (await shrink(operations, fails, options.triesMax)).map((one) => JSON.stringify(one));
+  const file = path.join(options.folder, `case-${seed}-${round}.json`);
+  mkdirSync(options.folder, { recursive: true });
+  writeFileSync(file, `[\n${lines.join(",\n")}\n]\n`);
+  const text = [
+    `${lines.length} of ${operations.length} operations are left after shrinking. They end with:`,
+    ...lines.slice(-SHOWN_OPERATIONS_MAX),
+    message,
+    `The same again: npm run differential -- --replay ${file}`,
+  ].join("\n");
+  return { file, text };
+}

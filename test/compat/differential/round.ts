@@ -1,0 +1,225 @@
+import { performance } from "node:perf_hooks";
+import { GRPC_CODE } from "../../../store/proto/errors.ts";
+import type { Permission } from "../../../store/proto/gen/auth.ts";
+import type {
+  AlarmResponse,
+  AuthRoleGetResponse,
+  HashKVResponse,
+  LeaseGrantResponse,
+} from "../../../store/proto/gen/rpc.ts";
+import { eventually } from "../../support/process.ts";
+import { Calls } from "./calls.ts";
+import type { Answer, Fault } from "./connection.ts";
+import { Difference } from "./difference.ts";
+import { hasEmptyRange, isSortedUnasked, mayEndEtcd } from "./etcd-faults.ts";
+import { encodeRequest, type Method } from "./methods.ts";
+import { type Caller, type Operation, resolve } from "./operations.ts";
+import { LASTING_TTL_SECONDS } from "./requests.ts";
+import { Stores } from "./stores.ts";
+import { count, emptyTally, type Tally } from "./tally.ts";
+import { Watches } from "./watches.ts";
+
+const OPERATION_MS_MAX = 90_000;
+/** etcd holds 128 responses for a stream. Beyond them it joins revisions as time has it. */
+const WRITES_BETWEEN_COMPARISONS_MAX = 25;
+
+const WRITES: ReadonlySet<Method> = new Set(["Put", "DeleteRange", "Txn", "LeaseRevoke"]);
+const ENDS_TOKENS: ReadonlySet<Method> = new Set(["UserDelete", "UserChangePassword"]);
+const TAKES_RIGHTS: ReadonlySet<Method> = new Set([
+  ...ENDS_TOKENS,
+  ...(["AuthEnable", "UserRevokeRole", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"] as const),
+]);
+
+export interface Failure {
+  /** Of the operation at which it showed. */
+  readonly index: number;
+  /** The same for the same kind of failure. */
+  readonly place: string;
+  readonly message: string;
+}
+
+export interface Outcome {
+  readonly tally: Tally;
+  readonly failure?: Failure;
+}
+
+/** Plays operations on two new stores, up to the first difference. At the end it compares all keys and their history. */
+export async function playRound(operations: readonly Operation[], fault?: Fault): Promise<Outcome> {
+  await using stores = await Stores.start({ fault });
+  const tally = emptyTally();
+  const calls = new Calls(stores, tally);
+  const round = new Round(calls);
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(
+    () => late.reject(new Error(`A store has not answered in ${OPERATION_MS_MAX} ms`)),
+    OPERATION_MS_MAX,
+  );
+  let index = 0;
+  const playAll = async () => {
+    for (const [at, operation] of operations.entries()) {
+      index = at;
+      const startMs = performance.now();
+      await round.play(operation);
+      calls.slowestMs = Math.max(calls.slowestMs, performance.now() - startMs);
+      count(tally.operations, operation.kind === "call" ? operation.method : operation.kind);
+      timer.refresh();
+    }
+    await round.compareAll();
+  };
+  try {
+    await Promise.race([playAll(), late.promise]);
+    return { tally };
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    const place = error instanceof Difference ? error.place : error.message;
+    return { tally, failure: { index, place, message: error.message + stores.etcdCrash() } };
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Carries out operations so that nothing in their answers depends on time. */
+class Round {
+  readonly #calls: Calls;
+  readonly #watches: Watches;
+  #writes = 0;
+  /** The last compaction was answered before its end. `running`: nobody has seen that end yet. */
+  #compaction: "physical" | "running" | "finished" = "physical";
+
+  constructor(calls: Calls) {
+    this.#calls = calls;
+    this.#watches = new Watches(calls);
+  }
+
+  async play(operation: Operation): Promise<void> {
+    const calls = this.#calls;
+    switch (operation.kind) {
+      case "call":
+        return this.#call(operation.as, operation.method, resolve(operation.request, calls) as object);
+      case "malformed":
+        return void (await calls.send(operation.as, operation.method, [
+          Buffer.from(operation.bytes, "latin1"),
+        ]));
+      case "keepAlive": {
+        const requests = operation.requests.map((one) =>
+          encodeRequest("LeaseKeepAlive", resolve(one, calls) as object),
+        );
+        return void (await calls.send(operation.as, "LeaseKeepAlive", requests));
+      }
+      case "watch": {
+        const request = resolve(operation.request, calls) as object;
+        return this.#watches.create(this.#callerFor(operation.as, request), request);
+      }
+      case "cancel":
+        return this.#watches.cancel(operation.as, operation.nth);
+      case "progress":
+        return this.#watches.progress(operation.as);
+      case "closeStream":
+        return this.#watches.closeStream(operation.as);
+      case "disarm":
+        return this.#disarm();
+      case "restart":
+      case "kill":
+        return this.#restart(operation.kind);
+      default:
+        return operation satisfies never;
+    }
+  }
+
+  async compareAll(): Promise<void> {
+    await this.#watches.closeAll();
+    await this.#call("root", "HashKV", { revision: this.#calls.revision });
+    await this.#call("root", "Range", { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) });
+    for (const method of ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"] as const)
+      await this.#call("root", method, {});
+  }
+
+  async #call(caller: Caller, method: Method, request: object): Promise<void> {
+    const calls = this.#calls;
+    await this.#prepare(method);
+    if (method === "RoleGrantPermission" && (await this.#etcdWouldKeepBoth(request)))
+      return calls.note("second grant");
+    if (method === "Txn" && mayEndEtcd(request)) return calls.note("ends etcd");
+    if (method === "RangeStream" && isSortedUnasked(request)) return calls.note("sorted stream");
+    const as = this.#callerFor(caller, request);
+    const answers = await calls.call<object>(as, method, request);
+    if (answers[0].code !== GRPC_CODE.ok) return;
+    if (calls.requiresLogins && as !== "root")
+      count(calls.tally.seen, "call that needs no root, with logins on");
+    if (method === "Compact") this.#compaction = Reflect.get(request, "physical") ? "physical" : "running";
+    if (TAKES_RIGHTS.has(method))
+      await this.#watches.followLostRights({ endsTokens: ENDS_TOKENS.has(method) });
+    if (method === "LeaseGrant") await this.#revokeIfPassing(request, answers);
+  }
+
+  #callerFor(caller: Caller, request: object): Caller {
+    const isUser = this.#calls.requiresLogins && (caller === "alice" || caller === "bob");
+    if (!isUser || !hasEmptyRange(request)) return caller;
+    this.#calls.note("empty range");
+    return "root";
+  }
+
+  async #prepare(method: Method): Promise<void> {
+    if (WRITES.has(method)) {
+      await this.#watches.catchUp();
+      this.#writes += 1;
+    }
+    // etcd looks up the value before an event when it sends the event. A compaction may have taken it by then.
+    if (method === "Compact" || TAKES_RIGHTS.has(method) || this.#writes >= WRITES_BETWEEN_COMPARISONS_MAX) {
+      await this.#watches.compareAll();
+      this.#writes = 0;
+    }
+    if (method === "Compact" || method === "HashKV") await this.#finishCompaction();
+  }
+
+  /** A store tells the hash that a compaction has made as soon as that compaction has ended. */
+  async #finishCompaction(): Promise<void> {
+    if (this.#compaction !== "running") return;
+    const revision = this.#calls.compactRevision;
+    const request = [encodeRequest("HashKV", { revision })];
+    const isFinished = ({ messages }: Answer) =>
+      ((messages[0] as HashKVResponse | undefined)?.compactRevision ?? revision) < revision;
+    const check = async () => {
+      const answers = await this.#calls.uncompared("root", "HashKV", [request, request]);
+      if (!answers.every(isFinished)) throw new Difference("The end of a compaction", answers);
+    };
+    await eventually(check, { intervalMs: 2, timeoutMs: OPERATION_MS_MAX / 2 });
+    this.#compaction = "finished";
+  }
+
+  /** A lease that would run out in the round, or that has another id in each store, goes at once. It has no keys yet. */
+  async #revokeIfPassing(request: object, [etcd, ours]: readonly [Answer, Answer]): Promise<void> {
+    const leaseOf = ({ messages }: Answer) => messages[0] as LeaseGrantResponse;
+    if (Reflect.get(request, "ID") !== 0n && leaseOf(etcd).TTL >= LASTING_TTL_SECONDS) return;
+    const revocation = (answer: Answer) => [encodeRequest("LeaseRevoke", { ID: leaseOf(answer).ID })];
+    await this.#calls.uncompared("root", "LeaseRevoke", [revocation(etcd), revocation(ours)]);
+  }
+
+  /** etcd looks only at the first permission that has the same start. */
+  async #etcdWouldKeepBoth(request: { name?: string; perm?: Permission }): Promise<boolean> {
+    const { name, perm } = request;
+    if (perm === undefined) return false;
+    const [{ messages }] = await this.#calls.call<AuthRoleGetResponse>("root", "RoleGet", { role: name });
+    const sameStart = messages[0]?.perm.filter(({ key }) => key.equals(perm.key)) ?? [];
+    return sameStart.findIndex(({ rangeEnd }) => rangeEnd.equals(perm.rangeEnd)) > 0;
+  }
+
+  /** As `etcdctl alarm disarm` does it. */
+  async #disarm(): Promise<void> {
+    const [{ messages }] = await this.#calls.call<AlarmResponse>("root", "Alarm", {});
+    for (const raised of messages[0]?.alarms ?? [])
+      await this.#calls.call("root", "Alarm", { action: 2, ...raised });
+  }
+
+  async #restart(kind: "restart" | "kill"): Promise<void> {
+    await this.#watches.closeAll();
+    await this.#finishCompaction();
+    const how = kind === "kill" ? "kill" : "stop";
+    // After a kill our store would do such a compaction again from its log, and remember its hash. Defragment writes it down.
+    if (how === "kill" && this.#compaction !== "physical") await this.#calls.call("root", "Defragment", {});
+    await this.#calls.stores.restart(how);
+    count(this.#calls.tally.seen, `start after a ${how}`);
+    this.#calls.forgetTokens();
+    await this.compareAll();
+  }
+}

@@ -1,0 +1,217 @@
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
+import { Permission_Type } from "../../../store/proto/gen/auth.ts";
+import type { LeaderKey } from "../../../store/proto/gen/election.ts";
+import type { KeyValue } from "../../../store/proto/gen/kv.ts";
+import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../../store/proto/gen/rpc.ts";
+import { etcdProgram } from "../../support/etcd.ts";
+import { eventually, spawnBin, startProcess } from "../../support/process.ts";
+import { keys, type Message } from "../../unit/store/auth/methods.ts";
+import { method } from "../../unit/store/server/concurrency/methods.ts";
+import { BothStores } from "./both-stores.ts";
+
+const stores = await BothStores.start(["--bcrypt-cost=4"]);
+after(() => stores[Symbol.asyncDispose]());
+const bytes = (text: string) => Buffer.from(text);
+const same = (message: Buffer) => message;
+
+/** Calls one store, and notes what it answers. */
+class Harness implements Disposable {
+  readonly notes: unknown[] = [];
+  readonly #client: Client;
+  token: string | undefined;
+
+  constructor(endpoint: string) {
+    this.#client = new Client(new URL(endpoint).host, credentials.createInsecure());
+  }
+
+  /** Of a refused call it gives code and text. */
+  start(name: string, request: object) {
+    const { path, encode, decode } = method(name);
+    const metadata = new Metadata();
+    if (this.token !== undefined) metadata.set("token", this.token);
+    const answers: Message[] = [];
+    const call = this.#client.makeServerStreamRequest(path, same, same, encode(request), metadata);
+    call.on("data", (message: Buffer) => answers.push(decode(message)));
+    const outcome = new Promise<Message>((resolve) => {
+      call.on("error", ({ code, details }: ServiceError) => resolve({ code, details }));
+      call.on("end", () => resolve(answers[0] ?? {}));
+    });
+    return { answers, outcome, cancel: () => call.cancel() };
+  }
+
+  async ask(name: string, request: object = {}): Promise<Message> {
+    const answer = await this.start(name, request).outcome;
+    this.notes.push(name, answer);
+    return answer;
+  }
+
+  /** Waits until the queue has so many keys, and gives them in its order. */
+  untilQueued(name: string, count: number): Promise<string[]> {
+    const order = { sortTarget: RangeRequest_SortTarget.CREATE, sortOrder: RangeRequest_SortOrder.ASCEND };
+    const look = async () => {
+      const { kvs } = await this.start("Range", { ...keys(`${name}/`, `${name}0`), ...order }).outcome;
+      assert.equal((kvs as KeyValue[]).length, count);
+      return (kvs as KeyValue[]).map(({ key }) => key.toString());
+    };
+    return eventually(look, { timeoutMs: 60_000 });
+  }
+
+  [Symbol.dispose](): void {
+    this.#client.close();
+  }
+}
+
+async function compare(play: (harness: Harness) => Promise<void>): Promise<void> {
+  const [expected, actual] = await Promise.all(
+    stores.endpoints.map(async (endpoint) => {
+      using harness = new Harness(endpoint);
+      await play(harness);
+      const text = JSON.stringify(harness.notes, (key, value) => {
+        if (key === "raftTerm") return undefined;
+        if (value?.type === "Buffer") return Buffer.from(value.data).toString("latin1");
+        return typeof value === "bigint" ? String(value) : value;
+      });
+      return JSON.parse(text);
+    }),
+  );
+  assert.deepEqual(actual, expected);
+}
+
+test("Lock and Unlock answer as etcd's", () =>
+  compare(async (harness) => {
+    const name = bytes("lock");
+    for (const ID of [0xan, 0xbn, 0xcn, -0xffn]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
+    const { key } = await harness.ask("Lock", { name, lease: 0xan });
+    assert.deepEqual(key, bytes("lock/a"));
+    await harness.ask("Lock", { name, lease: 0xan });
+    await harness.ask("Lock", { name, lease: 404n });
+    await harness.ask("Lock", { lease: -0xffn });
+    await harness.ask("Lock", { name: Buffer.from([0xff, 0]), lease: 0xan });
+    const cancelled = harness.start("Lock", { name, lease: 0xbn });
+    await harness.untilQueued("lock", 2);
+    cancelled.cancel();
+    await harness.untilQueued("lock", 1);
+    const expiring = harness.start("Lock", { name, lease: 0xbn });
+    await harness.untilQueued("lock", 2);
+    const waiting = harness.start("Lock", { name, lease: 0xcn });
+    await harness.untilQueued("lock", 3);
+    await harness.ask("LeaseRevoke", { ID: 0xbn });
+    await harness.ask("Unlock", { key });
+    harness.notes.push(await expiring.outcome, await waiting.outcome);
+    await harness.ask("Unlock", { key });
+    await harness.ask("Unlock");
+    await harness.ask("Range", keys("\0", "\0"));
+  }));
+
+// shubhamranjan/dotnet-etcd pull request 321.
+test("Lock without a lease gets one, as at etcd", () =>
+  compare(async (harness) => {
+    const { key } = await harness.start("Lock", { name: bytes("bare") }).outcome;
+    const ID = BigInt(`0x${String(key).slice("bare/".length)}`);
+    harness.notes.push((await harness.start("LeaseTimeToLive", { ID }).outcome).grantedTTL);
+    await harness.ask("LeaseRevoke", { ID });
+    await harness.untilQueued("bare", 0);
+  }));
+
+test("the methods of Election answer as etcd's", () =>
+  compare(async (harness) => {
+    const name = bytes("vote");
+    for (const ID of [1n, 2n, 3n]) await harness.ask("LeaseGrant", { ID, TTL: 600 });
+    await harness.ask("Leader", { name });
+    const { leader } = await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
+    const observer = harness.start("Observe", { name });
+    const untilSeen = (count: number) => eventually(() => assert.equal(observer.answers.length, count));
+    await untilSeen(1);
+    await harness.ask("Campaign", { name, lease: 1n, value: bytes("one") });
+    await harness.ask("Campaign", { name, lease: 1n, value: bytes("again") });
+    await untilSeen(2);
+    await harness.ask("Proclaim", { leader, value: bytes("news") });
+    await untilSeen(3);
+    await harness.ask("Campaign", { name, lease: 404n });
+    const cancelled = harness.start("Campaign", { name, lease: 3n });
+    await harness.untilQueued("vote", 2);
+    cancelled.cancel();
+    await harness.untilQueued("vote", 1);
+    const second = harness.start("Campaign", { name, lease: 2n, value: bytes("two") });
+    await harness.untilQueued("vote", 2);
+    await harness.ask("Leader", { name });
+    for (const verb of ["Proclaim", "Resign"]) {
+      await harness.ask(verb);
+      await harness.ask(verb, { leader: { lease: 1n } });
+      await harness.ask(verb, { leader: { ...(leader as LeaderKey), rev: 1 } });
+    }
+    await harness.ask("Resign", { leader });
+    const won = await second.outcome;
+    await untilSeen(4);
+    await harness.ask("Proclaim", { leader, value: bytes("late") });
+    await harness.ask("Resign", { leader: won.leader });
+    await harness.ask("Leader", { name });
+    await harness.ask("Campaign", { name, lease: 3n, value: bytes("three") });
+    await untilSeen(5);
+    observer.cancel();
+    harness.notes.push(won, observer.answers);
+  }));
+
+test("calls act with the caller's rights, as at etcd", () =>
+  compare(async (harness) => {
+    for (const user of ["root", "ann"]) {
+      await harness.ask("UserAdd", { name: user, password: "secret" });
+      await harness.ask("RoleAdd", { name: user });
+      await harness.ask("UserGrantRole", { user, role: user });
+    }
+    const perm = { ...keys("mine/", "mine0"), permType: Permission_Type.READWRITE };
+    await harness.ask("RoleGrantPermission", { name: "ann", perm });
+    await harness.ask("LeaseGrant", { ID: 7n, TTL: 600 });
+    await harness.ask("AuthEnable");
+    const logIn = async (name: string) =>
+      String((await harness.start("Authenticate", { name, password: "secret" }).outcome).token);
+    const [ann, root] = [await logIn("ann"), await logIn("root")];
+    for (const token of [undefined, "made.1", ann]) {
+      harness.token = token;
+      for (const name of ["theirs", "mine"]) {
+        const key = bytes(`${name}/7`);
+        const request = { name: bytes(name), key, lease: 7n, leader: { key, rev: 1, lease: 7n } };
+        for (const verb of ["Lock", "Unlock", "Campaign", "Leader", "Proclaim", "Resign"])
+          await harness.ask(verb, request);
+      }
+    }
+    harness.token = root;
+    await harness.ask("AuthDisable");
+  }));
+
+test("the services, etcdctl and logctl take their turns in one queue", async () => {
+  const [, endpoint] = stores.endpoints;
+  using harness = new Harness(endpoint);
+  const name = bytes("all");
+  const [etcdctl, at] = [await etcdProgram("etcdctl"), `--endpoints=${endpoint}`];
+  const { key } = await harness.ask("Lock", { name });
+  await using second = await startProcess(etcdctl, [at, "lock", "all"]);
+  await harness.untilQueued("all", 2);
+  const third = harness.start("Campaign", { name, value: bytes("third") });
+  await harness.untilQueued("all", 3);
+  await using fourth = await spawnBin("logctl", [at, "lock", "all"]);
+  await harness.untilQueued("all", 4);
+  await using fifth = await startProcess(etcdctl, [at, "elect", "all", "fifth"]);
+  await harness.untilQueued("all", 5);
+  const sixth = harness.start("Lock", { name });
+  const queue = await harness.untilQueued("all", 6);
+  const turnsHad = () =>
+    [second.output(), third.answers, fourth.output(), fifth.output(), sixth.answers].filter(
+      ({ length }) => length > 0,
+    ).length;
+  const releases = [
+    () => harness.ask("Unlock", { key }),
+    () => second.stop(),
+    () => harness.ask("Resign", { leader: third.answers[0]?.leader }),
+    () => fourth.stop(),
+    () => fifth.stop(),
+  ];
+  for (const [index, release] of releases.entries()) {
+    assert.equal(turnsHad(), index);
+    await release();
+    await eventually(() => assert.equal(turnsHad(), index + 1));
+    assert.deepEqual(await harness.untilQueued("all", 5 - index), queue.slice(index + 1));
+  }
+});

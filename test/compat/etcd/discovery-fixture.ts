@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { pino } from "pino";
+import { systemClock } from "../../../base/clock.ts";
+import { systemRandom } from "../../../base/random.ts";
+import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import type { BootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
+import { memberPlan } from "../../../store/server/bootstrap-config.ts";
+import { fetchMembers } from "../../../store/server/peer-calls.ts";
+import { eventually } from "../../support/process.ts";
+import type { Seat } from "./seats.ts";
+
+export const WAITING = "waiting for the other members to register";
+export const NOT_REACHED = "discovery service not reached, trying again";
+
+/** How a logstore without data would begin. It runs in this process, which costs much less than a program. */
+export function planOf(
+  { name, peerUrl }: Pick<Seat, "name" | "peerUrl">,
+  args: readonly string[],
+  { logger = pino({ level: "silent" }), signal = AbortSignal.timeout(60_000) } = {},
+): Promise<BootstrapPlan> {
+  const command = loadStoreConfig(
+    [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`, ...args],
+    {},
+  );
+  assert.ok(command.kind === "run");
+  const lookup = (host: string) => assert.fail(`no name is looked up here, and ${host} is one`);
+  return memberPlan(command.settings, false, {
+    fetchMembers,
+    lookup,
+    clock: systemClock,
+    random: systemRandom,
+    logger,
+    signal,
+  });
+}
+
+/** Waits until each member lists exactly these, by their own names. Returns the ids. */
+export async function oneCluster(
+  seats: readonly Seat[],
+): Promise<{ clusterId: bigint; memberIds: bigint[] }> {
+  const expected = seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`).sort();
+  const lists = await Promise.all(
+    seats.map(async ({ endpoint }) => {
+      using client = StoreClient.create({ endpoints: [endpoint] });
+      return await eventually(
+        async () => {
+          const { header, members } = await client.memberList({ signal: AbortSignal.timeout(20_000) });
+          assert.deepEqual(members.map(({ name, peerUrls }) => `${name}=${peerUrls}`).sort(), expected);
+          return { clusterId: header.clusterId, memberIds: members.map(({ id }) => id) };
+        },
+        { timeoutMs: 60_000 },
+      );
+    }),
+  );
+  const [first = assert.fail("no seats")] = lists;
+  for (const list of lists) assert.deepEqual(list, first);
+  return first;
+}
+
+export function idsOf(plan: BootstrapPlan): { clusterId: bigint; memberIds: bigint[] } {
+  assert.ok(plan.kind !== "restart");
+  return { clusterId: plan.clusterId, memberIds: plan.members.map(({ id }) => id) };
+}

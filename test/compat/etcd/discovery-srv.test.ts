@@ -1,0 +1,61 @@
+// Discovery by DNS. The programs ask only the test's name server, and its records have addresses, so nothing is looked up.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StoreClient } from "../../../store/client/client.ts";
+import { startDnsServer } from "../../support/dns-server.ts";
+import { eventually } from "../../support/process.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf } from "./discovery-fixture.ts";
+import { initialClusterFlag, launch, launchAll, newSeat, READY, type Seat } from "./seats.ts";
+
+const NAME = "_etcd-server-blue._tcp.example.test";
+const FLAGS = ["--discovery-srv=example.test", "--discovery-srv-name=blue", "--initial-cluster-token=blue"];
+
+function recordsOf(seats: readonly Seat[]) {
+  return seats.map(({ peerUrl }) => ({ host: "127.0.0.1", port: Number(new URL(peerUrl).port) }));
+}
+
+test("members begin a cluster by SRV records, a later one joins by them, and a restart asks nobody", async () => {
+  await using stack = new AsyncDisposableStack();
+  // etcd gives the other members the names "0" and "1" for a while, which must not clash with real names.
+  const [a, b, c] = await Promise.all([newSeat("0"), newSeat("1"), newSeat("c")] as const);
+  await using dns = await startDnsServer({ [NAME]: recordsOf([a, b]) });
+  const { env } = dns;
+  const listed = idsOf(await planOf(a, [initialClusterFlag([a, b]), "--initial-cluster-token=blue"]));
+  const [first] = await launchAll("logstore", [a, b], { stack, args: FLAGS, env });
+  assert.deepEqual(await oneCluster([a, b]), listed);
+  assert.deepEqual(new Set(dns.asked), new Set([NAME, "_etcd-server-ssl-blue._tcp.example.test"]));
+
+  const joining = [...FLAGS, "--initial-cluster-state=existing"];
+  const stranger = await launch("logstore", c, joining, { env });
+  assert.equal((await stranger.exited).code, 1);
+  assert.match(stranger.output(), /cannot find local etcd member \\"c\\" in SRV records/);
+
+  using client = StoreClient.create({ endpoints: [a.endpoint] });
+  const signal = AbortSignal.timeout(90_000);
+  // Members must have been connected for five seconds.
+  await eventually(
+    async () => {
+      const { members } = await client.memberList({ signal });
+      if (members.length < 3) await client.cluster.add([c.peerUrl], { signal });
+    },
+    { timeoutMs: 60_000, intervalMs: 500 },
+  );
+  dns.records.set(NAME, recordsOf([c, b, a]));
+  await launchAll("logstore", [c], { stack, args: joining, env });
+  await oneCluster([a, b, c]);
+
+  await first?.stop();
+  const askedBefore = dns.asked.length;
+  stack.use(await launch("logstore", a, FLAGS, { env, readyLine: READY }));
+  assert.equal(dns.asked.length, askedBefore);
+});
+
+test("a member waits for a name server that is down, until it is told to stop", async () => {
+  const dns = await startDnsServer();
+  await dns.close();
+  const member = await launch("logstore", await newSeat("a"), FLAGS, {
+    env: dns.env,
+    readyLine: NOT_REACHED,
+  });
+  assert.deepEqual(await member.stop(), { code: 0, signal: null });
+});

@@ -1,0 +1,172 @@
+// The v3 discovery protocol, with the real etcd as the service and as the members.
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { readTlsFiles } from "../../../base/tls-files.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { Certificates } from "../../support/certificates.ts";
+import { type EtcdServer, startEtcd } from "../../support/etcd.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
+import { recordedLog } from "../../support/recorded-log.ts";
+import { idsOf, NOT_REACHED, oneCluster, planOf, WAITING } from "./discovery-fixture.ts";
+import { initialClusterFlag, launch, launchAll, newSeat, READY } from "./seats.ts";
+
+const { signal } = new AbortController();
+let service: EtcdServer;
+
+before(async () => {
+  service = await startEtcd();
+});
+after(() => service.stop());
+
+/** Makes a token at a service, and gives the flags that use it. */
+async function newToken(
+  token: string,
+  size: string | undefined,
+  { endpoint }: { readonly endpoint: string } = service,
+) {
+  using client = StoreClient.create({ endpoints: [endpoint] });
+  if (size !== undefined) await client.put(`/_etcd/registry/${token}/_config/size`, size, { signal });
+  return [`--discovery-token=${token}`, `--discovery-endpoints=${endpoint}`];
+}
+
+async function registered(token: string): Promise<string[]> {
+  using client = StoreClient.create({ endpoints: [service.endpoint] });
+  const { kvs } = await client.range(`/_etcd/registry/${token}/members`, { prefix: true, signal });
+  return kvs.map(({ value }) => value.toString()).sort();
+}
+
+test("members meet at the real etcd through a stop and an outage, and need it no more once they have data", async () => {
+  await using stack = new AsyncDisposableStack();
+  const args = await newToken("life", "3");
+  const seats = await Promise.all([newSeat("a"), newSeat("b"), newSeat("c")] as const);
+  const [a, b, c] = seats;
+
+  const stopped = await launch("logstore", a, args, { readyLine: WAITING });
+  assert.deepEqual(await stopped.stop(), { code: 0, signal: null });
+  assert.match(stopped.output(), /"msg":"stopped"/);
+
+  const waiting = stack.use(await launch("logstore", a, args, { readyLine: WAITING }));
+  await service.kill();
+  const late = stack.use(await launch("logstore", b, args, { readyLine: NOT_REACHED }));
+  await waiting.waitForLine(NOT_REACHED);
+  await service.restart();
+  const last = stack.use(await launch("logstore", c, args));
+  await Promise.all([waiting, late, last].map((member) => member.waitForLine(READY, { timeoutMs: 60_000 })));
+  const ids = await oneCluster(seats);
+  assert.deepEqual(
+    await registered("life"),
+    seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`),
+  );
+
+  // A member that has lost its data has forgotten its votes.
+  await assert.rejects(planOf(c, args), /has already been bootstrapped/);
+
+  // Without its backend a member has only its log, as after a crash in its first moment.
+  await last.stop();
+  for (const file of ["db", "db-lock"]) rmSync(`${c.dataFolder}/member/${file}`);
+  await service.kill();
+  stack.use(await launch("logstore", c, args, { readyLine: READY }));
+  await service.restart();
+  assert.deepEqual(await oneCluster(seats), ids);
+});
+
+test("a member that cannot be among the first is refused, and leaves the token as it was", async () => {
+  const [a, b, c] = await Promise.all([newSeat("a"), newSeat("b"), newSeat("c")] as const);
+  const refusal = (message: RegExp) => ({ code: "EDISCOVERY", message });
+  await assert.rejects(
+    planOf(a, await newToken("none", undefined)),
+    refusal(/discovery: size key not found/),
+  );
+  await assert.rejects(planOf(a, await newToken("bad", "many")), refusal(/discovery: size key is bad/));
+  const args = await newToken("two", "2");
+  await assert.rejects(
+    planOf(a, [...args, "--initial-cluster-state=existing"]),
+    refusal(/should not be set when joining/),
+  );
+  await assert.rejects(planOf({ ...a, name: "a,b" }, args), refusal(/Cannot register --name/));
+  const first = planOf(a, args);
+  await eventually(async () => assert.equal((await registered("two")).length, 1));
+  await assert.rejects(planOf({ ...b, name: a.name }, args), refusal(/discovery: found duplicate name/));
+  await assert.rejects(planOf({ ...a, name: b.name }, args), refusal(/discovery: found duplicate id/));
+  assert.deepEqual(idsOf(await planOf(b, args)), idsOf(await first));
+  const full = await launch("logstore", c, args);
+  assert.equal((await full.exited).code, 1);
+  assert.match(full.output(), /discovery: cluster is full/);
+  assert.deepEqual(await registered("two"), [`a=${a.peerUrl}`, `b=${b.peerUrl}`]);
+});
+
+test("of five members that come at once for three places, three agree and two are refused", async () => {
+  const args = await newToken("race", "3");
+  const seats = await Promise.all(["a", "b", "c", "d", "e"].map(newSeat));
+  const results = await Promise.allSettled(seats.map((seat) => planOf(seat, args)));
+  const plans = results.flatMap((result) => (result.status === "fulfilled" ? [idsOf(result.value)] : []));
+  assert.deepEqual(plans, [plans[0], plans[0], plans[0]]);
+  for (const result of results)
+    if (result.status === "rejected") assert.match(String(result.reason), /cluster is full/);
+});
+
+test("the real etcd meets at a logstore, and gets the ids that logstores get", async () => {
+  await using stack = new AsyncDisposableStack();
+  const own = await newSeat("service");
+  await launchAll("logstore", [own], { stack, args: [initialClusterFlag([own])] });
+  const seats = await Promise.all(["a", "b"].map(newSeat));
+  const args = await newToken("ids", "2");
+  const plans = await Promise.all(seats.map((seat) => planOf(seat, args)));
+  await launchAll("etcd", seats, { stack, args: await newToken("ids", "2", own) });
+  const ids = await oneCluster(seats);
+  assert.deepEqual(plans.map(idsOf), [ids, ids]);
+});
+
+test("a member reaches a service that wants a certificate and a login", async () => {
+  await using stack = new AsyncDisposableStack();
+  const certificates = new Certificates(temporaryFolder("certificates"));
+  const { cert, key } = certificates.sign("both");
+  const ca = certificates.ca.cert;
+  const plain = await newSeat("service");
+  const seat = { ...plain, endpoint: plain.endpoint.replace("http:", "https:") };
+  const serving = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`, "--bcrypt-cost=4"];
+  await launchAll("etcd", [seat], { stack, args: [initialClusterFlag([seat]), ...serving] });
+  using client = StoreClient.create({
+    endpoints: [seat.endpoint],
+    tls: await readTlsFiles({ ca, cert, key }, () => new Error("the files were just made")),
+  });
+  const { auth } = client;
+  await client.put("/_etcd/registry/safe/_config/size", "1", { signal });
+  await auth.roleAdd("root", { signal });
+  await auth.roleAdd("meet", { signal });
+  const range = { key: Buffer.from("/_etcd/registry/safe/"), rangeEnd: Buffer.from("/_etcd/registry/safe0") };
+  await auth.roleGrantPermission("meet", { type: "READWRITE", ...range }, { signal });
+  for (const user of ["root", "meet"]) {
+    await auth.userAdd(user, { password: "secret", signal });
+    await auth.userGrantRole({ user, role: user }, { signal });
+  }
+  await auth.enable({ signal });
+
+  const member = await newSeat("a");
+  const place = ["--discovery-token=safe", `--discovery-endpoints=${new URL(seat.endpoint).host}`];
+  const own = [...place, `--discovery-cert=${cert}`, `--discovery-key=${key}`];
+  const trusting = [...own, `--discovery-cacert=${ca}`];
+  const login = ["--discovery-user=meet", "--discovery-password=secret"];
+  await assert.rejects(planOf(member, [...trusting, "--discovery-user=meet:wrong"]), /authentication failed/);
+  await assert.rejects(
+    planOf(member, [...trusting, ...login, "--discovery-token=other"]),
+    /permission denied/,
+  );
+  assert.equal((await planOf(member, [...trusting, ...login])).kind, "new");
+  assert.equal(
+    (await planOf(member, [...own, ...login, "--discovery-insecure-skip-tls-verify"])).kind,
+    "new",
+  );
+
+  const { log: logger, lines } = recordedLog();
+  const stop = new AbortController();
+  const distrusting = planOf(member, [...own, ...login], { logger, signal: stop.signal });
+  await eventually(() => assert.match(JSON.stringify(lines), /certificate/), { timeoutMs: 60_000 });
+  stop.abort();
+  await assert.rejects(distrusting, { name: "AbortError" });
+  assert.doesNotMatch(JSON.stringify(lines), /secret/);
+
+  rmSync(ca);
+  await assert.rejects(planOf(member, trusting), /Cannot use --discovery-cacert .*ENOENT/);
+});

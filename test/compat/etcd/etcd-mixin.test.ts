@@ -1,0 +1,288 @@
+// etcd's own alert rules and dashboard, unchanged, over real scrapes of three members. promtool evaluates them.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import { after, before, test } from "node:test";
+import { StoreClient } from "../../../store/client/client.ts";
+import { etcdMixin, type Mixin, promtoolProgram } from "../../support/monitoring.ts";
+import { eventually, type RunningProcess, run, temporaryFolder } from "../../support/process.ts";
+import { Scrape } from "./scrape.ts";
+import { initialClusterFlag, launchAll, newSeat, type Program, type Seat } from "./seats.ts";
+
+/** Longer than each rule waits. */
+const MINUTES = 25;
+const PATIENCE = { timeoutMs: 60_000, intervalMs: 300 };
+/** These alerts are right to fire on a busy machine. Each is excused if its histogram has seen something above this bucket. */
+const SLOWNESS = [
+  {
+    alert: "etcdGRPCRequestsSlow",
+    metric: "grpc_server_handling_seconds",
+    le: "0.1",
+    labels: { grpc_type: "unary" },
+  },
+  {
+    alert: "etcdMemberCommunicationSlow",
+    metric: "etcd_network_peer_round_trip_time_seconds",
+    le: "0.1024",
+    labels: {},
+  },
+  {
+    alert: "etcdHighFsyncDurations",
+    metric: "etcd_disk_wal_fsync_duration_seconds",
+    le: "0.256",
+    labels: {},
+  },
+  {
+    alert: "etcdHighCommitDurations",
+    metric: "etcd_disk_backend_commit_duration_seconds",
+    le: "0.128",
+    labels: {},
+  },
+];
+
+interface Cluster {
+  readonly seats: readonly Seat[];
+  readonly members: readonly RunningProcess[];
+}
+
+/** Two scrapes of a member. Undefined: it does not answer. */
+type Interval = { readonly first: Scrape; readonly last: Scrape } | undefined;
+
+const stack = new AsyncDisposableStack();
+const { signal } = new AbortController();
+let mixin: Mixin;
+let ours: Cluster;
+let theirs: Cluster;
+
+before(async () => {
+  [mixin] = await Promise.all([etcdMixin(), promtoolProgram()]);
+  // Two members of etcd are enough to have all its metrics.
+  [ours, theirs] = await Promise.all([
+    startCluster("logstore", ["a", "b", "c"]),
+    startCluster("etcd", ["a", "b"]),
+  ]);
+});
+after(() => stack.disposeAsync());
+
+test("promtool loads etcd's rules", async () => {
+  const { code, stdout, stderr } = await run(await promtoolProgram(), ["check", "rules", mixin.rulesFile]);
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, /SUCCESS: 15 rules found/);
+});
+
+test("three members at work fire no alert, and answer each selector of the rules and each query of the dashboard", async () => {
+  const intervals = await workingIntervals(ours);
+  const selectors = new Set(mixin.alerts.flatMap(({ expr }) => expr.match(/\w+\{[^}]*\}/g) ?? []));
+  assert.ok(selectors.size >= 14 && mixin.dashboardQueries.length >= 18);
+  await evaluate(intervals, [
+    { expr: `ALERTS{alertname!~"${excusedAlerts(intervals).join("|")}"}`, exp_samples: [] },
+    ...[...selectors].map((selector) => equals(`count(count by (instance) (${selector}))`, 3)),
+    // The comparison leaves out NaN, which a histogram without observations gives.
+    ...mixin.dashboardQueries.map((query) => {
+      const filled = query.replaceAll("$cluster", "etcd").replaceAll("$__rate_interval", "5m");
+      const hasLineForEach = !filled.startsWith("sum(") || filled.endsWith("by (instance)");
+      return equals(`count(count by (instance) ((${filled}) >= 0))`, hasLineForEach ? 3 : 1);
+    }),
+  ]);
+});
+
+test("each metric with a name of etcd has etcd's type, labels and buckets", async () => {
+  await work(theirs.seats);
+  const [own, real] = await eventually(async () => {
+    const both = await Promise.all([firstScrape(ours), firstScrape(theirs)]);
+    for (const scrape of both) scrape.sum("etcd_network_peer_round_trip_time_seconds_count");
+    return both;
+  }, PATIENCE);
+  // etcd shows a metric with labels only after its first event.
+  const common = [...own.types.keys()].filter(
+    (metric) => real.types.has(metric) && own.select(metric).length + own.select(`${metric}_sum`).length > 0,
+  );
+  for (const metric of common) assert.deepEqual(own.shapeOf(metric), real.shapeOf(metric));
+  const missing = [...namedMetrics()].filter((metric) => !common.includes(metric));
+  assert.deepEqual(
+    missing.filter((metric) => metric !== "etcd_network_peer_sent_failures_total"),
+    [],
+  );
+  const values = (scrape: Scrape, name: string, labels: readonly string[]) =>
+    new Set(scrape.select(name).map((sample) => labels.map((label) => sample.labels[label]).join(" ")));
+  assert.deepEqual(
+    values(own, "grpc_server_handled_total", ["grpc_code"]),
+    values(real, "grpc_server_handled_total", ["grpc_code"]),
+  );
+  const methods = (scrape: Scrape) =>
+    values(scrape, "grpc_server_started_total", ["grpc_service", "grpc_method", "grpc_type"]);
+  // etcd shows the methods of locks and elections only after their first call.
+  assert.deepEqual(
+    [...methods(own).difference(methods(real))].filter((method) => !method.startsWith("v3")),
+    [],
+  );
+});
+
+test("the dashboard's count of streams follows them, and a watch that its client ends is no failure", async () => {
+  const [seat = assert.fail()] = ours.seats;
+  const watches = { grpc_service: "etcdserverpb.Watch", grpc_type: "bidi_stream" };
+  const open = async () => {
+    const scrape = await Scrape.of(seat);
+    return (
+      scrape.sum("grpc_server_started_total", watches) - scrape.sum("grpc_server_handled_total", watches)
+    );
+  };
+  using client = StoreClient.create({ endpoints: [seat.endpoint] });
+  for await (const _ of client.watch({ key: "k", signal })) {
+    await eventually(async () => assert.equal(await open(), 1));
+    break;
+  }
+  await eventually(async () => assert.equal(await open(), 0));
+  const scrape = await Scrape.of(seat);
+  const ended = scrape.select("grpc_server_handled_total", watches).filter(({ value }) => value > 0);
+  // Unavailable: the member has lost its leader on a busy machine.
+  assert.deepEqual(
+    ended.map(({ labels }) => labels.grpc_code).filter((code) => code !== "Unavailable"),
+    ["Canceled"],
+  );
+});
+
+test("the scrapes of the others tell that a member is down, and those of the last one that it has no leader", async () => {
+  const firing = (alert: string) => `count(ALERTS{alertname="${alert}",alertstate="firing"})`;
+  const [a = assert.fail(), b = assert.fail()] = ours.seats;
+  await ours.members[2]?.kill();
+  const failures = ({ first, last }: NonNullable<Interval>) =>
+    last.sum("etcd_network_peer_sent_failures_total") - first.sum("etcd_network_peer_sent_failures_total");
+  const firsts = await Promise.all([a, b].map(Scrape.of));
+  const twoLeft = await eventually(async () => {
+    const intervals = await Promise.all(
+      [a, b].map(async (seat, at) => ({ first: firsts[at] ?? assert.fail(), last: await Scrape.of(seat) })),
+    );
+    assert.ok(intervals.some((interval) => failures(interval) > 1));
+    assert.ok(intervals.every(({ last }) => last.sum("etcd_server_has_leader") === 1));
+    return intervals;
+  }, PATIENCE);
+  // The rule has two parts: a target that does not answer, and messages that keep failing.
+  const failing = "count(count by (To) (rate(etcd_network_peer_sent_failures_total[2m]) > 0.01)) > bool 0";
+  await evaluate(
+    [...twoLeft, undefined],
+    [
+      equals(firing("etcdMembersDown"), 1),
+      equals(failing, 1),
+      { expr: firing("etcdNoLeader"), exp_samples: [] },
+    ],
+  );
+
+  await ours.members[1]?.kill();
+  const first = await eventually(async () => {
+    const scrape = await Scrape.of(a);
+    assert.equal(scrape.sum("etcd_server_has_leader"), 0);
+    return scrape;
+  }, PATIENCE);
+  await evaluate(
+    [{ first, last: await Scrape.of(a) }, undefined, undefined],
+    ["etcdNoLeader", "etcdInsufficientMembers", "etcdMembersDown"].map((alert) => equals(firing(alert), 1)),
+  );
+});
+
+async function startCluster(program: Program, names: readonly string[]): Promise<Cluster> {
+  const seats = await Promise.all(names.map(newSeat));
+  // One rule needs the durations of calls, which etcd too has only with this flag.
+  const args = [initialClusterFlag(seats), "--metrics=extensive"];
+  return { seats, members: await launchAll(program, seats, { stack, args }) };
+}
+
+function firstScrape({ seats: [seat = assert.fail()] }: Cluster): Promise<Scrape> {
+  return Scrape.of(seat);
+}
+
+/** Each member serves writes, reads, a watch and a lease. */
+async function work(seats: readonly Seat[]): Promise<void> {
+  for (const { name, endpoint } of seats) {
+    using client = StoreClient.create({ endpoints: [endpoint] });
+    await eventually(async () => {
+      const { id } = await client.leaseGrant(60, { signal });
+      await client.leaseKeepAlive(id, { signal });
+      for await (const { kind } of client.watch({ key: name, signal })) {
+        if (kind === "events") break;
+        await client.put(name, "value", { lease: id, signal });
+      }
+      await client.get(name, { signal });
+    }, PATIENCE);
+  }
+}
+
+/** A time in which the members work, and in which a busy machine has caused no election and no failure. */
+function workingIntervals({ seats }: Cluster): Promise<NonNullable<Interval>[]> {
+  return eventually(async () => {
+    const firsts = await Promise.all(seats.map(Scrape.of));
+    await work(seats);
+    return Promise.all(
+      seats.map(async (seat, at) => {
+        const first = firsts[at] ?? assert.fail();
+        const grown = (last: Scrape, name: string, labels = {}) =>
+          last.sum(name, labels) - first.sum(name, labels);
+        const last = await eventually(
+          async () => {
+            const scrape = await Scrape.of(seat);
+            assert.ok(grown(scrape, "etcd_disk_backend_commit_duration_seconds_count") > 0);
+            assert.ok(grown(scrape, "etcd_network_peer_round_trip_time_seconds_count") > 0);
+            return scrape;
+          },
+          { intervalMs: PATIENCE.intervalMs },
+        );
+        assert.equal(last.sum("etcd_server_has_leader"), 1);
+        assert.equal(grown(last, "etcd_server_leader_changes_seen_total"), 0);
+        assert.equal(grown(last, "etcd_network_peer_sent_failures_total"), 0);
+        return { first, last };
+      }),
+    );
+  }, PATIENCE);
+}
+
+function excusedAlerts(intervals: readonly NonNullable<Interval>[]): string[] {
+  return SLOWNESS.filter(({ metric, le, labels }) => {
+    const slow = (scrape: Scrape) =>
+      scrape.sum(`${metric}_count`, labels) - scrape.sum(`${metric}_bucket`, { ...labels, le });
+    return intervals.some(({ first, last }) => slow(last) > slow(first));
+  }).map(({ alert }) => alert);
+}
+
+/** Those that rules and dashboard ask the members for. Prometheus makes `up` itself. */
+function namedMetrics(): ReadonlySet<string> {
+  const queries = [...mixin.alerts.map(({ expr }) => expr), ...mixin.dashboardQueries];
+  const names = queries.flatMap((query) => query.match(/\w+(?=\{)/g) ?? []);
+  return new Set(names.filter((name) => name !== "up").map((name) => name.replace(/_bucket$/, "")));
+}
+
+function equals(expr: string, value: number) {
+  return { expr, exp_samples: [{ labels: "{}", value }] };
+}
+
+/** Lets each minute be like the interval: counts grow as they did, and gauges stay as they were at its end. */
+async function evaluate(intervals: readonly Interval[], expectations: readonly object[]): Promise<void> {
+  const named = namedMetrics();
+  const series = intervals.flatMap((interval, instance) => {
+    const target = `job="etcd",instance="${instance}"`;
+    const up = { series: `up{${target}}`, values: `${interval === undefined ? 0 : 1}+0x${MINUTES}` };
+    if (interval === undefined) return [up];
+    const { first, last } = interval;
+    const earlier = new Map(first.samples.map(({ series, value }) => [series, value]));
+    const samples = last.samples.filter(({ name }) => named.has(name.replace(/_bucket$/, "")));
+    return [
+      up,
+      ...samples.map(({ name, labels, series, value }) => {
+        const step = last.types.get(name) === "gauge" ? 0 : value - (earlier.get(series) ?? 0);
+        const own = Object.entries(labels).map(([label, text]) => `${label}="${text}",`);
+        return { series: `${name}{${own.join("")}${target}}`, values: `${value}+${step}x${MINUTES}` };
+      }),
+    ];
+  });
+  const file = path.join(temporaryFolder("promtool"), "test.json");
+  const tests = expectations.map((expectation) => ({ ...expectation, eval_time: `${MINUTES}m` }));
+  writeFileSync(
+    file,
+    JSON.stringify({
+      rule_files: [mixin.rulesFile],
+      evaluation_interval: "5m",
+      tests: [{ interval: "1m", input_series: series, promql_expr_test: tests }],
+    }),
+  );
+  const { code, stdout, stderr } = await run(await promtoolProgram(), ["test", "rules", file]);
+  assert.equal(code, 0, stdout + stderr);
+}

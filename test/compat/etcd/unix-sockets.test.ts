@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { etcdctl } from "../../support/etcd.ts";
+import { runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
+import { Authority, READY } from "../../unit/store/tls/tls-fixture.ts";
+
+const PATIENCE = { timeoutMs: 60_000 };
+
+function memberFlags(name: string, { client, peer }: { client: string; peer: string }): string[] {
+  return [
+    `--name=${name}`,
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+  ];
+}
+
+suite("sockets in the file system", () => {
+  test("carry clients and members, with and without TLS, as etcd's URLs name them", async () => {
+    const authority = await Authority.make();
+    await authority.issue(["a", "b"].flatMap((name) => ["--member", `${name}=localhost`]));
+    const cwd = temporaryFolder("sockets");
+    const places = {
+      a: { client: `unix://${cwd}/a.sock`, peer: "unixs://localhost:1" },
+      b: { client: "unixs://localhost:2379", peer: `unixs://${cwd}/b-peer.sock` },
+    };
+    const start = (name: "a" | "b") =>
+      spawnBin(
+        "logstore",
+        [
+          ...memberFlags(name, places[name]),
+          ...authority.memberFlags(name, "peer-"),
+          ...(name === "b" ? authority.memberFlags(name, "") : []),
+          `--initial-cluster=a=${places.a.peer},b=${places.b.peer}`,
+        ],
+        { cwd },
+      );
+    await using a = await start("a");
+    await using b = await start("b");
+    for (const member of [a, b]) await member.waitForLine(READY, PATIENCE);
+    assert.equal((await etcdctl(["put", "k", "v"], { endpoint: places.a.client })).stdout, "OK\n");
+    // Their handshakes overlap, and none of them has an address.
+    const read = () =>
+      etcdctl([...authority.clientFlags("root"), "--command-timeout=30s", "get", "k"], {
+        endpoint: places.b.client,
+        cwd,
+      });
+    for (const { stdout, stderr } of await Promise.all([read(), read(), read()]))
+      assert.equal(stdout, "k\nv\n", stderr);
+  });
+
+  test("are taken back from a killed member, but never from a living one, and no other file is removed", async () => {
+    const cwd = temporaryFolder("sockets");
+    const flags = (name: string, client: string) =>
+      memberFlags(name, { client, peer: `unix://${name}-peer` });
+    await using killed = await spawnBin("logstore", flags("a", "unix://client"), { cwd, readyLine: READY });
+    await killed.kill();
+    await using member = await spawnBin("logstore", flags("a", "unix://client"), { cwd, readyLine: READY });
+
+    writeFileSync(join(cwd, "notes"), "kept");
+    for (const [url, problem] of [
+      ["unix://client", /another process listens there/],
+      ["unix://notes", /a file that is no socket/],
+      ["unix://no/folder", /its folder is not there/],
+    ] as const) {
+      const { code, stderr } = await runBin("logstore", flags("b", url), { cwd });
+      assert.equal(code, 1);
+      assert.match(stderr, problem);
+    }
+    assert.equal(readFileSync(join(cwd, "notes"), "utf8"), "kept");
+    assert.equal((await etcdctl(["put", "k", "v"], { endpoint: `unix://${cwd}/client` })).stdout, "OK\n");
+    await member.stop();
+    assert.equal(existsSync(join(cwd, "client")), false);
+  });
+});

@@ -1,0 +1,230 @@
+import assert from "node:assert/strict";
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  type IncomingHttpHeaders,
+} from "node:http2";
+import { pino } from "pino";
+import { systemClock } from "../../../base/clock.ts";
+import { loadProxyConfig } from "../../../conf/proxy-command-line.ts";
+import type { WatchResponse } from "../../../store/proto/gen/rpc.ts";
+import { Gateway } from "../../../store/proxy/gateway.ts";
+import { GrpcProxy } from "../../../store/proxy/grpc-proxy.ts";
+import { startEtcd } from "../../support/etcd.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
+import { type Message, method } from "../../unit/store/auth/methods.ts";
+import { startLogstore } from "../etcd/logstore.ts";
+
+export const PATIENT = { timeoutMs: 60_000, intervalMs: 100 };
+
+export interface Store extends AsyncDisposable {
+  readonly endpoint: string;
+}
+
+export const STORES: Readonly<Record<string, (args?: readonly string[]) => Promise<Store>>> = {
+  logstore: (args = []) => startLogstore({ folder: temporaryFolder("store"), args }),
+  etcd: (args = []) => startEtcd({ args }),
+};
+
+export interface RunningProxy extends Store {
+  readonly address: string;
+  readonly metrics: string | undefined;
+  /** What it has logged. */
+  readonly lines: readonly Message[];
+  /** One of `logstore_proxy_*`. */
+  count(name: string): Promise<number>;
+}
+
+/** A proxy in this process, on a free port. It begins with the first of its endpoints. */
+export async function startProxy(
+  kind: "gateway" | "grpc-proxy",
+  flags: readonly string[],
+): Promise<RunningProxy> {
+  const command = loadProxyConfig(kind, ["start", "--listen-addr=127.0.0.1:0", ...flags], {});
+  assert.ok(command.kind === "run");
+  const { settings } = command;
+  const lines: Message[] = [];
+  const logger = pino({}, { write: (line) => void lines.push(JSON.parse(line)) });
+  let draws = 0;
+  const random = { next: () => (draws++ === 0 ? 0 : 0.5), uint64: () => 1n };
+  const world = { logger, clock: systemClock, random };
+  const proxy = await (settings.kind === "gateway"
+    ? Gateway.open(settings, world)
+    : GrpcProxy.open(settings, world));
+  const { address, metrics } = (await proxy.listen()) as { address: string; metrics?: string };
+  const endpoint = `http://${address}`;
+  return {
+    endpoint,
+    address,
+    metrics,
+    lines,
+    count: (name) => metric(`${endpoint}/proxy/metrics`, `logstore_proxy_${name}`),
+    [Symbol.asyncDispose]: async () => {
+      await proxy[Symbol.asyncDispose]();
+      assert.deepEqual(
+        lines.filter(({ level }) => Number(level) >= 50),
+        [],
+      );
+    },
+  };
+}
+
+/** The sum of the lines that begin with `name` and have `part` in them. */
+export async function metric(url: string, name: string, part = ""): Promise<number> {
+  const lines = (await (await fetch(url)).text()).split("\n");
+  const start = new RegExp(`^${name}[ {]`);
+  const found = lines.filter((line) => start.test(line) && line.includes(part));
+  return found.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+}
+
+export const bytes = (text: string): Buffer => Buffer.from(text);
+
+/** One connection of a client that never tries anything again. It is light enough for thousands. */
+export class Peer implements Disposable {
+  readonly #session: ClientHttp2Session;
+  readonly #headers: Readonly<Record<string, string>>;
+
+  constructor(endpoint: string, headers: Readonly<Record<string, string>> = {}) {
+    this.#session = connect(endpoint).on("error", () => undefined);
+    this.#headers = headers;
+  }
+
+  open<Answer = Message>(name: string, codec: Codec = method(name)): Stream<Answer> {
+    const head = {
+      ":method": "POST",
+      ":path": codec.path,
+      "content-type": "application/grpc",
+      te: "trailers",
+    };
+    return new Stream(this.#session.request({ ...head, ...this.#headers }), codec);
+  }
+
+  /** Rejects with an Error whose message is the status: "14 etcdserver: no leader". */
+  async call<Answer = Message>(name: string, request: object = {}, codec?: Codec): Promise<Answer> {
+    const stream = this.open<Answer>(name, codec);
+    stream.send(request);
+    stream.raw.end();
+    const status = await stream.ended;
+    if (status !== "0 ") throw new Error(status);
+    return stream.answers[0] as Answer;
+  }
+
+  /** Resolves with its revision. */
+  async put(key: string, value = "", more: object = {}): Promise<number> {
+    const request = { key: bytes(key), value: bytes(value), ...more };
+    return (await this.call<{ header: { revision: number } }>("Put", request)).header.revision;
+  }
+
+  async grant(seconds: number): Promise<bigint> {
+    return (await this.call<{ ID: bigint }>("LeaseGrant", { TTL: seconds })).ID;
+  }
+
+  /** A stream with one watcher, when its request has been answered. */
+  async watch(key: string, more: object = {}): Promise<Watching> {
+    const stream = this.open<WatchResponse>("Watch");
+    await createOn(stream, key, more);
+    return stream;
+  }
+
+  [Symbol.dispose](): void {
+    this.#session.destroy();
+  }
+}
+
+export interface Codec {
+  readonly path: string;
+  encode(request: object): Buffer;
+  decode(bytes: Uint8Array): unknown;
+}
+
+export class Stream<Answer> {
+  readonly raw: ClientHttp2Stream;
+  readonly answers: Answer[] = [];
+  /** Code and text. */
+  readonly ended: Promise<string>;
+  status: string | undefined;
+  readonly #codec: Codec;
+  #unread: Buffer = Buffer.alloc(0);
+  #onChange: (() => void) | undefined;
+
+  constructor(raw: ClientHttp2Stream, codec: Codec) {
+    this.raw = raw;
+    this.#codec = codec;
+    let status = "broken";
+    const see = (head: IncomingHttpHeaders) => {
+      if ("grpc-status" in head)
+        status = `${head["grpc-status"]} ${decodeURIComponent(`${head["grpc-message"] ?? ""}`)}`;
+    };
+    raw
+      .on("response", see)
+      .on("trailers", see)
+      .on("error", () => undefined);
+    raw.on("data", (chunk: Buffer) => this.#take(chunk));
+    this.ended = new Promise((resolve) => {
+      const end = () => {
+        this.status = status;
+        resolve(status);
+        this.#onChange?.();
+      };
+      raw.once("end", end).once("close", end);
+    });
+  }
+
+  send(request: object): void {
+    const message = this.#codec.encode(request);
+    const prefix = Buffer.alloc(5);
+    prefix.writeUInt32BE(message.length, 1);
+    this.raw.write(Buffer.concat([prefix, message]));
+  }
+
+  /** Sends a request, and resolves with the first new answer that fits. Rejects with the status if the stream ends first. */
+  ask(request: object, fits: (answer: Answer) => boolean = () => true): Promise<Answer> {
+    const { length } = this.answers;
+    this.send(request);
+    return this.until(() => this.answers.slice(length).find(fits));
+  }
+
+  /** Looks after each answer until something is found. Rejects with the status if the stream ends first. */
+  async until<Found>(look: () => Found | undefined): Promise<Found> {
+    for (;;) {
+      const found = look();
+      if (found !== undefined) return found;
+      if (this.status !== undefined) throw new Error(this.status);
+      await new Promise<void>((resolve) => {
+        this.#onChange = resolve;
+      });
+    }
+  }
+
+  #take(chunk: Buffer): void {
+    this.#unread = Buffer.concat([this.#unread, chunk]);
+    while (this.#unread.length >= 5 && this.#unread.length >= 5 + this.#unread.readUInt32BE(1)) {
+      const end = 5 + this.#unread.readUInt32BE(1);
+      this.answers.push(this.#codec.decode(this.#unread.subarray(5, end)) as Answer);
+      this.#unread = this.#unread.subarray(end);
+    }
+    this.#onChange?.();
+  }
+}
+
+export type Watching = Stream<WatchResponse>;
+
+export function createOn(stream: Watching, key: string, more: object = {}): Promise<WatchResponse> {
+  const requestUnion = { $case: "createRequest", value: { key: bytes(key), ...more } };
+  return stream.ask({ requestUnion }, ({ created }) => created);
+}
+
+export function revisionsOf({ answers }: Watching): number[] {
+  return answers.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision ?? 0));
+}
+
+/** Waits until a stream has had exactly these events. */
+export async function hasHad(stream: Watching, revisions: readonly number[]): Promise<void> {
+  await stream.until(() => revisionsOf(stream).length >= revisions.length || undefined);
+  assert.deepEqual(revisionsOf(stream), revisions);
+}
+
+export function becomes(read: () => unknown, expected: unknown): Promise<void> {
+  return eventually(async () => assert.deepEqual(await read(), expected), PATIENT);
+}

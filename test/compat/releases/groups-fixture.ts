@@ -1,0 +1,154 @@
+import assert from "node:assert/strict";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { agentStatusSchema } from "../../../conf/agent-status.ts";
+import { root } from "../../../scripts/build/dependency-cache.js";
+import type { StoreClient } from "../../../store/client/client.ts";
+import {
+  eventually,
+  freePort,
+  type RunningProcess,
+  runBin,
+  startProcess,
+  temporaryFolder,
+} from "../../support/process.ts";
+import { Scrape } from "../etcd/scrape.ts";
+
+export const PATIENT = { timeoutMs: 90_000, intervalMs: 50 };
+export const signal = AbortSignal.timeout(280_000);
+
+interface Told {
+  readonly flags: readonly string[];
+  readonly config: { readonly applied?: { readonly revision: number; readonly origin: string } };
+  readonly tasks: readonly { readonly path: string; readonly topic: string }[];
+}
+
+/** A server with logs and an agent that ships them into files. Logs go by short names: `a` is `a.log`. */
+export class Server implements AsyncDisposable {
+  readonly #folder = temporaryFolder("server");
+  readonly #logs: string;
+  readonly #config: Readonly<Record<string, unknown>>;
+  #agent: RunningProcess | undefined;
+  #http = "";
+
+  constructor(config: Readonly<Record<string, unknown>>, logs = temporaryFolder("logs")) {
+    this.#config = config;
+    this.#logs = logs;
+  }
+
+  /** `project`: the folder of another version. */
+  async start(project = root): Promise<void> {
+    await this.stop();
+    this.#http = `127.0.0.1:${await freePort()}`;
+    const own = {
+      sink: { type: "file", path: `${this.#folder}/out` },
+      dataDir: `${this.#folder}/data`,
+      allow: [`${this.#logs}/**`],
+    };
+    writeFileSync(
+      `${this.#folder}/agent.yaml`,
+      JSON.stringify({ ...own, http: this.#http, ...this.#config }),
+    );
+    const args = [path.join(project, "logagent/bin.js"), "run", "--config", "agent.yaml"];
+    this.#agent = await startProcess(process.execPath, args, {
+      cwd: this.#folder,
+      readyLine: "agent is ready",
+      readyTimeoutMs: PATIENT.timeoutMs,
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.#agent?.stop();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  pathOf(log: string): string {
+    return path.join(this.#logs, `${log}.log`);
+  }
+
+  /** A list, from the topic of each log; `off` turns the log off. */
+  list(topics: Readonly<Record<string, string>>): string {
+    const fields = (topic: string) => (topic === "off" ? { off: true } : { topic });
+    return JSON.stringify(
+      Object.entries(topics).map(([log, topic]) => ({ path: this.pathOf(log), ...fields(topic) })),
+    );
+  }
+
+  write(log: string, line: string): void {
+    appendFileSync(this.pathOf(log), `${line}\n`);
+  }
+
+  shipped(topic: string): readonly string[] {
+    const file = `${this.#folder}/out/${topic}.log`;
+    return existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
+  }
+
+  ships(topic: string, lines: readonly string[]): Promise<void> {
+    return eventually(() => assert.deepEqual(this.shipped(topic), lines), PATIENT);
+  }
+
+  scrape(): Promise<Scrape> {
+    return Scrape.of({ endpoint: `http://${this.#http}` });
+  }
+
+  async told(): Promise<Told> {
+    return (await (await fetch(`http://${this.#http}/tasks`)).json()) as Told;
+  }
+
+  /** Waits until the agent has just these tasks, by log and topic, and these flags. */
+  runs(topics: Readonly<Record<string, string>>, flags: readonly string[] = []): Promise<void> {
+    return eventually(async () => {
+      const told = await this.told();
+      const running = Object.fromEntries(
+        told.tasks.map((task) => [path.basename(task.path, ".log"), task.topic]),
+      );
+      assert.deepEqual({ running, flags: told.flags }, { running: topics, flags });
+    }, PATIENT);
+  }
+
+  applies(revision: number): Promise<void> {
+    return eventually(
+      async () => assert.equal((await this.told()).config.applied?.revision, revision),
+      PATIENT,
+    );
+  }
+
+  /** How many tasks the agent has started, replaced and stopped while `change` ran. */
+  async tasksTouchedBy(change: () => Promise<unknown>) {
+    const from = this.output().length;
+    await change();
+    const counts = { start: 0, replace: 0, stop: 0 };
+    for (const [line] of this.output()
+      .slice(from)
+      .matchAll(/^.*"tasks changed".*$/gm))
+      for (const kind of ["start", "replace", "stop"] as const) counts[kind] += JSON.parse(line)[kind];
+    return counts;
+  }
+
+  output(): string {
+    return this.#agent?.output() ?? "";
+  }
+
+  /** Runs a command of `logagent` with this server's file. */
+  command(args: readonly string[], stdin = "") {
+    return runBin("logagent", [...args, "--config", "agent.yaml"], { cwd: this.#folder, stdin });
+  }
+}
+
+/** Sets the keys in one transaction, deletes those with null, and returns the revision. */
+export async function change(
+  client: StoreClient,
+  keys: Readonly<Record<string, string | null>>,
+): Promise<number> {
+  const success = Object.entries(keys).map(([key, value]) =>
+    value === null ? { kind: "delete" as const, key } : { kind: "put" as const, key, value },
+  );
+  return (await client.txn({ success }, { signal })).header.revision;
+}
+
+export async function statusAt(client: StoreClient, key: string) {
+  return agentStatusSchema.parse(JSON.parse(String((await client.get(key, { signal })).kv?.value)));
+}

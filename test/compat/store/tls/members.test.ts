@@ -1,0 +1,138 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { eventually } from "../../../support/process.ts";
+import {
+  Authority,
+  ctlAt,
+  initialCluster,
+  placeOf,
+  READY,
+  startMember,
+} from "../../../unit/store/tls/tls-fixture.ts";
+
+const PATIENCE = { timeoutMs: 60_000 };
+const ONLY_MEMBERS = "--peer-cert-allowed-cn=logstore-member";
+
+suite("members with TLS", () => {
+  test("replicate, renew leases for each other, and take in a new member by a snapshot", async () => {
+    const authority = await Authority.make();
+    const [m1, m2, m3] = [await placeOf("m1"), await placeOf("m2"), await placeOf("m3")];
+    const flagsOf = (name: string) => [
+      ...authority.memberFlags(name, ""),
+      ...authority.memberFlags(name, "peer-"),
+      ONLY_MEMBERS,
+      "--snapshot-count=1",
+      "--strict-reconfig-check=false",
+    ];
+    await using first = await startMember(m1, [...flagsOf("m1"), initialCluster([m1, m2])]);
+    await using second = await startMember(m2, [...flagsOf("m2"), initialCluster([m1, m2])]);
+    for (const member of [first, second]) await member.waitForLine(READY, PATIENCE);
+    const asRoot = authority.clientFlags("root");
+    assert.equal((await ctlAt(m1, asRoot)("put", "k", "v")).stdout, "OK\n");
+    const lease = (await ctlAt(m2, asRoot)("lease", "grant", "600")).stdout.split(" ")[1] ?? "";
+    for (const place of [m1, m2])
+      assert.match((await ctlAt(place, asRoot)("lease", "keep-alive", "--once", lease)).stdout, /TTL\(600\)/);
+
+    const added = await ctlAt(m1, asRoot)("member", "add", "m3", "--learner", `--peer-urls=${m3.peerUrl}`);
+    assert.equal(added.code, 0, added.stderr);
+    await using third = await startMember(m3, [
+      ...flagsOf("m3"),
+      initialCluster([m1, m2, m3]),
+      "--initial-cluster-state=existing",
+    ]);
+    await third.waitForLine(/snapshot/, PATIENCE);
+    await eventually(
+      async () => assert.equal((await ctlAt(m3, asRoot)("get", "k", "--consistency=s")).stdout, "k\nv\n"),
+      PATIENCE,
+    );
+  });
+
+  test("keep out the holder of an agent's certificate, and one that dials from another address", async () => {
+    const authority = await Authority.make();
+    await authority.openssl([
+      "req",
+      "-new",
+      "-key",
+      "root.key",
+      "-subj",
+      "/CN=logstore-member",
+      "-addext",
+      "subjectAltName=IP:192.0.2.7",
+      "-out",
+      "far.csr",
+    ]);
+    await authority.openssl([
+      "x509",
+      "-req",
+      "-in",
+      "far.csr",
+      "-CA",
+      "ca.pem",
+      "-CAkey",
+      "ca.key",
+      "-set_serial",
+      "7",
+      "-copy_extensions",
+      "copy",
+      "-out",
+      "far.pem",
+    ]);
+    const cases = [
+      [authority.pair("agents/web1"), "its certificate has the common name"],
+      [
+        { ...authority.pair("root"), cert: join(authority.folder, "far.pem") },
+        "it connects from 127.0.0.1, and its certificate is for IP Address:192.0.2.7",
+      ],
+    ] as const;
+    for (const [{ cert, key }, reason] of cases) {
+      const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+      const flagsOf = (name: string) => [
+        ...authority.memberFlags(name, ""),
+        ...authority.memberFlags(name, "peer-"),
+        ONLY_MEMBERS,
+        initialCluster([m1, m2]),
+      ];
+      await using first = await startMember(m1, flagsOf("m1"));
+      await using _second = await startMember(m2, [
+        ...flagsOf("m2"),
+        `--peer-client-cert-file=${cert}`,
+        `--peer-client-key-file=${key}`,
+      ]);
+      await first.waitForLine(reason, PATIENCE);
+    }
+  });
+
+  test("do not talk to a member of another authority, and say so", async () => {
+    const [ours, foreign] = await Promise.all([Authority.make(), Authority.make()]);
+    const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+    const flagsOf = (authority: Authority, name: string) => [
+      ...authority.memberFlags(name, ""),
+      ...authority.memberFlags(name, "peer-"),
+      initialCluster([m1, m2]),
+    ];
+    await using first = await startMember(m1, flagsOf(ours, "m1"));
+    await using _second = await startMember(m2, flagsOf(foreign, "m2"));
+    await first.waitForLine(
+      `Cannot connect to ${m2.peerUrl}: no trusted authority has signed its certificate`,
+      PATIENCE,
+    );
+    assert.doesNotMatch(first.output(), new RegExp(READY));
+  });
+
+  test("make their own certificates with --auto-tls, and keep them", async () => {
+    const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+    const flags = ["--auto-tls", "--peer-auto-tls", initialCluster([m1, m2])];
+    await using first = await startMember(m1, flags);
+    await using second = await startMember(m2, flags);
+    await second.waitForLine(READY, PATIENCE);
+    const certificate = join(m1.folder, "fixtures/client/cert.pem");
+    const made = readFileSync(certificate);
+    await first.stop();
+    await using again = await startMember(m1, flags);
+    await again.waitForLine(READY, PATIENCE);
+    assert.deepEqual(readFileSync(certificate), made);
+    assert.equal((await ctlAt(m1, [`--cacert=${certificate}`])("put", "k", "v")).stdout, "OK\n");
+  });
+});

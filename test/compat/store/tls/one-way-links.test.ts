@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually, freePort } from "../../../support/process.ts";
+import {
+  Authority,
+  ctlAt,
+  initialCluster,
+  placeOf,
+  startMember,
+} from "../../../unit/store/tls/tls-fixture.ts";
+
+const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
+
+test("members with TLS dial back, for messages and for the renewal of a lease", async () => {
+  const authority = await Authority.make();
+  const [m1, m2] = [await placeOf("m1"), await placeOf("m2")];
+  const flagsOf = (name: string) => [
+    ...authority.memberFlags(name, ""),
+    ...authority.memberFlags(name, "peer-"),
+    initialCluster([m1, m2]),
+  ];
+  await using first = await startMember(m1, flagsOf("m1"));
+  await using _hidden = await startMember(m2, [
+    ...flagsOf("m2"),
+    `--listen-peer-urls=https://127.0.0.1:${await freePort()}`,
+  ]);
+  await first.waitForLine("so it has dialled back", PATIENCE);
+  const ctl = (place: typeof m1, ...args: string[]) =>
+    eventually(async () => {
+      const { code, stdout, stderr } = await ctlAt(place, authority.clientFlags("root"))(...args);
+      assert.equal(code, 0, stderr);
+      return stdout;
+    }, PATIENCE);
+  const lease = (await ctl(m1, "lease", "grant", "600")).split(" ")[1] ?? "";
+  // Whichever leads, the other one has to ask it.
+  for (const place of [m1, m2])
+    assert.match(await ctl(place, "lease", "keep-alive", "--once", lease), /TTL\(600\)/);
+});

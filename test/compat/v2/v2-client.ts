@@ -1,0 +1,127 @@
+import { once } from "node:events";
+import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
+import { createInterface } from "node:readline";
+import { oldEtcdctl } from "../../support/old-etcd.ts";
+import { type RunResult, temporaryFolder } from "../../support/process.ts";
+import { type Logstore, startLogstore } from "../etcd/logstore.ts";
+
+export interface V2Node {
+  readonly key: string;
+  readonly value?: string;
+  readonly dir?: boolean;
+  readonly expiration?: string;
+  readonly ttl?: number;
+  readonly nodes?: readonly V2Node[];
+  readonly modifiedIndex: number;
+  readonly createdIndex: number;
+}
+
+/** An event or an error. A test reads the fields of the kind that it expects. */
+export interface V2Body {
+  readonly action: string;
+  readonly node: V2Node;
+  readonly prevNode?: V2Node;
+  readonly errorCode?: number;
+  readonly cause?: string;
+}
+
+export interface V2Answer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+  readonly body: V2Body;
+  /** X-Etcd-Index. */
+  readonly index: number;
+}
+
+export interface Ask {
+  readonly method: string;
+  /** With its query. It is sent as it stands. */
+  readonly path: string;
+  readonly form?: string;
+}
+
+/** A wait whose head has come. */
+export interface Waiter extends Disposable {
+  readonly status: number;
+  /** Those that have come so far. */
+  readonly events: readonly V2Body[];
+  readonly hasEnded: boolean;
+}
+
+const agent = new Agent({ keepAlive: true, timeout: 20_000 });
+
+export function startV2Store(args: readonly string[] = []): Promise<Logstore> {
+  return startLogstore({ folder: temporaryFolder("v2"), args: ["--enable-v2", ...args] });
+}
+
+/** The old etcdctl, with time enough for a busy machine. */
+export function v2ctl(endpoint: string, args: readonly string[]): Promise<RunResult> {
+  return oldEtcdctl(endpoint, ["--timeout=30s", "--total-timeout=30s", ...args]);
+}
+
+/** Asks one server. The `key` of a method is what follows /v2/keys. */
+export class V2Client {
+  readonly #endpoint: string;
+  readonly #login: string | undefined;
+
+  /** `login` is `name:password`. */
+  constructor(endpoint: string, login?: string) {
+    this.#endpoint = endpoint;
+    this.#login = login;
+  }
+
+  get(key: string): Promise<V2Answer> {
+    return this.ask({ method: "GET", path: `/v2/keys${key}` });
+  }
+
+  put(key: string, form = ""): Promise<V2Answer> {
+    return this.ask({ method: "PUT", path: `/v2/keys${key}`, form });
+  }
+
+  post(key: string, form = ""): Promise<V2Answer> {
+    return this.ask({ method: "POST", path: `/v2/keys${key}`, form });
+  }
+
+  delete(key: string): Promise<V2Answer> {
+    return this.ask({ method: "DELETE", path: `/v2/keys${key}` });
+  }
+
+  async ask(ask: Ask): Promise<V2Answer> {
+    const response = await this.#send(ask);
+    const text = Buffer.concat(await response.toArray()).toString();
+    const { statusCode: status = 0, headers } = response;
+    const body = headers["content-type"] === "application/json" && text !== "" ? JSON.parse(text) : {};
+    return { status, headers, text, body, index: Number(headers["x-etcd-index"]) };
+  }
+
+  /** `key` has its query, with `wait=true`. */
+  async wait(key: string): Promise<Waiter> {
+    const response = await this.#send({ method: "GET", path: `/v2/keys${key}` });
+    const events: V2Body[] = [];
+    const waiter = {
+      status: response.statusCode ?? 0,
+      events,
+      hasEnded: false,
+      [Symbol.dispose]: () => void response.destroy(),
+    };
+    const end = () => Object.assign(waiter, { hasEnded: true });
+    createInterface({ input: response })
+      .on("line", (line) => events.push(JSON.parse(line)))
+      .on("error", end)
+      .on("close", end);
+    return waiter;
+  }
+
+  async #send({ method, path, form }: Ask): Promise<IncomingMessage> {
+    const headers = form === undefined ? {} : { "content-type": "application/x-www-form-urlencoded" };
+    const sent = request(this.#endpoint, { method, path, headers, agent, auth: this.#login });
+    const [response] = await once(sent.end(form), "response");
+    return response;
+  }
+}
+
+/** Each event as `action key`. */
+export function summaryOf({ events }: Pick<Waiter, "events">): string[] {
+  return events.map(({ action, node }) => `${action} ${node.key}`);
+}

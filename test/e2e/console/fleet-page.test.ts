@@ -1,0 +1,229 @@
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import type { Locator, Page } from "playwright-core";
+import type { StatusTask } from "../../../conf/agent-status.ts";
+import type { FleetMessage } from "../../../console/protocol/fleet.ts";
+import { FrameReader } from "../../../console/web/shell/frames.ts";
+import { eventually } from "../../support/process.ts";
+import { Browser, DESKTOP, PHONE, type Tab } from "./harness/browser.ts";
+import { Harness, PATIENT } from "./harness/harness.ts";
+import type { SimulatedHosts } from "./harness/simulated-hosts.ts";
+
+const MARKUP = "<img src=x onerror=alert(1)>\u202e";
+const call = { signal: new AbortController().signal };
+
+// The tests are the steps of one visit: a store, a console and a browser for each would cost five times as much.
+const stack = new AsyncDisposableStack();
+let harness: Harness;
+let hosts: SimulatedHosts;
+let tab: Tab;
+let page: Page;
+
+before(async () => {
+  harness = stack.use(await Harness.start());
+  hosts = await harness.simulate(0);
+  tab = stack.use(await stack.use(await Browser.start()).open(harness.url));
+  page = tab.page;
+});
+after(() => stack.disposeAsync());
+
+const rowOf = (ip: string) => page.locator(`tr[data-key="${ip}"]`);
+const seenIn = async (part: Locator) => (await part.allInnerTexts()).join();
+const button = (name: string) => page.getByRole("button", { name, exact: true });
+const listed = (ips: readonly string[]) =>
+  eventually(async () => assert.deepEqual(await page.locator("tbody a").allTextContents(), ips), PATIENT);
+const focused = (ip: string) => rowOf(ip).locator("a:focus").waitFor();
+
+function task(more: Partial<StatusTask>): StatusTask[] {
+  return [
+    { path: "/var/log/web.log", topic: "web", state: "running", bytesBehind: 0, problems: [], ...more },
+  ];
+}
+
+/** Light and wide, then dark and narrow. */
+async function assertUsable(): Promise<void> {
+  await tab.assertAccessible();
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize(PHONE);
+  await tab.assertAccessible();
+  assert.equal(await page.evaluate("document.documentElement.scrollWidth"), PHONE.width);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(DESKTOP);
+}
+
+test("Fleet shows the worst hosts first, each with why and what to do", async () => {
+  await page.getByText("No agent has reported yet").waitFor();
+  for (const group of ["web", "db"]) await harness.put(`groups/${group}/collect_config`, []);
+  await hosts.add(5, { status: (at) => ({ groups: [at < 3 ? "web" : "db"], linesPerSecond: 1_000 }) });
+  await hosts.tell("10.0.0.5", { worst: task({ problems: [`Cannot open ${MARKUP}: EACCES`] }) });
+  const lag = { bytesBehind: 31e6 };
+  await hosts.tell("10.0.0.3", { totals: lag, worst: task({ ...lag, isHeldByRate: true }) });
+  await hosts.tell("10.0.0.4", { worst: task({ state: "waiting for file" }) });
+
+  await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1", "10.0.0.2"]);
+  assert.match(await seenIn(rowOf("10.0.0.3")), /Behind\s+Its rateLimit holds back 31 MB.*\s+Raise the/);
+  assert.ok((await seenIn(rowOf("10.0.0.5"))).includes("<img src=x onerror=alert(1)>\\u202e"));
+  await page.getByRole("img", { name: "Lines a second in the last minutes: peak 5,000" }).waitFor();
+});
+
+test("a host that had no key but its status turns red when it dies, and stays so after a reload", async () => {
+  await hosts.kill("10.0.0.2");
+  await page.getByRole("link", { name: "1 down" }).waitFor();
+  await page.reload();
+  await listed(["10.0.0.2", "10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
+  assert.match(await seenIn(rowOf("10.0.0.2")), /web-2\s+Down\s+No living agent/);
+  await assertUsable();
+});
+
+test("filters are in the address, and the counts follow them", async () => {
+  await page.getByLabel("Group", { exact: true }).selectOption("web");
+  await button("Behind 1").click();
+  await listed(["10.0.0.3"]);
+  assert.equal(new URL(page.url()).hash, "#/fleet?state=behind&group=web");
+  await button("All 3").waitFor();
+  await page.goBack();
+  await listed(["10.0.0.2", "10.0.0.3", "10.0.0.1"]);
+  await page.keyboard.press("/");
+  await page.keyboard.type("eacces");
+  await page.getByText("No host matches").waitFor();
+  await page.getByLabel("Group", { exact: true }).selectOption("");
+  await listed(["10.0.0.5"]);
+});
+
+test("a person forgets a host that is gone for good", async () => {
+  await page.getByRole("link", { name: "1 down" }).click();
+  await button("Forget 1 host").click();
+  await page.getByRole("link", { name: "Show all hosts" }).click();
+  await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
+});
+
+test("a real agent reports its rate while the page is open, also an idle one", async () => {
+  const agent = await harness.startAgent("10.9.9.9");
+  const file = `${agent.logs}/app.log`;
+  await page.getByText("Hosts report every 10 s while you look.").waitFor();
+  // Its first status has no rate, and an idle agent that nobody asks writes the next one in ten minutes.
+  await rowOf("10.9.9.9").locator(".rate").getByText("0").waitFor();
+  await harness.put("10.9.9.9/collect_config", [{ path: file, topic: "app" }]);
+  await eventually(async () => {
+    appendFileSync(file, "a line\n".repeat(10));
+    assert.match(await seenIn(rowOf("10.9.9.9").locator(".rate")), /[1-9]/);
+  }, PATIENT);
+  await agent[Symbol.asyncDispose]();
+  await rowOf("10.9.9.9").getByText("Down", { exact: true }).waitFor();
+});
+
+test("Store shows the member, and the page says when the store or the console is away", async () => {
+  await page.getByRole("link", { name: "Store" }).click();
+  await page.getByText("Healthy, no alarms").waitFor();
+  assert.match(await seenIn(page.getByRole("listitem")), /Leader\s+Up to date.* of 2\.1 GB/s);
+
+  await harness.store.kill();
+  const alert = page.getByRole("alert");
+  await alert.getByText("The store does not answer").waitFor();
+  await page.getByText("Member default does not answer").waitFor();
+  await assertUsable();
+  await page.getByRole("link", { name: "Fleet" }).click();
+  await rowOf("10.0.0.1").waitFor();
+
+  await harness.store.restart();
+  await alert.waitFor({ state: "detached" });
+  await eventually(() => hosts.tell("10.0.0.5", { worst: [] }), PATIENT);
+  await rowOf("10.0.0.5").getByText("Healthy").waitFor();
+
+  await harness.stopConsole();
+  await alert.getByText("The console does not answer").waitFor();
+  await harness.startConsole();
+  await alert.waitFor({ state: "detached" });
+});
+
+test("of 10,000 hosts the worst come first, few are drawn, and the keyboard reaches the last", async () => {
+  await page.goto("about:blank");
+  await hosts.add(9_995);
+  const last = hosts.ips.at(-1) ?? "";
+  await hosts.tell(last, { flags: ["checkpoints-not-written"] });
+  await eventually(async () => {
+    const { rows, counts, hasMore } = await firstMessage();
+    assert.deepEqual([rows.length, rows[1]?.id, counts.healthy, hasMore], [60, last, 9_996, true]);
+  }, PATIENT);
+  await hosts.tell(last, { flags: [] });
+
+  await page.goto(harness.url);
+  await page.locator('table[aria-rowcount="10001"]').waitFor();
+  await button("Failing 0").waitFor();
+  await button("Reported").focus();
+  await page.keyboard.press("Tab");
+  await page.keyboard.press("End");
+  await focused(last);
+  assert.equal(await rowOf(last).getAttribute("aria-rowindex"), "10001");
+  await rowOf(hosts.ips.at(-5) ?? "").waitFor();
+  assert.ok((await page.locator("tbody tr").count()) < 100);
+
+  // The stream ends and starts again, as it does for a tab that was hidden.
+  const place = await page.evaluate("scrollY");
+  const answer = page.waitForResponse(/api\/stream/);
+  await page.evaluate("stop()");
+  await answer;
+  await hosts.tell(last, { linesPerSecond: 777 });
+  await rowOf(last).getByText("777").waitFor();
+  assert.equal(await page.evaluate("scrollY"), place);
+
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { name: last }).waitFor();
+  const loss = {
+    path: "/var/log/nginx/access.log",
+    from: 0,
+    to: 9e6,
+    reason: "truncated below what was read",
+  };
+  await hosts.tell(last, { losses: [{ ...loss, at: "2020-01-02T03:04:05.678Z" }] });
+  await page.setViewportSize(PHONE);
+  const size = await page.getByRole("cell", { name: "9.0 MB" }).boundingBox();
+  assert.ok(size !== null && size.x + size.width <= PHONE.width);
+  await tab.screenshot("host-losses-phone", { fullPage: true });
+  await page.setViewportSize(DESKTOP);
+  await page.goBack();
+  await focused(last);
+  assert.equal(await page.evaluate("scrollY"), place);
+
+  await hosts.kill(last);
+  await rowOf(last).getByText("Down", { exact: true }).waitFor();
+  await focused(last);
+  await page.keyboard.press("ArrowDown");
+  await focused("10.9.9.9");
+});
+
+test("the page asks for a login as soon as the store has users, and tells a login what it may not see", async () => {
+  const { auth } = harness.client;
+  await hosts[Symbol.asyncDispose]();
+  await harness.client.delete(`${harness.prefix}/10.0.`, { prefix: true, ...call });
+  for (const user of ["root", "guest"]) await auth.userAdd(user, { password: `${user}-word`, ...call });
+  await auth.roleAdd("root", call);
+  await auth.userGrantRole({ user: "root", role: "root" }, call);
+  await auth.enable(call);
+  const logIn = async (user: string, password: string) => {
+    await page.getByLabel("User").fill(user);
+    await page.getByLabel("Password").fill(password);
+    await page.keyboard.press("Enter");
+  };
+
+  await logIn("guest", "wrong");
+  await page.getByText("The name or the password is wrong.").waitFor();
+  assert.equal(await page.getByRole("table").count(), 0);
+  await assertUsable();
+  await logIn("guest", "guest-word");
+  await page.getByText("You have no right to this").waitFor();
+  await button("Log out").click();
+  await logIn("root", "root-word");
+  await rowOf("10.9.9.9").waitFor();
+  await page.getByRole("banner").getByText("root").waitFor();
+});
+
+async function firstMessage(): Promise<FleetMessage> {
+  const { body } = await fetch(`${harness.url}/api/stream/fleet`);
+  const reader = new FrameReader();
+  for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? [])
+    for (const frame of reader.take(chunk))
+      if (frame.kind === "message" && frame.topic === "fleet") return frame.message as FleetMessage;
+  throw new Error("the stream has ended without the fleet");
+}

@@ -1,0 +1,142 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import path from "node:path";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { CHECKS } from "../../../logagent/cli/doctor/checks/finding.ts";
+import { startLogstore } from "../../support/harness.ts";
+import { sharedKafka, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { eventually, runBin } from "../../support/process.ts";
+import { Practice, RUN } from "./practice.ts";
+
+test("logagent doctor finds a missing list and topic, changes nothing, and passes when they are there", async () => {
+  await using store = await startLogstore();
+  const kafka = await sharedKafka();
+  const practice = new Practice(store.endpoint);
+  const topic = uniqueTopic("doctor");
+  practice.configure({ sink: { brokers: kafka.brokers } });
+
+  const empty = await practice.doctor();
+  empty.all("skipped", "sources", "topics", "open-files", "inotify");
+  writeFileSync(
+    path.join(practice.folder, "doctor-list.json"),
+    JSON.stringify([{ path: practice.log("app.log"), topic }]),
+  );
+  await practice.sh(empty.has("list", "failed", /no list/).commands, { EDITOR: "true" });
+
+  const state = () => practice.sh([`logctl --endpoints=${store.endpoint} get '' --prefix -w json`]);
+  const before = await state();
+  const missing = await practice.doctor();
+  assert.match(
+    missing.has("topics", "failed", /does not exist/).commands.join(),
+    /^kafka-topics.sh .* --create /,
+  );
+  assert.equal(await state(), before);
+  assert.match(await practice.logctl("lease", "list"), /found 0 leases/);
+  assert.ok(!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic));
+  assert.ok(!existsSync(practice.dataDir));
+
+  await kafka.createTopic(topic);
+  await using agent = await practice.startAgent();
+  await eventually(async () => assert.match(await state(), /"count":3/), RUN);
+  // Its first status may say that it still waits for the topic.
+  await eventually(async () => (await practice.doctor()).all("ok", "identity"), RUN);
+  const well = await practice.doctor();
+  well.has("agent", "ok", new RegExp(`runs as process ${agent.pid}$`));
+  well.all("ok", ...CHECKS.filter((check) => !["agent", "clock", "disk"].includes(check)));
+  well.has("clock", "ok", /of the clock of http:/);
+  well.has("topics", "ok", /may be written/);
+
+  const twin = new Practice(store.endpoint);
+  (await twin.doctor()).has("identity", "failed", new RegExp(`another agent .* process ${agent.pid} on `));
+
+  await practice.put([{ path: "/etc/passwd", topic }]);
+  const refused = await practice.doctor();
+  refused.has(
+    "list",
+    "failed",
+    /refuses \/logagent\/web1\/collect_config: .*allow.*last good list \(1 entry\)/,
+  );
+  refused.all("ok", "sources", "topics");
+
+  // The file allows the path now, and the agent has not read the file again.
+  assert.match(refused.has("list", "failed").advice ?? "", /add it to allow:/);
+  await eventually(
+    async () => assert.match(await practice.logctl("get", "/logagent/web1/status"), /"failed"/),
+    RUN,
+  );
+  practice.configure({ sink: { brokers: kafka.brokers }, allow: ["/etc/passwd"] });
+  const stale = await practice.doctor();
+  stale.all("ok", "list");
+  stale.has("identity", "failed", /the running agent has refused .*allow/);
+});
+
+test("logagent doctor does not pass an empty list, compressed files, or a config that rpm has put aside", async () => {
+  await using store = await startLogstore();
+  const practice = new Practice(store.endpoint);
+  await practice.put([]);
+  writeFileSync(`${practice.configFile}.rpmsave`, "ip: web2\n");
+  const empty = await practice.doctor();
+  empty.has("sources", "warning", /nothing is shipped/);
+  empty.has("config", "warning", /agent\.yaml\.rpmsave/);
+
+  writeFileSync(practice.log("app.log.1.gz"), gzipSync("a line\n"));
+  writeFileSync(practice.log("web.log"), "");
+  writeFileSync(practice.log("web.log.1.gz"), gzipSync("a line\n"));
+  await practice.put(["app", "web"].map((topic) => ({ path: `${practice.logs}/${topic}*`, topic })));
+  const packed = await practice.doctor();
+  packed.has("sources", "warning", /app\*: only compressed files/);
+  packed.has("sources", "ok", /web\*: 2 files/);
+});
+
+test("logagent doctor mends a login by the commands that it prints, and prints no password", async () => {
+  await using store = await startLogstore();
+  const practice = new Practice(store.endpoint);
+  const root = { types: "of-root" };
+  await practice.put([]);
+  await practice.logctl("user", "add", "root:of-root");
+  await practice.logctl("user", "add", "web:a-good-secret");
+  await practice.logctl("auth", "enable");
+
+  practice.configure({ store: { username: "web", password: "a-wrong-secret" } });
+  const wrong = await practice.doctor();
+  wrong.has("login", "failed", /refuses user web/);
+  wrong.all("ok", "store");
+  wrong.all("skipped", "list", "identity");
+
+  practice.configure({ store: { username: "web", password: "a-good-secret" } });
+  const bare = await practice.doctor();
+  await practice.sh(bare.has("login", "failed", /user web may not read .* and 4 more/).commands, root);
+  const mended = await practice.doctor();
+  mended.all("ok", "login", "list", "identity");
+
+  const revoke = "role revoke-permission logagent-web1 /logagent/web1/status";
+  await practice.logctl("--user=root:of-root", ...revoke.split(" "));
+  (await practice.doctor()).has("login", "failed", /may not write \/logagent\/web1\/status$/);
+
+  writeFileSync(practice.configFile, 'store:\n  password: "a-torn-secret\n  username: [web\n');
+  const torn = await practice.doctor();
+  torn.all("failed", "config");
+  torn.all("skipped", "data", "store", "login", "sink", "disk");
+  for (const report of [wrong, bare, mended, torn]) assert.doesNotMatch(report.printed, /-secret/);
+});
+
+test("logagent doctor ends when the servers are silent, and passes nothing that needs them", async () => {
+  await using silent = createServer((socket) => socket.on("error", () => undefined).resume());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const practice = new Practice(`http://${address}`);
+  practice.configure({ sink: { brokers: [address] } });
+  const report = await practice.doctor("--timeout", "2");
+  report.has("store", "failed", /no answer|no connection/);
+  report.has("sink", "failed", /no answer within 2 s/);
+  report.all("skipped", "login", "list", "identity", "sources", "topics");
+});
+
+test("logagent doctor ends with 2 for wrong usage, and the manual names each of its checks", async () => {
+  assert.equal((await runBin("logagent", ["doctor", "--timeout", "soon"])).code, 2);
+  const manual = readFileSync(path.join(import.meta.dirname, "../../../docs/operations/doctor.md"), "utf8");
+  for (const check of CHECKS) assert.ok(manual.includes(`| \`${check}\` |`), check);
+});

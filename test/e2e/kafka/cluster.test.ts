@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import path from "node:path";
+import { after, before, beforeEach, suite, test } from "node:test";
+import { consumeAll } from "../../support/consume.ts";
+import {
+  type HarnessAgent,
+  openClient,
+  putConfig,
+  startAgent,
+  startLogstore,
+} from "../../support/harness.ts";
+import { withAdmin } from "../../support/kafka.ts";
+import { type KafkaCluster, startKafkaCluster } from "../../support/kafka-cluster.ts";
+import type { ClusterBroker } from "../../support/kafka-cluster-broker.ts";
+import { eventually } from "../../support/process.ts";
+
+const PATIENCE = { timeoutMs: 60_000, intervalMs: 250 };
+/** Paths are random. So many files leave one of four partitions empty in fewer than one of ten million runs. */
+const FILES = 64;
+
+/** A line of the second test: its file, its number in that file, and where and when the broker stored it. */
+interface Arrival {
+  readonly file: number;
+  readonly round: number;
+  readonly partition: number;
+  readonly storedMs: number;
+}
+
+suite("an agent that ships to three brokers", () => {
+  let cluster: KafkaCluster;
+  before(async () => {
+    cluster = await startKafkaCluster();
+    // The readers' groups live on the broker that no test cuts off.
+    await cluster.createTopic("__consumer_offsets", { replicas: [[3]] });
+  });
+  beforeEach(async () => {
+    for (const broker of cluster.brokers) broker.heal();
+    await cluster.settled();
+  });
+  after(() => cluster?.[Symbol.asyncDispose]());
+
+  test("finds the new leader while the old one is cut off from its controller and goes on answering", async () => {
+    const [old, , witness] = cluster.brokers;
+    const topic = "cut-off";
+    await cluster.createTopic(topic, { replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "2" } });
+    await using stack = new AsyncDisposableStack();
+    const agent = await startShipping(stack, old, topic);
+    const file = path.join(agent.logs, "a.log");
+    const arrived = (lines: readonly string[]): Promise<void> =>
+      shipped(agent, async () => {
+        const records = await consumeAll({ brokers: [witness.directAddress], topic });
+        assert.deepEqual(
+          records.map(({ value }) => value.toString()),
+          lines,
+        );
+      });
+    appendFileSync(file, "before\n");
+    await arrived(["before"]);
+
+    old.cutFromCluster();
+    appendFileSync(file, "cut off\n");
+    await eventually(async () => assert.ok(!(await brokersKnownTo(witness)).includes(old.id)), PATIENCE);
+    appendFileSync(file, "deposed\n");
+    await arrived(["before", "cut off", "deposed"]);
+    assert.ok((await brokersKnownTo(old)).includes(old.id), "The old leader has heard from its controller");
+  });
+
+  test("holds back only the files of a broker that is away when partitions are added", async () => {
+    const [, away, staying] = cluster.brokers;
+    const brokers = [staying.directAddress];
+    const topic = "growing";
+    await cluster.createTopic(topic, {
+      replicas: [[staying.id], [away.id]],
+      configs: { "message.timestamp.type": "LogAppendTime" },
+    });
+    await using stack = new AsyncDisposableStack();
+    const agent = await startShipping(stack, staying, topic);
+    let rounds = 0;
+    const writeRound = (): void => {
+      for (let file = 0; file < FILES; file++)
+        appendFileSync(path.join(agent.logs, `${file}.log`), `${file} ${rounds}\n`);
+      rounds += 1;
+    };
+    const all = async (): Promise<Arrival[]> => {
+      const records = await consumeAll({ brokers, topic });
+      assert.equal(records.length, FILES * rounds);
+      return records.map(({ value, partition, timestampMs }) => {
+        const [file = -1, round = -1] = value.toString().split(" ").map(Number);
+        return { file, round, partition, storedMs: timestampMs };
+      });
+    };
+    writeRound();
+    const free = (await shipped(agent, all)).filter(({ partition }) => partition === 0).length;
+
+    // The broker is away for the agent only. kafkajs counts no topic that has a partition without a leader.
+    away.cutFromClients("break");
+    const freeArrived = async (): Promise<void> => {
+      const [first = 0, , third = 0] = await recordCounts(brokers, topic);
+      assert.equal(first + third, free * rounds);
+    };
+    writeRound();
+    await shipped(agent, freeArrived);
+    // The count doubles, so files move from partition 0 to 2, and from partition 1 to 3.
+    const topicPartitions = [{ topic, count: 4, assignments: [[staying.id], [staying.id]] }];
+    await withAdmin(brokers, (admin) => admin.createPartitions({ topicPartitions }));
+    await shipped(agent, async () => {
+      writeRound();
+      assert.ok((await recordCounts(brokers, topic))[2], "No file has moved to a new partition");
+    });
+    await shipped(agent, freeArrived);
+
+    away.heal();
+    const stored = (await shipped(agent, all)).sort((a, b) => a.storedMs - b.storedMs);
+    const inOrder = Array.from({ length: rounds }, (_, round) => round);
+    for (const lines of Map.groupBy(stored, ({ file }) => file).values()) {
+      assert.deepEqual(
+        lines.map(({ round }) => round),
+        inOrder,
+      );
+    }
+  });
+});
+
+/** The agent starts from one broker, and ships all of its files to one topic. */
+async function startShipping(
+  stack: AsyncDisposableStack,
+  broker: ClusterBroker,
+  topic: string,
+): Promise<HarnessAgent> {
+  const { endpoint } = stack.use(await startLogstore());
+  const agent = stack.use(await startAgent({ endpoint, sink: { type: "kafka", brokers: [broker.address] } }));
+  await putConfig(stack.use(openClient(endpoint)), agent, [{ path: path.join(agent.logs, "*.log"), topic }]);
+  return agent;
+}
+
+/** Waits until the assertion holds. A failure comes with the end of the agent's log. */
+function shipped<T>(agent: HarnessAgent, assertion: () => Promise<T>): Promise<T> {
+  return eventually(assertion, PATIENCE).catch((cause: unknown) => {
+    throw new Error(
+      `The lines have not arrived. The agent said:\n${agent.running().output().slice(-3_000)}`,
+      { cause },
+    );
+  });
+}
+
+async function brokersKnownTo(broker: ClusterBroker): Promise<number[]> {
+  const { brokers } = await broker.ask((admin) => admin.describeCluster());
+  return brokers.map(({ nodeId }) => nodeId);
+}
+
+/** The index is the partition. */
+async function recordCounts(brokers: readonly string[], topic: string): Promise<number[]> {
+  const offsets = await withAdmin(brokers, (admin) => admin.fetchTopicOffsets(topic));
+  return offsets.sort((a, b) => a.partition - b.partition).map(({ high }) => Number(high));
+}

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Batch } from "../../../logagent/outputs/destination.ts";
+import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import type { SinkOptions } from "../../../logagent/outputs/options.ts";
+import type { Producer, TransactionLogOptions } from "../../../logagent/outputs/transaction-log.ts";
+import { consumeAll } from "../../support/consume.ts";
+import { createTopic, uniqueTopic } from "../../support/kafka.ts";
+import { eventually } from "../../support/process.ts";
+import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
+import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
+
+export const soon = () => ({ signal: AbortSignal.timeout(120_000) });
+const PATIENCE = { timeoutMs: 120_000 };
+
+/** A topic for lines, and a transactional id with its positions topic. */
+export class TransactionFixture implements AsyncDisposable {
+  readonly topic = uniqueTopic("lines");
+  readonly options: TransactionLogOptions = {
+    id: uniqueTopic("id"),
+    positionsTopic: uniqueTopic("positions"),
+    timeoutMs: 120_000,
+  };
+  readonly brokers: readonly string[];
+  readonly log: KafkaTransactionLog;
+  readonly #logs: KafkaTransactionLog[] = [];
+
+  private constructor(brokers: readonly string[]) {
+    this.brokers = brokers;
+    this.log = this.newLog();
+  }
+
+  static async start(brokers: readonly string[]): Promise<TransactionFixture> {
+    const fixture = new TransactionFixture(brokers);
+    await createTopic(brokers, fixture.topic, { configs: { "max.message.bytes": "10000" } });
+    return fixture;
+  }
+
+  /** Another agent. It has the same id unless it is given one. */
+  newLog(more: Partial<TransactionLogOptions> = {}, sink: Partial<SinkOptions> = {}): KafkaTransactionLog {
+    const kafka = sinkOptions({ brokers: this.brokers, compression: "none", ...sink });
+    const log = new KafkaTransactionLog(kafka, { ...this.options, ...more }, testDeps());
+    this.#logs.push(log);
+    return log;
+  }
+
+  fence(log = this.log): Promise<Producer> {
+    return eventually(() => log.fence(soon()), PATIENCE);
+  }
+
+  /** Sends each line in a batch of its own, and the last one as the position `key`. It resolves with the errors. */
+  async write(producer: Producer, lines: readonly string[], key = "a/file"): Promise<unknown[]> {
+    const batches = await Promise.all(lines.map((line) => this.batchOf(line)));
+    const results = await Promise.allSettled([
+      ...batches.map((batch) => producer.send({ topic: this.topic, partition: 0 }, batch)),
+      producer.put([{ key: Buffer.from(key), value: Buffer.from(lines.at(-1) ?? "") }]),
+    ]);
+    return results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+  }
+
+  async commit(producer: Producer, lines: readonly string[], key?: string): Promise<void> {
+    assert.deepEqual((await this.write(producer, lines, key)).map(errorMessage), []);
+    await producer.commit(soon());
+  }
+
+  async batchOf(line: string): Promise<Batch> {
+    const batch = this.log.newBatch({ name: this.topic, partitions: 1, batchBytesMax: 10_000, warnings: [] });
+    batch.append(new RecordedFile("file").next(this.topic, [line]), { first: 0, lineOverheadBytes: 0 });
+    await batch.prepare();
+    return batch;
+  }
+
+  async positions(log = this.log): Promise<Record<string, string>> {
+    const found = await eventually(() => log.read(Buffer.from("a/"), soon()), PATIENCE);
+    return Object.fromEntries(found.map(({ key, value }) => [String(key), String(value)]));
+  }
+
+  /** A `read_committed` consumer of kafkajs sees these lines, up to the last of them. */
+  async assertLines(lines: readonly string[]): Promise<void> {
+    const records = await consumeAll({
+      brokers: this.brokers,
+      topic: this.topic,
+      until: (all) => all.some(({ value }) => String(value) === lines.at(-1)),
+      ...PATIENCE,
+    });
+    assert.deepEqual(
+      records.map(({ value }) => String(value)),
+      lines,
+    );
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#logs.map((log) => log.close()));
+  }
+}

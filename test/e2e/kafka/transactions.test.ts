@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { KafkaConnection } from "../../../logagent/outputs/kafka/connection/connection.ts";
+import { CODES } from "../../../logagent/outputs/kafka/outcomes.ts";
+import type { Api } from "../../../logagent/outputs/kafka/protocol/api.ts";
+import { ProducerLost } from "../../../logagent/outputs/transaction-log.ts";
+import { sharedKafka, withAdmin } from "../../support/kafka.ts";
+import { eventually } from "../../support/process.ts";
+import { intercept, transactionContract } from "./transaction-contract.ts";
+import { soon, TransactionFixture } from "./transaction-fixture.ts";
+
+const { versionOf } = KafkaConnection.prototype;
+const brokers = async () => (await sharedKafka()).brokers;
+
+suite("KafkaTransactionLog with transaction version 2", () => {
+  transactionContract(brokers, { isVersion2: true });
+});
+
+suite("KafkaTransactionLog with the requests of Kafka 3.9", () => {
+  transactionContract(
+    (t) => {
+      t.mock.method(
+        KafkaConnection.prototype,
+        "versionOf",
+        function (this: KafkaConnection, api: Api<never, unknown>) {
+          const isTooNew = api.name === "EndTxn" && api.versions.min > 4;
+          return versionOf.call(this, isTooNew ? { ...api, key: -1 } : api);
+        },
+      );
+      return brokers();
+    },
+    { isVersion2: false },
+  );
+});
+
+suite("KafkaTransactionLog", () => {
+  test("reads its commits behind the open transaction of another agent", async (t) => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    const ours = await fixture.fence();
+    const other = await fixture.fence(fixture.newLog({ id: `${fixture.options.id}-other` }));
+    await fixture.write(other, ["open"], "b/file");
+    await fixture.commit(ours, ["hidden"]);
+    let fetches = 0;
+    intercept(t, async (api, _body, send) => {
+      if (api.name === "Fetch" && ++fetches === 3) await other.abort(soon());
+      return await send();
+    });
+    assert.deepEqual(await fixture.positions(), { "a/file": "hidden" });
+  });
+
+  test("reads more positions than one batch or one answer holds, also if the broker compresses them", async () => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    const { positionsTopic } = fixture.options;
+    const configs = {
+      "cleanup.policy": "compact",
+      "compression.type": "zstd",
+      "max.message.bytes": "100000",
+    };
+    await (await sharedKafka()).createTopic(positionsTopic, { configs });
+    const producer = await fixture.fence();
+    const value = () => Buffer.from(crypto.getRandomValues(new Uint8Array(1_000)));
+    const records = Array.from({ length: 2_500 }, (_, at) => ({
+      key: Buffer.from(`a/${at}`),
+      value: value(),
+    }));
+    await producer.put(records);
+    await producer.commit(soon());
+    assert.deepEqual(await fixture.log.read(Buffer.from("a/"), soon()), records);
+  });
+
+  test("does not read from a leader whose log ends before the fencing", async (t) => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    await fixture.fence();
+    intercept(t, async (api, _body, send) =>
+      api.name === "ListOffsets" ? { errorCode: 0, offset: 0 } : send(),
+    );
+    await assert.rejects(fixture.log.read(Buffer.from("a/"), soon()), /ends at offset 0, expected 1 or more/);
+  });
+
+  test("looks for a coordinator that has moved", async (t) => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    const producer = await fixture.fence();
+    const codes = [CODES.NOT_COORDINATOR, CODES.COORDINATOR_LOAD_IN_PROGRESS];
+    let searches = 0;
+    intercept(t, async (api, body, send) => {
+      if (api.name === "FindCoordinator") searches += 1;
+      return body.isCommit === true && codes.length > 0 ? { errorCode: codes.shift() } : send();
+    });
+    await fixture.commit(producer, ["one"]);
+    assert.equal(searches, 2);
+    assert.deepEqual(await fixture.positions(), { "a/file": "one" });
+  });
+
+  test("takes a new producer id when EndTxn returns epoch 32767 (KAFKA-20090)", async (t) => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    const producer = await fixture.fence();
+    await fixture.write(producer, ["aborted"]);
+    let isFirst = true;
+    intercept(t, async (api, _body, send) => {
+      const response = await send();
+      const { errorCode, next } = response as { errorCode?: number; next?: object };
+      if (api.name !== "EndTxn" || errorCode !== CODES.NONE || !isFirst) return response;
+      isFirst = false;
+      return { errorCode, next: { ...next, epoch: 32_767 } };
+    });
+    await assert.rejects(producer.abort(soon()), { code: "EPOCH_EXHAUSTED" });
+    assert.ok(
+      (await fixture.write(producer, ["never sent"])).every((error) => error instanceof ProducerLost),
+    );
+    await fixture.commit(await fixture.fence(), ["one"]);
+    await fixture.assertLines(["one"]);
+  });
+
+  test("names the cure for a cluster that can't make its transaction log", async (t) => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    intercept(t, async (api, _body, send) =>
+      api.name === "FindCoordinator" ? { errorCode: CODES.COORDINATOR_NOT_AVAILABLE } : send(),
+    );
+    await assert.rejects(fixture.log.fence(soon()), /needs a lower transaction.state.log.replication.factor/);
+  });
+
+  test("loses its session with the positions topic, and creates that again", async () => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    const producer = await fixture.fence();
+    await withAdmin(fixture.brokers, async (admin) => {
+      await admin.deleteTopics({ topics: [fixture.options.positionsTopic] });
+      await eventually(async () =>
+        assert.ok(!(await admin.listTopics()).includes(fixture.options.positionsTopic)),
+      );
+    });
+    const [error] = await fixture.write(producer, ["lost"]);
+    assert.ok(error instanceof ProducerLost);
+    assert.match(error.message, /positions topic .* was deleted/);
+    assert.deepEqual(await fixture.positions(), {});
+    await fixture.commit(await fixture.fence(), ["one"]);
+    await fixture.assertLines(["one"]);
+  });
+
+  test("names the cure for a timeout above the maximum, and for a topic that would lose positions", async () => {
+    await using fixture = await TransactionFixture.start(await brokers());
+    await eventually(() =>
+      assert.rejects(fixture.newLog({ timeoutMs: 3_600_000 }).fence(soon()), {
+        remedy: "wait",
+        message: /timeoutMs is 3600000, which is above the brokers' transaction.max.timeout.ms/,
+      }),
+    );
+    for (const [configs, message] of [
+      [{}, /cleanup.policy is delete, .*--add-config=cleanup.policy=compact$/],
+      [{ "cleanup.policy": "compact,delete" }, /cleanup.policy is compact,delete, expected compact alone/],
+      [{ "cleanup.policy": "compact", "compression.type": "lz4" }, /--add-config=compression.type=producer$/],
+    ] as const) {
+      const positionsTopic = `${fixture.topic}-${Object.values(configs).join().length}`;
+      await (await sharedKafka()).createTopic(positionsTopic, { configs });
+      await assert.rejects(fixture.newLog({ positionsTopic }).fence(soon()), { remedy: "wait", message });
+    }
+  });
+});

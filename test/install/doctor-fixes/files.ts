@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { escapeGlob } from "../../../base/glob.ts";
+import { Practice } from "../../e2e/doctor/practice.ts";
+import { startLogstore } from "../../support/harness.ts";
+import { must } from "../../support/namespace.ts";
+
+const AS_NOBODY = ["--user", "nobody"];
+
+export function fileCures(): void {
+  suite("files, for another user", () => {
+    test("a closed config, a closed folder with an odd name, and a link into one", async () => {
+      await using store = await startLogstore();
+      const practice = new Practice(store.endpoint);
+      const odd = "it's $(touch hit) `touch hit`; a\nb";
+      const log = practice.log(`outer/${odd}/app.log`, 0o640);
+      const target = practice.log("hidden/real.txt", 0o600);
+      for (const folder of [path.dirname(log), path.join(practice.logs, "outer"), path.dirname(target)])
+        chmodSync(folder, 0o700);
+      symlinkSync(target, path.join(practice.logs, "link.log"));
+      const patterns = [`${escapeGlob(practice.logs)}/outer/*/*.log`, `${practice.logs}/link.log`];
+      await practice.put(patterns.map((one) => ({ path: one, topic: "app" })));
+      chmodSync(practice.configFile, 0o600);
+
+      (await practice.doctor()).all("ok", "config", "sources");
+      await practice.sh(
+        (await practice.doctor(...AS_NOBODY)).has("config", "failed", /user nobody may not read/).commands,
+      );
+      const closed = await practice.doctor(...AS_NOBODY);
+      await practice.sh(
+        closed.has("data", "failed", /is not there, and user nobody may not make it/).commands,
+      );
+      await practice.sh(
+        closed.has("sources", "failed", /outer: it has owner root:root and mode 0700/).commands,
+      );
+      await practice.sh(closed.has("sources", "failed", /link.log: .*hidden has owner/).commands);
+      // Nobody could see what lay behind the first folder.
+      await practice.sh((await practice.doctor(...AS_NOBODY)).has("sources", "failed", /touch hit/).commands);
+      practice.log(`outer/${odd}/rotated-in.log`, 0o640);
+      const mended = await practice.doctor(...AS_NOBODY);
+      mended.all("ok", "config", "data", "sources");
+      mended.has("sources", "ok", /2 files/);
+      assert.ok(!existsSync(path.join(practice.folder, "hit")));
+      assert.deepEqual(readdirSync(practice.dataDir), []);
+    });
+
+    test("a data folder that an agent has used as root, a damaged file in it, and a full disk", async () => {
+      await using store = await startLogstore();
+      const practice = new Practice(store.endpoint);
+      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
+      mkdirSync(practice.dataDir);
+      must("mount", "-t", "tmpfs", "-o", "size=2m,mode=0700", "none", practice.dataDir);
+      using _mount = { [Symbol.dispose]: () => must("umount", practice.dataDir) };
+      await (await practice.startAgent()).stop();
+      await practice.sh(
+        (await practice.doctor(...AS_NOBODY)).has("data", "failed", /may not write/).commands,
+      );
+      await practice.sh(
+        (await practice.doctor(...AS_NOBODY)).has("data", "failed", /may not read and write/).commands,
+      );
+      writeFileSync(path.join(practice.dataDir, "last-good.json"), "{");
+      writeFileSync(path.join(practice.dataDir, "ballast"), Buffer.alloc(1500 * 1024));
+      const full = await practice.doctor(...AS_NOBODY);
+      assert.match(await practice.sh(full.has("disk", "failed").commands), /1\.\dM/);
+      await practice.sh(full.has("data", "warning", /last-good.json/).commands);
+      (await practice.doctor(...AS_NOBODY)).all("ok", "data");
+    });
+
+    test("a file that hangs whoever opens it", async () => {
+      const practice = new Practice("http://127.0.0.1:1");
+      const ca = path.join(practice.folder, "ca.pem");
+      must("mkfifo", ca);
+      practice.configure({ store: { tls: { ca } } });
+      const report = await practice.doctor("--timeout", "2");
+      report.has("agent", "failed", /not finished: no answer within 30 s/);
+      report.all("skipped", "config", "store", "sources");
+    });
+
+    test("an agent in a container of its own", async () => {
+      await using store = await startLogstore();
+      const practice = new Practice(store.endpoint);
+      await practice.put([]);
+      const agent = await practice.startAgent(["unshare", "--pid", "--kill-child", "--mount-proc"]);
+      await using _end = { [Symbol.asyncDispose]: async () => void (await agent.kill()) };
+      const report = await practice.doctor();
+      report.has("agent", "failed", /cannot be seen from here/);
+      report.all("skipped", "data");
+      const inside = "nsenter --pid=/proc/%/ns/pid_for_children --mount=/proc/%/ns/mnt".replaceAll(
+        "%",
+        `${agent.pid}`,
+      );
+      assert.match(
+        await practice.sh([`${inside} logagent doctor --timeout 60 --config ${practice.configFile}`]),
+        /^ok +agent +runs as process 1$/m,
+      );
+    });
+
+    test("an agent that a signal has stopped, and a file that was edited since its start", async () => {
+      await using store = await startLogstore();
+      const practice = new Practice(store.endpoint);
+      await practice.put([]);
+      await using agent = await practice.startAgent();
+      process.kill(agent.pid, "SIGSTOP");
+      await practice.sh((await practice.doctor()).has("agent", "failed", /stopped/).commands);
+      practice.configure({ logLevel: "debug" });
+      const report = await practice.doctor();
+      report.has("agent", "ok", /runs as/);
+      report.has("agent", "warning", /changed since the agent started/);
+      await agent.kill();
+      (await practice.doctor()).all("ok", "identity");
+    });
+  });
+}

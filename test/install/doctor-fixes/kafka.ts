@@ -1,0 +1,177 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { Practice, RUN } from "../../e2e/doctor/practice.ts";
+import { Certificates } from "../../support/certificates.ts";
+import { ensureKafka } from "../../support/deps/programs.js";
+import { startLogstore } from "../../support/harness.ts";
+import { startKafka } from "../../support/kafka.ts";
+import { startKafkaCluster } from "../../support/kafka-cluster.ts";
+import { QUICK_JVM, writeProperties } from "../../support/kafka-node.ts";
+import { startOldestKafka } from "../../support/oldest-kafka.ts";
+import { eventually, freePort } from "../../support/process.ts";
+
+/** The classes behind Kafka's scripts. */
+const TOOLS = {
+  "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
+  "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
+  "kafka-configs.sh": "kafka.admin.ConfigCommand",
+};
+const PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+
+export function kafkaCures(): void {
+  suite("Kafka", () => {
+    test("with TLS, SASL and rights: the login, the topic, the right to write, the advertised address, the cluster", async () => {
+      await using store = await startLogstore();
+      const practice = await practiceWithTools(store.endpoint);
+      const { kafka, sink, astray } = await startGuardedKafka(practice);
+      await using _kafka = kafka;
+      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
+      const withSink = (change: object = {}) => {
+        practice.configure({ sink: { ...sink, ...change } });
+        return practice.doctor();
+      };
+      const adviceFor = async (change: object) => {
+        const report = await withSink(change);
+        report.all("skipped", "topics");
+        assert.doesNotMatch(report.printed, /-secret/);
+        return report.has("sink", "failed").advice ?? "";
+      };
+      assert.match(await adviceFor({ tls: {} }), /sink.tls.enabled/);
+      assert.match(await adviceFor({ tls: { enabled: true } }), /Set sink.tls.ca/);
+      assert.match(await adviceFor({ sasl: {} }), /Set sink.sasl.mechanism/);
+      assert.match(
+        await adviceFor({ sasl: { ...sink.sasl, mechanism: "scram-sha-256" } }),
+        /Set sink.sasl.mechanism/,
+      );
+      assert.match(
+        await adviceFor({ sasl: { ...sink.sasl, password: "a-wrong-secret" } }),
+        /Correct the login/,
+      );
+
+      const cure = async (text: RegExp) =>
+        practice.sh(
+          (await eventually(async () => (await withSink()).has("topics", "failed", text), RUN)).commands,
+        );
+      await cure(/User:web has no right/);
+      await cure(/does not exist/);
+      const admin = `--bootstrap-server=${kafka.brokers} --topic=app`;
+      await practice.sh([
+        `kafka-acls.sh ${admin} --add --allow-principal=User:web --operation=Describe --operation=DescribeConfigs`,
+        `kafka-acls.sh ${admin} --remove --force --allow-principal=User:web --operation=Write`,
+        `kafka-configs.sh ${admin} --alter --add-config=cleanup.policy=compact`,
+      ]);
+      await cure(/User:web may not write/);
+      await cure(/compacted/);
+      await eventually(async () => (await withSink()).all("ok", "sink", "topics", "certificates"), RUN);
+
+      const misled = await withSink({ brokers: [astray], tls: {}, sasl: {} });
+      misled.has("sink", "failed", /the address that it advertises.*ECONNREFUSED/);
+      misled.has("topics", "failed", /leader of partition 0 cannot be reached/);
+
+      mkdirSync(practice.dataDir);
+      const pin = { version: 1, clusterId: "another", brokers: sink.brokers };
+      writeFileSync(path.join(practice.dataDir, "kafka-cluster.json"), JSON.stringify(pin));
+      await practice.sh((await withSink()).has("sink", "failed", /expected another/).commands);
+      (await withSink()).all("ok", "sink");
+    });
+
+    test("Kafka 2.1, which tells no rights", async () => {
+      await using store = await startLogstore();
+      await using kafka = await startOldestKafka();
+      const practice = new Practice(store.endpoint);
+      await kafka.createTopic("app");
+      await practice.put([{ path: practice.log("app.log"), topic: "app" }]);
+      practice.configure({ sink: { brokers: kafka.brokers } });
+      const report = await practice.doctor();
+      report.has("topics", "ok", /app: 1 partition with a leader, 1 replica$/);
+      report.has("topics", "skipped", /the right to write app/);
+    });
+
+    test("three brokers, of which one dies", async () => {
+      await using store = await startLogstore();
+      await using cluster = await startKafkaCluster();
+      const practice = await practiceWithTools(store.endpoint);
+      await cluster.createTopic("alone", { replicas: [[1], [3]] });
+      await cluster.createTopic("strict", { replicas: [[1, 3]], configs: { "min.insync.replicas": "2" } });
+      await cluster.createTopic("spare", { replicas: [[1, 2, 3]], configs: { "min.insync.replicas": "2" } });
+      await practice.put(
+        ["alone", "strict", "spare"].map((topic) => ({ path: practice.log(`${topic}.log`), topic })),
+      );
+      practice.configure({ sink: { brokers: [cluster.brokers[0].bootstrapAddress] } });
+      await cluster.settled();
+      const well = await practice.doctor();
+      well.all("ok", "sink", "topics");
+      for (const id of [1, 2, 3]) well.has("sink", "ok", new RegExp(`broker ${id} at`));
+      await cluster.brokers[2].kill();
+      const shown = await eventually(async () => {
+        const report = await practice.doctor();
+        report.has("topics", "failed", /strict: fewer replicas of partition 0 are in sync/);
+        report.has("topics", "warning", /spare: a replica of partition 0 is not in sync/);
+        return report.has("topics", "failed", /alone: no leader for partition 1$/);
+      }, RUN);
+      assert.match(await practice.sh(shown.commands), /Leader: none/);
+    });
+  });
+}
+
+async function practiceWithTools(endpoint: string): Promise<Practice> {
+  const practice = new Practice(endpoint);
+  const part = await ensureKafka();
+  assert.equal(part.kind, "jars");
+  for (const [name, main] of Object.entries(TOOLS))
+    practice.addProgram(name, ["java", ...QUICK_JVM, "-cp", `${part.folder}/*`, main]);
+  return practice;
+}
+
+/** `astray` is a port whose listener advertises an address at which nobody listens. */
+async function startGuardedKafka({ folder }: Practice) {
+  const certificates = new Certificates(folder);
+  const own = certificates.sign("broker");
+  const keystore = path.join(folder, "keystore.pem");
+  writeFileSync(keystore, readFileSync(own.key, "utf8") + readFileSync(own.cert, "utf8"));
+  const [port, secure, astray, nowhere, controller] = [
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+  ];
+  const listeners = (ports: object) =>
+    Object.entries(ports)
+      .map(([name, at]) => `${name}://127.0.0.1:${at}`)
+      .join(",");
+  const kafka = await startKafka({
+    own: true,
+    port,
+    settings: {
+      listeners: listeners({ PLAINTEXT: port, SECURE: secure, ASTRAY: astray, CONTROLLER: controller }),
+      "advertised.listeners": listeners({ PLAINTEXT: port, SECURE: secure, ASTRAY: nowhere }),
+      "controller.quorum.voters": `1@127.0.0.1:${controller}`,
+      "listener.security.protocol.map":
+        "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,ASTRAY:PLAINTEXT,CONTROLLER:PLAINTEXT",
+      "listener.name.secure.sasl.enabled.mechanisms": "PLAIN",
+      "listener.name.secure.plain.sasl.jaas.config": `${PLAIN_LOGIN} user_web="a-good-secret" user_admin="of-admin";`,
+      "listener.name.secure.ssl.keystore.type": "PEM",
+      "listener.name.secure.ssl.keystore.location": keystore,
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "super.users": "User:ANONYMOUS;User:admin",
+      // A question about a topic must not make it.
+      "auto.create.topics.enable": "true",
+    },
+  });
+  writeProperties(path.join(folder, "admin.properties"), {
+    "security.protocol": "SASL_SSL",
+    "sasl.mechanism": "PLAIN",
+    "sasl.jaas.config": `${PLAIN_LOGIN} username="admin" password="of-admin";`,
+    "ssl.truststore.type": "PEM",
+    "ssl.truststore.location": certificates.ca.cert,
+  });
+  const sink = {
+    brokers: [`127.0.0.1:${secure}`],
+    tls: { enabled: true, ca: certificates.ca.cert },
+    sasl: { mechanism: "plain", username: "web", password: "a-good-secret" },
+  };
+  return { kafka, sink, astray: `127.0.0.1:${astray}` };
+}

@@ -1,0 +1,37 @@
+// npm run cures: breaks what an agent needs, runs the commands that `logagent doctor` prints, and sees it mended.
+//   npm run cures -- --match 'Kafka'         the suites and tests whose names match
+import { spawnSync } from "node:child_process";
+import path from "node:path";
+import { parseArgs } from "node:util";
+import { builtPackage } from "../../support/built-package.ts";
+import { ensureKafka } from "../../support/deps/programs.js";
+import { PROGRAMS_VARIABLE } from "../../support/process.ts";
+import { ensureDebianRoot } from "../packages/debian-root.ts";
+
+const { values } = parseArgs({ options: { match: { type: "string" } } });
+const lack = await whatLacks();
+if (lack === undefined) {
+  await ensureDebianRoot();
+  const matching = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
+  const node = [
+    process.execPath,
+    ...process.execArgv,
+    ...matching,
+    path.join(import.meta.dirname, "all-cures.ts"),
+  ];
+  const env = { ...process.env, [PROGRAMS_VARIABLE]: await builtPackage() };
+  // In a network of their own the programs reach nothing else. No mount outlives the run.
+  process.exitCode =
+    spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env }).status ?? 1;
+} else {
+  process.stderr.write(`npm run cures ${lack}.\n`);
+  process.exitCode = 1;
+}
+
+async function whatLacks(): Promise<string | undefined> {
+  if (process.getuid?.() !== 0) return "changes users and boots a system, and only root may do that";
+  if (spawnSync("setfacl", ["--version"]).status !== 0) return "needs setfacl. Install the package acl";
+  return (await ensureKafka()).kind === "jars"
+    ? undefined
+    : "runs Kafka's own tools. Install Java 17 and Maven";
+}

@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { after, before, beforeEach, suite, test } from "node:test";
+import type { Check, Status } from "../../../logagent/cli/doctor/checks/finding.ts";
+import { Report } from "../../e2e/doctor/practice.ts";
+import { eventually, run } from "../../support/process.ts";
+import { collect } from "../packages/shipping.ts";
+import { PATIENCE, System } from "../packages/system.ts";
+
+const PACKING = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
+const DROP_INS = "/etc/systemd/system/logagent.service.d";
+
+/** The installed package, on a system that systemd has booted. */
+export function unitCures(): void {
+  suite("under the unit", () => {
+    let system: System;
+    before(async () => {
+      system = await System.create();
+      const packed = await run(
+        process.execPath,
+        [PACKING, "--fast", "--format=deb", `--arch=${process.arch}`, `--out=${system.at("/opt")}`],
+        PATIENCE,
+      );
+      assert.equal(packed.code, 0, packed.stderr);
+      await system.boot();
+      await system.sh("dpkg -i /opt/*.deb && systemctl start logstore");
+    });
+    after(() => system.shutDown());
+    beforeEach(async () => {
+      configure();
+      await system.sh(
+        `systemctl disable --now logagent && rm -rf ${DROP_INS} /etc/logagent/logagent.env && systemctl daemon-reload`,
+      );
+    });
+
+    const configure = (more = {}) =>
+      system.write(
+        "/etc/logagent/agent.yaml",
+        JSON.stringify({ ip: "web1", sink: { type: "file" }, allow: ["/var/log/**", "/tmp/**"], ...more }),
+      );
+    const dropIn = async (...lines: readonly string[]) => {
+      system.write(`${DROP_INS}/a-test.conf`, ["[Service]", ...lines, ""].join("\n"));
+      await system.sh("systemctl daemon-reload");
+    };
+    const doctor = async (prefix = "") =>
+      new Report(await system.try(`${prefix} logagent doctor --json --timeout 60`));
+    const cure = async (check: Check, status: Status, text: RegExp) =>
+      system.sh((await doctor()).has(check, status, text).commands.join("\n"));
+    const isWell = (...checks: readonly Check[]) =>
+      eventually(async () => (await doctor()).all("ok", ...checks), PATIENCE);
+
+    test("it finds the file, the variables and the capability, before the start and after it", async () => {
+      await system.sh(
+        "install -d -m 700 /var/log/closed && install -m 600 /etc/hosts /var/log/closed/app.log",
+      );
+      await collect(system, [{ path: "/var/log/closed/*.log", topic: "app" }]);
+      system.write("/etc/logagent/logagent.env", "# a comment\nLOGAGENT_IP = 'from-'\"file\"\n");
+      const stopped = await doctor("LOGAGENT_STORE_ENDPOINTS=http://127.0.0.1:1");
+      stopped.has("agent", "ok", /user logagent \(groups .*; CAP_DAC_READ_SEARCH\), from logagent.service/);
+      stopped.has("identity", "ok", /from-file$/);
+      stopped.all("ok", "config", "data", "store", "sources", "sink");
+      await cure("agent", "warning", /is not started/);
+      await isWell("agent", "config", "data", "identity", "sources", "sink", "open-files", "inotify");
+      (await doctor()).has("agent", "ok", /CAP_DAC_READ_SEARCH\), from process \d+, with its mounts/);
+      system.write("/etc/logagent/logagent.env", "LOGAGENT_IP=other\n");
+      await cure("agent", "warning", /changed since the agent started: LOGAGENT_IP/);
+      await isWell("agent", "identity");
+      await system.sh("touch /etc/logagent/agent.yaml");
+      await cure("agent", "warning", /changed since the agent started: \/etc\/logagent\/agent.yaml/);
+      await system.sh("systemctl mask --now logagent");
+      await cure("agent", "failed", /is masked/);
+      await isWell("agent", "identity");
+      const stranger = await doctor("setpriv --reuid=nobody --regid=nogroup --clear-groups");
+      assert.match(
+        stranger.has("agent", "failed", /cannot take the rights of user logagent/).commands.join(),
+        /^sudo logagent doctor/,
+      );
+      stranger.all("skipped", "data", "sources");
+    });
+
+    test("without the capability: the groups of logs and of the journal, and a low port", async () => {
+      await dropIn("AmbientCapabilities=", "CapabilityBoundingSet=");
+      await system.sh("usermod --groups '' logagent");
+      await system.sh(
+        "install -m 640 -g adm /etc/hosts /var/log/of-adm.log && systemctl enable --now logagent",
+      );
+      await collect(system, [
+        { path: "/var/log/of-adm.log", topic: "app" },
+        { journal: { units: ["logstore.service"] }, topic: "app" },
+        { syslog: { listen: "udp://127.0.0.1:514", bufferBytes: 1024 * 1024 }, topic: "app" },
+      ]);
+      const report = await doctor();
+      for (const text of [
+        /of-adm.log: .* has owner root:adm/,
+        /^journal:.*root:systemd-journal/,
+        /may not listen below port 1024/,
+      ])
+        await system.sh(report.has("sources", "failed", text).commands.join("\n"));
+      await isWell("sources");
+      await collect(system, [
+        { journal: { units: ["no-such.service"] }, topic: "app" },
+        { syslog: { listen: "tcp://0.0.0.0:2379" }, topic: "app" },
+        { syslog: { listen: "tls://127.0.0.1:6514", bufferBytes: 1024 ** 4 }, topic: "app" },
+      ]);
+      const slips = await doctor();
+      slips.has("sources", "warning", /no message in the journal passes/);
+      slips.has("sources", "failed", /has no certificate/);
+      slips.has("disk", "warning", /the buffers of syslog may take 1 TiB more/);
+      assert.match(await cure("sources", "failed", /another program has the port/), /logstore/);
+    });
+
+    for (const runs of [false, true]) {
+      test(`the sandbox and the limit of a unit that ${runs ? "runs" : "does not run"}`, async () => {
+        await dropIn("PrivateTmp=yes", "InaccessiblePaths=/var/log/many /mnt", "LimitNOFILE=100");
+        await system.sh(
+          "rm -rf '/srv/the out' && mkdir -p /var/log/many && touch /tmp/app.log /var/log/many/{1..60}.log",
+        );
+        await collect(
+          system,
+          ["/tmp/app.log", "/var/log/many/*.log"].map((one) => ({ path: one, topic: "app" })),
+        );
+        configure({ sink: { type: "file", path: "/srv/the out" } });
+        if (runs) await system.sh("systemctl enable --now logagent");
+        await cure("sources", "failed", /PrivateTmp= of logagent.service hides it/);
+        await cure("sources", "failed", /InaccessiblePaths= of logagent.service hides it/);
+        await cure("sink", "failed", /makes \/srv\/the out read-only/);
+        await cure("open-files", "warning", /matches 61 files, .* may open 100/);
+        await isWell("sources", "sink", "open-files");
+        assert.equal(await system.show("logagent", "InaccessiblePaths"), "-/mnt");
+      });
+    }
+
+    test("a unit that fails for its file", async () => {
+      configure({ sinc: {} });
+      await system.try("systemctl start logagent");
+      const report = await doctor();
+      report.has("agent", "failed", /does not run/);
+      await system.sh(
+        `EDITOR='sed -i s/,"sinc":{}//'\n${report.has("config", "failed", /sinc/).commands[0]}`,
+      );
+      await system.sh(report.has("agent", "failed").commands.join("\n"));
+      (await doctor()).has("agent", "ok", /runs as/);
+    });
+  });
+}

@@ -1,0 +1,29 @@
+// Started by run-installs.ts, in a network that has nothing yet.
+import { after } from "node:test";
+import { startKafka } from "../../support/kafka.ts";
+import { must } from "../../support/namespace.ts";
+import { npm } from "./cases/npm.ts";
+import { otherStarts } from "./cases/other-starts.ts";
+import { packageLife } from "./cases/package-life.ts";
+import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
+import { tarball } from "./cases/tarball.ts";
+import { ADDRESS, units } from "./cases/units.ts";
+import { DPKG, RPM } from "./package-managers.ts";
+
+must("ip", "link", "set", "lo", "up");
+must("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "card1");
+must("ip", "link", "set", "card1", "up");
+must("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
+
+/** The manual calls it kafka1:9092. */
+const kafka = await startKafka({ own: true, port: 9092 });
+after(() => kafka.stop());
+
+for (const manager of [DPKG, RPM]) {
+  packageLife(manager, kafka);
+  otherStarts(manager);
+}
+rpmFrontEnds();
+tarball(kafka);
+npm(kafka);
+units(kafka);

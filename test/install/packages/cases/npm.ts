@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, globSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import type { KafkaServer } from "../../../support/kafka.ts";
+import { differences, fileTree, USERS } from "../file-tree.ts";
+import { INSTALL, namedBlocks } from "../manual.ts";
+import { download, packagesFolder } from "../packages.ts";
+import { restarts, startAsManualSays, startLoad } from "../shipping.ts";
+import { HOME, System } from "../system.ts";
+
+/** The agent from npm, which has no maintainer scripts. The store comes from its package. */
+export function npm(kafka: KafkaServer): void {
+  test("npm: it ships, an update keeps its place, a package takes over, and a removal leaves only the user", async () => {
+    const manual = namedBlocks(INSTALL, "npm", ["install", "update", "remove"]);
+    await using system = await System.create();
+    await installNode(system);
+    await system.boot();
+    download(system, "new", "deb");
+    await system.sh("dpkg --install logstore_*.deb && systemctl enable --now logstore");
+    const before = await fileTree(system);
+    await system.sh(manual.install);
+    await startAsManualSays(system, kafka);
+    using log = await startLoad(system, kafka);
+    await restarts(system, ["logagent"], () => system.sh(manual.update));
+    assert.equal(await system.show("logagent", "Type"), "notify");
+    await log.flows();
+
+    await system.sh(manual.remove.replace(/.*\n$/, ""));
+    await system.sh("dpkg --force-confold --install logagent_*.deb && systemctl enable --now logagent");
+    const { lost, twice } = await log.account();
+    assert.deepEqual({ lost, twice }, { lost: 0, twice: 0 });
+
+    await system.sh(`dpkg --purge logagent\n${manual.install.replace(/^useradd.*\n/m, "")}`);
+    await system.sh(`systemctl enable --now logagent\n${manual.remove}`);
+    const left = differences({ before, after: await fileTree(system) });
+    assert.deepEqual(
+      left.filter((file) => !file.startsWith("/var/lib/logstore/")),
+      USERS,
+    );
+  });
+}
+
+/** The Node of this run and this machine's npm, where Node's own tarball puts them. */
+async function installNode(system: System): Promise<void> {
+  const folder = packagesFolder("npm");
+  cpSync(process.execPath, system.at("/usr/local/bin/node"));
+  cpSync(path.join(folder, "npm"), system.at("/usr/local/lib/node_modules/npm"), { recursive: true });
+  cpSync(path.join(folder, "cache"), system.at(`${HOME}/.npm`), { recursive: true });
+  for (const file of globSync("*.tgz", { cwd: folder }))
+    cpSync(path.join(folder, file), system.at(`${HOME}/${file}`));
+  const registry = execFileSync("npm", ["config", "get", "registry"], { encoding: "utf8" });
+  system.write(`${HOME}/.npmrc`, `offline=true\nregistry=${registry}`);
+  await system.sh("ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm");
+}

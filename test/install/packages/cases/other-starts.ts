@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { suite, test } from "node:test";
+import { root } from "../../../packaging/deploy/deployed-files.ts";
+import { run } from "../../../support/process.ts";
+import { RELEASED } from "../../../support/release.ts";
+import { DEBIAN_MANUAL, type PackageManager } from "../package-managers.ts";
+import { download } from "../packages.ts";
+import { BOTH, processIds, restarts, untilShown } from "../shipping.ts";
+
+/** Systems that are not fresh, or not booted. */
+export function otherStarts({ ending, manual, drop, createSystem }: PackageManager): void {
+  suite(`the ${ending} packages`, () => {
+    test("install, update and go in a chroot; an image that is built so boots with both, and one can go alone", async () => {
+      await using system = await createSystem();
+      for (const [version, step] of [
+        ["old", "install"],
+        ["new", "update"],
+        ["new", "remove"],
+        ["new", "purge"],
+        ["new", "install"],
+      ] as const) {
+        download(system, version, ending);
+        assert.doesNotMatch(await system.sh(manual[step]), /fail|not been booted|not started/i);
+      }
+      await system.sh("systemctl enable logagent logstore");
+      await system.boot();
+      for (const unit of BOTH) await untilShown(system, unit, "ActiveState", /^active$/);
+      const [agent] = await processIds(system);
+      await system.sh(`${drop} logstore`);
+      assert.deepEqual(await processIds(system), [agent, "0"]);
+      await system.sh("systemctl restart logagent");
+    });
+
+    test("keep the user, the config and the unit that somebody made by hand for the release", async () => {
+      await using system = await createSystem();
+      const unit = await run("git", ["show", `${RELEASED}:deploy/systemd/logagent.service`], { cwd: root });
+      const config = "ip: by-hand\n";
+      system.write("/etc/systemd/system/logagent.service", unit.stdout);
+      system.write("/etc/logagent/agent.yaml", config);
+      // The released unit needs this group.
+      await system.sh(
+        "groupadd --force --system adm && useradd --system --uid 777 logagent && systemctl enable logagent",
+      );
+      download(system, "old", ending);
+      assert.match(
+        await system.sh(manual.install),
+        /\/etc\/systemd\/system\/logagent.service is used, and not/,
+      );
+      await system.boot();
+      await untilShown(system, "logagent", "ActiveState", /^active$/);
+      download(system, "new", ending);
+      await restarts(system, ["logagent"], () => system.sh(manual.update));
+      assert.equal(await system.sh("id -u logagent"), "777");
+      assert.equal(system.read("/etc/logagent/agent.yaml"), config);
+      await system.sh(
+        "cp /etc/systemd/system/logagent.service copy && systemctl revert logagent && systemctl restart logagent",
+      );
+      assert.equal(await system.show("logagent", "Type"), "notify");
+      await system.sh("cp copy /etc/systemd/system/logagent.service && systemctl daemon-reload");
+      await system.sh(manual.remove);
+      // It would fail at each boot.
+      assert.equal(await system.show("logagent", "UnitFileState"), "disabled");
+      assert.equal(await system.show("logagent", "MainPID"), "0");
+      assert.equal(system.read("/etc/systemd/system/logagent.service"), unit.stdout);
+    });
+
+    if (ending !== "deb") return;
+    test("bring a deleted config back only with --force-confmiss, and keep an edited one", async () => {
+      await using system = await createSystem();
+      download(system, "old", ending);
+      await system.sh(manual.install);
+      const config = system.read("/etc/logagent/agent.yaml");
+      await system.sh("rm /etc/logagent/agent.yaml && echo ETCD_NAME=edited > /etc/logagent/logstore.env");
+      download(system, "new", ending);
+      await system.sh(manual.update);
+      assert.equal(existsSync(system.at("/etc/logagent/agent.yaml")), false);
+      await system.sh(DEBIAN_MANUAL.restoreConfig);
+      assert.equal(system.read("/etc/logagent/agent.yaml"), config);
+      assert.equal(await system.sh("stat -c '%a %U:%G' /etc/logagent/agent.yaml"), "640 root:logagent");
+      assert.equal(system.read("/etc/logagent/logstore.env"), "ETCD_NAME=edited\n");
+    });
+
+    test("obey policy-rc.d, and a late purge spares the data of a store that was installed in another way", async () => {
+      await using system = await createSystem();
+      await system.boot();
+      download(system, "old", ending);
+      await system.sh(`${manual.install}systemctl enable --now logstore`);
+      const ran = await processIds(system);
+      await system.sh(
+        "printf '#!/bin/sh\\nexit 101\\n' > /usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d",
+      );
+      download(system, "new", ending);
+      await system.sh(manual.update);
+      assert.deepEqual(await processIds(system), ran);
+      await system.sh(`rm /usr/sbin/policy-rc.d\n${manual.remove}touch /usr/local/bin/logstore`);
+      assert.match(await system.sh(manual.purge), /\/var\/lib\/logstore stays/);
+      assert.deepEqual(
+        BOTH.map((name) => existsSync(system.at(`/var/lib/${name}`))),
+        [false, true],
+      );
+    });
+  });
+}

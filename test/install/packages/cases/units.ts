@@ -1,0 +1,212 @@
+import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
+import { after, before, suite, test } from "node:test";
+import { Certificates } from "../../../support/certificates.ts";
+import { consumeAll } from "../../../support/consume.ts";
+import { type KafkaServer, uniqueTopic } from "../../../support/kafka.ts";
+import { eventually } from "../../../support/process.ts";
+import { namedBlocks, SYSTEMD } from "../manual.ts";
+import { DPKG } from "../package-managers.ts";
+import { download } from "../packages.ts";
+import { collect, startLoad, untilShown } from "../shipping.ts";
+import { PATIENCE, System } from "../system.ts";
+
+const DROP_INS = namedBlocks(SYSTEMD, "Drop-ins", ["lowPort", "writable", "noCapability"]);
+/** The one address of this network beside the loopback. */
+export const ADDRESS = "192.0.2.7";
+const WATCHDOG_SECONDS = 6;
+
+/** What works under the units of the packages. */
+export function units(kafka: KafkaServer): void {
+  suite("under the hardened units", () => {
+    let system: System;
+    before(async () => {
+      system = await System.create();
+      await system.boot();
+      download(system, "new", "deb");
+      await system.sh(DPKG.manual.install);
+    });
+    after(() => system[Symbol.asyncDispose]());
+
+    const configure = async (config: object = {}) => {
+      system.write("/etc/logagent/agent.yaml", JSON.stringify({ ip: "web1", ...config }));
+      await system.sh("systemctl restart logagent");
+    };
+    const dropIn = async (unit: string, line: string) => {
+      system.write(`/etc/systemd/system/${unit}.service.d/test.conf`, `[Service]\n${line}\n`);
+      await system.sh(`systemctl daemon-reload && systemctl restart ${unit}`);
+    };
+    /** Puts the entries, and returns a function that waits until each of its texts is in a record. */
+    const ship = async (entries: readonly object[]) => {
+      const topic = uniqueTopic("unit");
+      await kafka.createTopic(topic);
+      await collect(
+        system,
+        entries.map((entry) => ({ ...entry, topic })),
+      );
+      return (...texts: readonly string[]) =>
+        consumeAll({
+          brokers: kafka.brokers,
+          topic,
+          until: (records) => texts.every((text) => records.some(({ value }) => value.includes(text))),
+          ...PATIENCE,
+        });
+    };
+
+    test("the agent is ready without a store, and says what it waits for", async () => {
+      await configure();
+      await untilShown(system, "logagent", "StatusText", /^web1: config not known.*store not reached/);
+    });
+
+    test("the first member of a cluster starts without the others", async () => {
+      const members = [1, 2, 3].map((id) => `m${id}=http://127.0.0.${id}:2380`).join(",");
+      system.write(
+        "/etc/logagent/logstore.env",
+        `ETCD_NAME=m1\nETCD_INITIAL_CLUSTER=${members}\nETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:2380\n`,
+      );
+      await system.sh("systemctl start logstore");
+      assert.match(await system.show("logstore", "StatusText"), /waits for a leader$/);
+      system.write("/etc/logagent/logstore.env", "");
+      await system.sh("systemctl stop logstore && rm -r /var/lib/logstore/* && systemctl start logstore");
+      assert.match(await system.show("logstore", "StatusText"), /leads$/);
+    });
+
+    test("the store serves its console, and goes on when that is killed", async () => {
+      system.write("/etc/logagent/logstore.env", "ETCD_LISTEN_CONSOLE_URLS=http://127.0.0.1:2382\n");
+      await system.sh("systemctl restart logstore");
+      const follow = `exec 3<>/dev/tcp/127.0.0.1/2382
+        printf 'GET /api/stream/store HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' >&3
+        timeout 60 grep -m1 '"kind":"message","topic":"store"' <&3`;
+      await system.sh(follow);
+      const store = await system.show("logstore", "MainPID");
+      await system.sh(`kill -9 $(ss -Hltnp 'sport = 2382' | grep -Po '(?<=pid=)\\d+')`);
+      await eventually(() => system.sh(follow), PATIENCE);
+      assert.equal(await system.show("logstore", "MainPID"), store);
+      system.write("/etc/logagent/logstore.env", "");
+      await system.sh("systemctl restart logstore");
+      assert.equal(
+        await system.sh("ss -Hltn 'sport = 2382'; ls -A /var/lib/logstore | grep cache || true"),
+        "",
+      );
+    });
+
+    test("it ships files of any owner from /home, /tmp, /var/tmp, /dev/shm and a disk that is mounted later", async () => {
+      const folders = ["/home/ann", "/tmp/app", "/var/tmp/app", "/dev/shm/app", "/mnt/app"];
+      await configure({ allow: folders.map((folder) => `${folder}/**`) });
+      await system.sh(`mount -t tmpfs none /mnt; umask 077
+        for folder in ${folders.join(" ")}; do mkdir $folder; echo "in $folder" > $folder/a.log; chown -R 4711 $folder; done`);
+      const arrives = await ship(folders.map((folder) => ({ path: `${folder}/*.log` })));
+      await arrives(...folders.map((folder) => `in ${folder}`));
+      await untilShown(
+        system,
+        "logagent",
+        "StatusText",
+        /^web1: revision \d+, entries 5, files 5, bytes behind 0$/,
+      );
+    });
+
+    test("it ships the system's journal, and journalctl gets none of systemd's variables", async () => {
+      await configure();
+      const arrives = await ship([{ journal: { identifiers: ["shop"] } }]);
+      await system.sh("echo 'into the journal' | systemd-cat --identifier shop");
+      await arrives("into the journal");
+      const variables =
+        await system.sh(`for id in $(systemctl status logagent | grep -Po '\\d+(?= \\S*journalctl)'); do
+        tr '\\0' '\\n' < /proc/$id/environ; done`);
+      assert.match(variables, /^PATH=/m);
+      assert.doesNotMatch(variables, /NOTIFY_SOCKET|WATCHDOG/);
+    });
+
+    test("it listens for syslog on a high port, and with the drop-in on port 514", async () => {
+      const arrives = await ship(
+        [5514, 514].map((port) => ({ syslog: { listen: `tcp://127.0.0.1:${port}` } })),
+      );
+      const send = (port: number) =>
+        system.sh(`logger --tcp --server 127.0.0.1 --port ${port} "by port ${port}"`);
+      await eventually(() => send(5514), PATIENCE);
+      await untilShown(system, "logagent", "StatusText", /:514\b/);
+      await system.sh(DROP_INS.lowPort);
+      await eventually(() => send(514), PATIENCE);
+      await arrives("by port 5514", "by port 514");
+    });
+
+    test("the file sink writes into the data folder, and with the drop-in elsewhere", async () => {
+      system.write("/var/log/sink.log", "into a file\n");
+      await collect(system, [{ path: "/var/log/sink.log", topic: "files" }]);
+      await system.sh(DROP_INS.writable);
+      for (const [index, path] of ["/var/lib/logagent/out", "/srv/logs"].entries()) {
+        await configure({ sink: { type: "file", path }, dataDir: `/var/lib/logagent/${index}` });
+        await eventually(() => assert.equal(system.read(`${path}/files.log`), "into a file\n"), PATIENCE);
+      }
+    });
+
+    test("the watchdog spares an agent that reads a backlog, waits for Kafka and the store, and drains", async () => {
+      await configure({ shutdown: { drainMs: 2_000 * WATCHDOG_SECONDS } });
+      await dropIn("logagent", `WatchdogSec=${WATCHDOG_SECONDS}`);
+      const ran = await system.show("logagent", "MainPID");
+      await system.sh("seq 5000000 > /var/log/backlog.log");
+      await ship([{ path: "/var/log/backlog.log" }]);
+      await untilShown(system, "logagent", "StatusText", /entries 1, files 1, bytes behind 0$/);
+      await kafka.kill();
+      try {
+        await system.sh("systemctl stop logstore && seq 1000 >> /var/log/backlog.log");
+        await untilShown(system, "logagent", "StatusText", /sink not reachable.*store not reached/);
+        const signOfLife = async () =>
+          Number(await system.show("logagent", "WatchdogTimestampMonotonic")) / 1e6;
+        const untilSeconds = (await signOfLife()) + 2 * WATCHDOG_SECONDS;
+        await eventually(async () => assert.ok((await signOfLife()) > untilSeconds), PATIENCE);
+        assert.equal(await system.show("logagent", "MainPID"), ran);
+        await system.sh("systemctl stop logagent");
+        assert.equal(await system.show("logagent", "Result"), "success");
+        assert.match(await system.sh(`journalctl _PID=${ran}`), /not everything was acknowledged in time/);
+      } finally {
+        await kafka.restart();
+        await system.sh("systemctl start logstore logagent");
+      }
+    });
+
+    test("the watchdog restarts an agent and a store that hang, and no line is lost", async (context) => {
+      await dropIn("logstore", `WatchdogSec=${WATCHDOG_SECONDS}`);
+      using log = await startLoad(system, kafka);
+      await system.sh("systemctl kill --kill-whom=main --signal=STOP logagent logstore");
+      for (const unit of ["logagent", "logstore"]) {
+        await untilShown(system, unit, "NRestarts", /^1$/);
+        await untilShown(system, unit, "ActiveState", /^active$/);
+        assert.match(await system.sh(`journalctl --unit ${unit}`), /Failed with result 'watchdog'/);
+      }
+      const { written, lost, twice } = await log.account();
+      context.diagnostic(`${written} lines written, ${lost} lost, ${twice} twice`);
+      assert.equal(lost, 0);
+      await system.sh("rm /etc/systemd/system/*.d/test.conf && systemctl daemon-reload");
+    });
+
+    test("without its capability it reads what group adm may read, and names what it can't", async () => {
+      await system.sh(`${DROP_INS.noCapability}cd /var/log; echo 'for adm' > adm.log; echo 'for root' > owner.log
+        chgrp adm adm.log; chmod 640 adm.log owner.log`);
+      const arrives = await ship([{ path: "/var/log/adm.log" }, { path: "/var/log/owner.log" }]);
+      await arrives("for adm");
+      await untilShown(system, "logagent", "StatusText", /Cannot open \/var\/log\/owner\.log/);
+    });
+
+    test("ip: auto finds the address, and both speak TLS with files that only their own group may read", async () => {
+      mkdirSync(system.at("/etc/tls"));
+      const authority = new Certificates(system.at("/etc/tls"));
+      for (const name of ["logagent", "logstore"]) authority.sign(name);
+      await system.sh(
+        "cd /etc/tls; for name in logagent logstore; do chgrp $name $name.key; chmod 640 $name.key; done",
+      );
+      const url = "https://127.0.0.1:2379";
+      const variables = { LISTEN_CLIENT_URLS: url, ADVERTISE_CLIENT_URLS: url, CLIENT_CERT_AUTH: "true" };
+      const files = { CERT_FILE: "logstore.pem", KEY_FILE: "logstore.key", TRUSTED_CA_FILE: "ca.pem" };
+      const lines = [
+        ...Object.entries(variables).map(([name, value]) => `ETCD_${name}=${value}\n`),
+        ...Object.entries(files).map(([name, file]) => `ETCD_${name}=/etc/tls/${file}\n`),
+      ];
+      system.write("/etc/logagent/logstore.env", lines.join(""));
+      await system.sh("systemctl restart logstore");
+      const tls = { ca: "/etc/tls/ca.pem", cert: "/etc/tls/logagent.pem", key: "/etc/tls/logagent.key" };
+      await configure({ ip: "auto", dataDir: "/var/lib/logagent/auto", store: { endpoints: [url], tls } });
+      await untilShown(system, "logagent", "StatusText", new RegExp(`^${ADDRESS}: revision \\d+, entries 2`));
+    });
+  });
+}

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { read } from "../../packaging/deploy/deployed-files.ts";
+
+export const INSTALL = "docs/install.md";
+export const SYSTEMD = "docs/operations/systemd.md";
+
+/** The command blocks under a heading of a document, as they are written. */
+function blocksOf(file: string, heading: string): readonly string[] {
+  const section = read(file)
+    .split(/^##+ /m)
+    .find((text) => text.startsWith(`${heading}\n`));
+  assert.ok(section !== undefined, `${file} has no section "${heading}"`);
+  return [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = ""]) => text);
+}
+
+/** The blocks of a section under these names. It fails if the section has a block more, which nobody would type. */
+export function namedBlocks<const Name extends string>(
+  file: string,
+  heading: string,
+  names: readonly Name[],
+): Readonly<Record<Name, string>> {
+  const blocks = blocksOf(file, heading);
+  assert.equal(blocks.length, names.length, `${file}, "${heading}": expected blocks for ${names.join(", ")}`);
+  return Object.fromEntries(names.map((name, index) => [name, blocks[index]])) as Record<Name, string>;
+}

@@ -1,0 +1,42 @@
+// npm run installs: the packages on booted systems, by the commands of docs/install.md.
+//   npm run installs -- --match 'rpm'         the suites and tests whose names match
+//   npm run installs -- --packages FOLDER     keeps the packages there, and makes only those of old/, new/ and npm/ that are missing
+import { spawnSync } from "node:child_process";
+import path from "node:path";
+import { parseArgs } from "node:util";
+import { PartError } from "../../../scripts/build/dependency-cache.js";
+import { CommandError } from "../../../scripts/build/progress.js";
+import { ensureKafka } from "../../support/deps/programs.js";
+import { temporaryFolder } from "../../support/process.ts";
+import { ensureDebianRoot } from "./debian-root.ts";
+import { makePackages } from "./make-packages.ts";
+import { PACKAGES_VARIABLE } from "./packages.ts";
+
+const { values } = parseArgs({ options: { match: { type: "string" }, packages: { type: "string" } } });
+try {
+  if (process.getuid?.() !== 0)
+    throw new PartError("npm run installs boots systems, and only root may do that.");
+  if ((await ensureKafka()).kind !== "jars")
+    throw new PartError("npm run installs starts Kafka in a network of its own. Install Java 17 and Maven.");
+  await ensureDebianRoot();
+  const packages = path.resolve(values.packages ?? temporaryFolder("packages"));
+  await makePackages(packages);
+  // In a network of their own the programs have their default ports, and reach nothing else. No mount outlives the run.
+  const filter = values.match === undefined ? [] : [`--test-name-pattern=${values.match}`];
+  const node = [
+    process.execPath,
+    ...process.execArgv,
+    ...filter,
+    path.join(import.meta.dirname, "all-cases.ts"),
+  ];
+  const env = { ...process.env, [PACKAGES_VARIABLE]: packages, TMPDIR: temporaryFolder("installs") };
+  // Ctrl-C ends the tests. This process stays to delete their systems.
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
+  const { status, error } = spawnSync("unshare", ["--net", "--mount", ...node], { stdio: "inherit", env });
+  if (error !== undefined) throw error;
+  process.exitCode = status ?? 1;
+} catch (error) {
+  if (!(error instanceof CommandError || error instanceof PartError)) throw error;
+  process.stderr.write(`\n${error.message}\n${error.output}\n`);
+  process.exitCode = 1;
+}

@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { consumeAll } from "../../support/consume.ts";
+import { type KafkaServer, uniqueTopic, withAdmin } from "../../support/kafka.ts";
+import { eventually } from "../../support/process.ts";
+import { INSTALL, namedBlocks } from "./manual.ts";
+import { NumberedLog } from "./numbered-log.ts";
+import { HOME, PATIENCE, type System } from "./system.ts";
+
+const START = namedBlocks(INSTALL, "Start it", ["store", "agent", "list"]);
+export const BOTH = ["logagent", "logstore"] as const;
+
+/** Types "Start it" on a system that has both programs, and sees a line arrive. */
+export async function startAsManualSays(system: System, kafka: KafkaServer): Promise<void> {
+  const topic = "demo";
+  if (!(await withAdmin(kafka.brokers, (admin) => admin.listTopics())).includes(topic))
+    await kafka.createTopic(topic);
+  const before = (await consumeAll({ brokers: kafka.brokers, topic })).length;
+  for (const block of [START.store, START.agent, START.list]) await system.sh(block);
+  const records = await consumeAll({
+    brokers: kafka.brokers,
+    topic,
+    until: ({ length }) => length > before,
+    ...PATIENCE,
+  });
+  assert.deepEqual(
+    records.slice(before).map(({ value }) => value.toString()),
+    ["a first line"],
+  );
+}
+
+/** Gives every agent this list. */
+export async function collect(system: System, entries: readonly object[]): Promise<void> {
+  system.write(`${HOME}/list.json`, JSON.stringify(entries));
+  await eventually(
+    () => system.sh("logctl put --force /logagent/groups/all/collect_config < list.json"),
+    PATIENCE,
+  );
+}
+
+/** Resolves when the agent ships a log that is being written, and nothing else. */
+export async function startLoad(system: System, kafka: KafkaServer): Promise<NumberedLog> {
+  const topic = uniqueTopic("load");
+  await kafka.createTopic(topic);
+  const file = `/var/log/app/${topic}.log`;
+  await collect(system, [{ path: file, topic }]);
+  const log = new NumberedLog(system.at(file), { brokers: kafka.brokers, topic });
+  await log.flows();
+  return log;
+}
+
+/** Of the agent and the store. It is 0 for one that does not run. */
+export function processIds(system: System): Promise<string[]> {
+  return Promise.all(BOTH.map((unit) => system.show(unit, "MainPID")));
+}
+
+/** Asserts that each of the units has a new process after `update`. */
+export async function restarts(
+  system: System,
+  units: readonly string[],
+  update: () => Promise<string>,
+): Promise<void> {
+  const ran = await Promise.all(units.map((unit) => system.show(unit, "MainPID")));
+  const said = await update();
+  for (const [index, unit] of units.entries()) {
+    if (![ran[index], "0"].includes(await system.show(unit, "MainPID"))) continue;
+    assert.fail(
+      `${unit} has no new process.\n${said}\n${await system.sh(`journalctl --lines 25 --unit ${unit}`)}`,
+    );
+  }
+}
+
+export async function untilShown(
+  system: System,
+  unit: string,
+  property: string,
+  expected: RegExp,
+): Promise<void> {
+  await eventually(async () => assert.match(await system.show(unit, property), expected), PATIENCE);
+}

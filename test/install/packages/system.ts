@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import {
+  eventually,
+  type RunningProcess,
+  type RunResult,
+  run,
+  startProcess,
+  temporaryFolder,
+} from "../../support/process.ts";
+import { ensureDebianRoot } from "./debian-root.ts";
+
+/** Of a command, a boot, or a wait for something to happen, on a busy machine. */
+export const PATIENCE = { timeoutMs: 120_000, intervalMs: 250 } as const;
+/** The hierarchies that systemd keeps its units in: cgroup v2, or the two of a mixed machine. */
+const CGROUPS = ["", "unified", "systemd"]
+  .map((name) => path.join("/sys/fs/cgroup", name))
+  .filter((folder) => existsSync(path.join(folder, "cgroup.procs")));
+/** Where commands are typed, and where downloads lie. */
+export const HOME = "/home/admin";
+/** Nothing of this machine's environment goes in, least of all its Node. */
+const CLEAN = [
+  "/usr/bin/env",
+  "-i",
+  `HOME=${HOME}`,
+  "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
+  "DEBIAN_FRONTEND=noninteractive",
+];
+
+/** A fresh copy of the Debian root. It is a chroot until it is booted. It has the network of this process. */
+export class System implements AsyncDisposable {
+  readonly root: string;
+  #booted: { readonly nspawn: RunningProcess; readonly initPid: string } | undefined;
+
+  private constructor(root: string) {
+    this.root = root;
+  }
+
+  static async create(): Promise<System> {
+    const root = path.join(temporaryFolder("system"), "root");
+    const copied = await run("cp", ["--archive", await ensureDebianRoot(), root], PATIENCE);
+    assert.equal(copied.code, 0, copied.stderr);
+    const system = new System(root);
+    system.write("/etc/hosts", "127.0.0.1 localhost store1 kafka1\n::1 localhost\n");
+    system.write("/etc/resolv.conf", "");
+    mkdirSync(system.at(HOME));
+    return system;
+  }
+
+  /** Boots it with its own systemd-nspawn, so that this machine needs none. */
+  async boot(): Promise<void> {
+    const [loader = ""] = globSync(path.join(this.root, "usr/lib/*-linux-gnu/ld-linux-*"));
+    const libraries = [path.dirname(loader), path.join(path.dirname(loader), "systemd")].join(":");
+    for (const folder of this.#cgroups) mkdirSync(folder);
+    const enter = this.#cgroups.map((folder) => `echo $$ > ${folder}/cgroup.procs`);
+    const nspawn = await startProcess(
+      "sh",
+      [
+        ...["-ec", [...enter, 'exec "$@"'].join("\n"), "sh"],
+        ...[loader, "--library-path", libraries, path.join(this.root, "usr/bin/systemd-nspawn")],
+        ...["--boot", `--directory=${this.root}`, `--machine=${this.#name}`, "--keep-unit", "--register=no"],
+        ...["--console=passive", "--link-journal=no", "--resolv-conf=off", "--timezone=off"],
+      ],
+      { stopTimeoutMs: PATIENCE.timeoutMs },
+    );
+    await eventually(async () => {
+      const initPid = (await run("pgrep", ["--parent", `${nspawn.pid}`, "--exact", "systemd"])).stdout.trim();
+      assert.notEqual(initPid, "", `The system has not booted: ${nspawn.output()}`);
+      this.#booted = { nspawn, initPid };
+      assert.match((await this.try("systemctl is-system-running --wait")).stdout, /running|degraded/);
+    }, PATIENCE);
+  }
+
+  async shutDown(): Promise<void> {
+    await this.#booted?.nspawn.stop();
+    this.#booted = undefined;
+    for (const folder of this.#cgroups.filter(existsSync))
+      for (const group of globSync(`${folder}/**/cgroup.procs`).map(path.dirname).sort().reverse())
+        await eventually(() => rmdirSync(group));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.shutDown();
+    rmSync(this.root, { recursive: true, force: true });
+  }
+
+  /** Runs a script as root in HOME. It ends at the first command that fails. */
+  try(script: string): Promise<RunResult> {
+    const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
+    if (this.#booted !== undefined)
+      return run("nsenter", ["--all", `--target=${this.#booted.initPid}`, ...bash], PATIENCE);
+    return run(
+      "unshare",
+      ["--mount", "--pid", "--fork", "--mount-proc", `--root=${this.root}`, ...bash],
+      PATIENCE,
+    );
+  }
+
+  /** Resolves with what the script has printed. Throws if it fails, with the end of the programs' logs. */
+  async sh(script: string): Promise<string> {
+    const { code, stdout, stderr } = await this.try(`exec 2>&1\n${script}`);
+    if (code === 0) return stdout.trim();
+    const journal = await this.try("journalctl --lines 25 --unit logagent --unit logstore");
+    assert.fail(`${script}\nended with ${code}:\n${stdout}${stderr}\n${journal.stdout}`);
+  }
+
+  /** One property of a unit, as systemd has it now. */
+  show(unit: string, property: string): Promise<string> {
+    return this.sh(`systemctl show --value --property ${property} ${unit}`);
+  }
+
+  /** Where a file of its disk is for this process. */
+  at(file: string): string {
+    return path.join(this.root, file);
+  }
+
+  read(file: string): string {
+    return readFileSync(this.at(file), "utf8");
+  }
+
+  write(file: string, content: string | Buffer): void {
+    mkdirSync(path.dirname(this.at(file)), { recursive: true });
+    writeFileSync(this.at(file), content);
+  }
+
+  get #name(): string {
+    return path.basename(path.dirname(this.root));
+  }
+
+  get #cgroups(): readonly string[] {
+    return CGROUPS.map((folder) => path.join(folder, this.#name));
+  }
+}

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { run, temporaryFolder } from "../../support/process.ts";
+
+const root = path.resolve(import.meta.dirname, "../../..");
+const COMMANDS = { logagent: "logagent/bin.js", logstore: "store/bin.js", logctl: "ctl/bin.js" };
+/** Makes this Node say that it is an old one. */
+const OLD_NODE = `data:text/javascript,${encodeURIComponent(`
+  Object.defineProperty(process, "version", { value: "v20.20.2" });
+  Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.20.2" } });
+`)}`;
+
+/** The files of an installed package that need no build. */
+function packageWithoutDist(): string {
+  const folder = temporaryFolder("package");
+  for (const file of ["package.json", "base/launch.js", "ctl/compiled-code.js", ...Object.values(COMMANDS)]) {
+    mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
+    copyFileSync(path.join(root, file), path.join(folder, file));
+  }
+  return folder;
+}
+
+suite("launch()", () => {
+  for (const [command, file] of Object.entries(COMMANDS)) {
+    test(`${command} says which Node it needs, and where it is, in one line`, async () => {
+      const asked = ["--import", OLD_NODE, path.join(packageWithoutDist(), file), "--version"];
+      const { code, stdout, stderr } = await run(process.execPath, asked);
+      assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
+      assert.equal(
+        stderr,
+        `${command} needs Node 24.12 or newer, and this is v20.20.2: get it from https://nodejs.org/en/download.\n`,
+      );
+    });
+  }
+
+  test("points to the Node of a clone in a clone", async () => {
+    const asked = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
+    assert.match((await run(process.execPath, asked)).stderr, /: run `npx logctl` in the clone, .*\.\n$/);
+  });
+
+  for (const [platform, system] of Object.entries({ darwin: "macOS", win32: "Windows" })) {
+    // Only the launcher sees the other system. Node and the native packages need the real one.
+    const pretend = `data:text/javascript,${encodeURIComponent(`
+      Object.defineProperty(process, "platform", {
+        get: () => (new Error().stack.split("\\n")[2].includes("/base/launch.js") ? "${platform}" : "linux"),
+      });
+    `)}`;
+    const runThere = (file: string, ...args: string[]) =>
+      run(process.execPath, ["--import", pretend, path.join(root, file), ...args]);
+
+    test(`the agent says on ${system} that it needs Linux, before it reads its config`, async () => {
+      for (const subcommand of ["run", "preview"]) {
+        const { code, stderr } = await runThere(COMMANDS.logagent, subcommand, "--config", "/no/such.yaml");
+        assert.equal(code, 1);
+        assert.match(
+          stderr,
+          new RegExp(`^logagent ${subcommand} needs Linux, and this is ${system}: .*\\n$`),
+        );
+      }
+    });
+
+    test(`check, help, version and logctl are not refused on ${system}`, async () => {
+      const check = ["check", "--config", path.join(root, "conf/examples/agent.yaml")];
+      for (const args of [check, ["--help"], ["--version"], ["run", "--help"]])
+        assert.equal((await runThere(COMMANDS.logagent, ...args)).code, 0, args.join(" "));
+      assert.equal((await runThere(COMMANDS.logctl, "version")).code, 0);
+    });
+  }
+
+  test("says that a package is not built", async () => {
+    const { code, stderr } = await run(process.execPath, [path.join(packageWithoutDist(), COMMANDS.logctl)]);
+    assert.equal(code, 1);
+    assert.match(stderr, /^logctl is not complete: .* without --ignore-scripts\.\n$/);
+  });
+});

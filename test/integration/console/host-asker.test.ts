@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { systemRandom } from "../../../base/random.ts";
+import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
+import { Asker } from "../../../console/server/host/asker.ts";
+import type { Visit } from "../../../console/server/http/part.ts";
+import { lackOfRoom, MEASURE_EVERY_MS } from "../../../console/server/http/store-room.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
+import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { openClient } from "../../support/harness.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
+import { PATIENT } from "../../unit/console/http/caller.ts";
+
+const QUOTA_BYTES = 4_000_000;
+const args = [`--quota-backend-bytes=${QUOTA_BYTES}`];
+const store = await startLogstore({ folder: temporaryFolder("store"), args });
+after(() => store[Symbol.asyncDispose]());
+const call = { signal: new AbortController().signal };
+
+function harness() {
+  const [client, clock] = [openClient(store.endpoint), new ManualClock()];
+  const world = { clock, random: systemRandom, prefix: "/logagent", endpoints: [store.endpoint] };
+  const visit = { ...world, ...call, client } as Partial<Visit> as Visit;
+  const questions = async (id: string) =>
+    (await client.range(`/logagent/${id}/questions/`, { ...call, prefix: true })).kvs;
+  /** Plays the agent. */
+  const answer = (id: string) =>
+    eventually(async () => {
+      const { key } = (await questions(id))[0] ?? assert.fail("nothing is asked");
+      await client.txn({ success: [{ kind: "put", key, value: "an answer", ignoreLease: true }] }, call);
+    }, PATIENT);
+  return { client, clock, visit, questions, answer, [Symbol.dispose]: () => client.close() };
+}
+
+test("Asker.ask() asks again when an answer was lost, and keeps one question in the store", async () => {
+  using world = harness();
+  const { clock, visit, questions, answer } = world;
+  await using asker = new Asker(visit, "a");
+  const heard: string[] = [];
+  const listening = (async () => {
+    for await (const value of asker.ask(TASKS_QUESTION, call.signal))
+      if (heard.push(String(value)) === 2) return;
+  })();
+  const keys = new Set<string>();
+  await eventually(async () => {
+    const standing = await questions("a");
+    for (const { key } of standing) keys.add(String(key));
+    if (keys.size < 2 && standing.length > 0) clock.advance(1_000);
+    assert.deepEqual([keys.size, standing.length], [2, 1]);
+  }, PATIENT);
+  await answer("a");
+  await listening;
+  assert.deepEqual(heard, ["silent", "an answer"]);
+});
+
+test("Asker.ask() waits for a new lease, although a renewal of the old one has failed once", async ({
+  mock,
+}) => {
+  using world = harness();
+  const { client, clock, visit, answer } = world;
+  const [grant, mayGrant] = [client.leaseGrant.bind(client), Promise.withResolvers<void>()];
+  const grants = mock.method(client, "leaseGrant").mock;
+  grants.mockImplementationOnce((...given) => mayGrant.promise.then(() => grant(...given)), 1);
+  const renewals = mock.method(client, "leaseKeepAlive", async () => ({ ttlSeconds: 0 })).mock;
+  renewals.mockImplementationOnce(() =>
+    Promise.reject(new ClientError("Rejected", "no leader", { detail: "no leader", retryable: true })),
+  );
+  await using asker = new Asker(visit, "c");
+  await eventually(() => {
+    clock.advance(5_000);
+    assert.equal(grants.callCount(), 2);
+  }, PATIENT);
+  const answers = asker.ask(TASKS_QUESTION, call.signal);
+  const first = answers.next();
+  mayGrant.resolve();
+  assert.equal(String((await Promise.all([first, answer("c")]))[0].value), "an answer");
+  await answers.return(undefined);
+});
+
+test("Asker.ask() asks for no figures while half of the store's quota is in use, and a live tail still begins", async () => {
+  using world = harness();
+  const { client, clock, visit, questions, answer } = world;
+  const hasRoom = (expected: boolean) =>
+    eventually(() => {
+      clock.advance(MEASURE_EVERY_MS);
+      assert.equal(lackOfRoom(visit, "figures") === undefined, expected);
+    }, PATIENT);
+  const firstAnswer = async (question: string) => {
+    await using asker = new Asker(visit, "b");
+    for await (const value of asker.ask(question, call.signal)) return String(value);
+    return undefined;
+  };
+  for (let count = 0; count < 6; count++) await client.put("history", "x".repeat(QUOTA_BYTES / 10), call);
+  await hasRoom(false);
+  await assert.rejects(firstAnswer(TASKS_QUESTION), /uses [56]\d% of its quota.*--auto-compaction-retention/);
+  assert.deepEqual(await questions("b"), []);
+  assert.equal((await Promise.all([firstAnswer("a live tail"), answer("b")]))[0], "an answer");
+
+  const { header } = await client.put("history", "", call);
+  await client.compact(header.revision, { ...call, physical: true });
+  await hasRoom(true);
+  assert.equal((await Promise.all([firstAnswer(TASKS_QUESTION), answer("b")]))[0], "an answer");
+});

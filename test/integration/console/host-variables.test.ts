@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { appendFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import type { HostView } from "../../../console/protocol/host.ts";
+import type { TailMessage } from "../../../console/protocol/tail.ts";
+import { Boards } from "../../../console/server/fleet/board.ts";
+import { hostRow } from "../../../console/server/fleet/host-row.ts";
+import { hostPart } from "../../../console/server/host/host-part.ts";
+import { fleetReport } from "../../../ctl/agents/report.ts";
+import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
+import { freePort } from "../../support/process.ts";
+import { PREFIX, serve, Viewer } from "../../unit/console/host/fixture.ts";
+
+test("a host goes by its machineName, and an entry with variables is one row whose live tail works", async () => {
+  const call = { signal: AbortSignal.timeout(240_000) };
+  await using store = await startLogstore();
+  using client = openClient(store.endpoint);
+  const port = await freePort();
+  // A status hides the value of a variable named like a secret.
+  const variables = { env: "[eu]", key: "k1", address: "127.0.0.1" };
+  const more = { ip: "web", machineName: "node-7", variables };
+  await using agent = await startAgent({ endpoint: store.endpoint, sink: { type: "stdout" }, more });
+  const { logs } = agent;
+  for (const name of ["node-7", "[eu]", "k1"]) writeFileSync(`${logs}/${name}.log`, "");
+  const list = [
+    ...["key", "hostname", "env"].map((name) => ({ path: `${logs}/\${${name}}.log`, topic: "t" })),
+    { syslog: { listen: `tcp://\${address}:${port}` }, topic: "t" },
+  ];
+  await client.put(`${PREFIX}/web/collect_config`, JSON.stringify(list), call);
+
+  const { topics = {}, doors = {} } = hostPart(new Boards());
+  using door = await serve((request, response) => void doors.lines?.(request, response));
+  const as = { client, advertisedUrl: door.url };
+  await using host = new Viewer<HostView>(topics.host ?? assert.fail(), as, "web");
+  const paths = [
+    `${logs}/k1.log`,
+    `${logs}/node-7.log`,
+    `${logs}/\\[eu\\].log`,
+    `syslog:tcp://127.0.0.1:${port}`,
+  ];
+  await host.until(({ figures, tasks, agent }) => {
+    assert.deepEqual([figures, agent?.hostname], ["live", "node-7"]);
+    assert.deepEqual(
+      tasks.map(({ path, state, list }) => [path, state, list !== undefined]),
+      paths.map((path) => [path, "running", true]),
+    );
+  });
+  const { kvs } = await client.range(`${PREFIX}/`, { ...call, prefix: true });
+  assert.deepEqual(
+    fleetReport(PREFIX, kvs, Date.now()).map((report) => hostRow(report).name),
+    ["node-7"],
+  );
+
+  await using tail = new Viewer<TailMessage>(topics.tail ?? assert.fail(), as, "web", { path: paths[1] });
+  await tail.until(({ state }) => assert.deepEqual(state, { kind: "live" }));
+  appendFileSync(`${logs}/node-7.log`, "a line\n");
+  await tail.until(() => assert.match(JSON.stringify(tail.messages), /a line/));
+});

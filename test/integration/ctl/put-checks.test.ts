@@ -1,0 +1,142 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { after, before, suite, test } from "node:test";
+import { errorMessage } from "../../../base/errors.ts";
+import { checkConfig } from "../../../ctl/lists/check-config.ts";
+import { readLists } from "../../../logagent/control/config/entry-checks.ts";
+import { shownRules } from "../../../logagent/control/status/shown-rules.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import {
+  AGENT_IP,
+  CONFIG_KEY,
+  type HarnessAgent,
+  type HarnessStore,
+  openClient,
+  startAgent,
+  startLogstore,
+} from "../../support/harness.ts";
+import { eventually, runBin } from "../../support/process.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+import { ownList } from "../../unit/logagent/control/config/own-list.ts";
+
+const variable = (name: string) => `\${${name}}`;
+const signal = AbortSignal.timeout(120_000);
+
+suite("logctl put holds a list against what its agent tells", () => {
+  let store: HarnessStore;
+  let agent: HarnessAgent;
+  let client: StoreClient;
+  let endpoint: string;
+
+  before(async () => {
+    store = await startLogstore();
+    endpoint = store.endpoint;
+    client = openClient(endpoint);
+    const more = { variables: { env: "prod", long: "x".repeat(101) } };
+    agent = await startAgent({ endpoint, sink: { type: "stdout" }, more });
+    await eventually(async () => assert.notEqual(await status(), undefined));
+  });
+  after(async () => {
+    client.close();
+    await agent[Symbol.asyncDispose]();
+    await store[Symbol.asyncDispose]();
+  });
+
+  const status = async () => {
+    const { kv } = await client.get(`/logagent/${AGENT_IP}/status`, { signal });
+    return kv?.value.toString();
+  };
+  const put = (entry: object, { key = CONFIG_KEY, flags = [] as readonly string[] } = {}) =>
+    logctl(["put", key, JSON.stringify([entry]), ...flags], { endpoint });
+
+  test("a path outside its allow is refused, and --force puts it", async () => {
+    const entry = { path: "/etc/hostname", topic: "t" };
+    const refused = await put(entry);
+    assert.equal(refused.code, 1);
+    assert.match(
+      refused.stderr,
+      /entry 1 \("\/etc\/hostname"\): the path is not inside allow, expected a path /,
+    );
+    assert.equal((await client.get(CONFIG_KEY, { signal })).kv, undefined);
+    assert.equal((await put(entry, { flags: ["--force"] })).code, 0);
+  });
+
+  test("a variable that it does not know is refused, with those that it knows", async () => {
+    const { code, stderr } = await put({ path: `${agent.logs}/a`, topic: variable("hostnam") });
+    assert.equal(code, 1);
+    const known = ["hostname", "ip", "env", "long"].map(variable).join(", ");
+    assert.ok(stderr.includes(`has the unknown variable ${variable("hostnam")}, known are ${known}`), stderr);
+  });
+
+  test("a list that it takes is put, and runs", async () => {
+    const entry = { path: `${agent.logs}/${variable("long")}/*`, topic: `app-${variable("ENV")}` };
+    const { code, stderr } = await put(entry);
+    assert.deepEqual([code, stderr], [0, ""]);
+    await eventually(async () => assert.match(await agent.tasks(), /"app-prod"/));
+  });
+
+  test("an agent that does not tell decides alone", async () => {
+    const { accepts, ...older } = JSON.parse((await status()) ?? "");
+    assert.deepEqual(accepts.allow, [`${agent.logs}/**`]);
+    await client.put("/logagent/older/status", JSON.stringify(older), { signal });
+    const entry = { path: "/etc/hostname", topic: variable("hostnam") };
+    for (const name of ["older", "nobody"]) {
+      const { code, stderr } = await put(entry, { key: `/logagent/${name}/collect_config` });
+      assert.deepEqual([code, stderr], [0, ""], name);
+    }
+  });
+
+  test("a key that is no agent's needs none of this", async () => {
+    const trace = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
+    const env = { NODE_OPTIONS: `--import=${trace}`, ETCDCTL_ENDPOINTS: endpoint };
+    const { code, stdout } = await runBin("logctl", ["put", "key", "value"], { env, fromSource: true });
+    assert.equal(code, 0);
+    assert.match(stdout, /\/ctl\/guards\/guard-put\.ts$/m);
+    assert.doesNotMatch(stdout, /check-config|list-checks|agent-status|\/base\/glob/);
+  });
+});
+
+test("checkConfig() says of each list what its agent says", () => {
+  const variables = { env: "prod", dots: "..", star: "a*", space: "a b", long: "y".repeat(101) };
+  const config = { ip: "auto", allow: ["/var/log/**", "/srv/{a,b}/*.log", "/run/prod/*"], variables };
+  const rules = {
+    allow: config.allow,
+    variables: new Map(Object.entries({ hostname: "h", ip: "w", ...variables })),
+  };
+  const accepts = shownRules(rules);
+  const paths = [
+    "/var/log/a",
+    "/var/log/**/*.log",
+    "/srv/a/x.log",
+    "/srv/c/x.log",
+    "/etc/passwd",
+    "/var/log/{a",
+  ];
+  paths.push(...["env", "dots", "star", "long", "none"].map((name) => `/run/${variable(name)}/x`));
+  const topics = ["t", ...["ENV", "space", "long", "none"].map((name) => `t-${variable(name)}`)];
+  const said = (read: () => unknown) => {
+    try {
+      read();
+      return "";
+    } catch (error) {
+      return errorMessage(error);
+    }
+  };
+  for (const first of paths) {
+    for (const topic of topics) {
+      for (const excludePaths of [[], ["/var/log/x["], [`/run/${variable("none")}`]]) {
+        const value = Buffer.from(
+          JSON.stringify([
+            { path: first, topic, excludePaths },
+            { path: "/run/prod/x", topic: "t" },
+          ]),
+        );
+        const byAgent = said(() => readLists(ownList(value), config, { ip: "w" }));
+        const byPut = said(() => checkConfig(value, accepts));
+        // What the status does not show is left to the agent.
+        if (!value.includes(variable("long"))) assert.equal(byPut, byAgent);
+        else if (byAgent === "") assert.equal(byPut, "");
+      }
+    }
+  }
+});

@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { hostname } from "node:os";
+import { after, before, test } from "node:test";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
+import { Fixture, list } from "../../unit/ctl/rollout/fixture.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+
+const WEB = "groups/web/collect_config";
+
+let store: HarnessStore;
+let client: StoreClient;
+before(async () => {
+  store = await startLogstore();
+  client = openClient(store.endpoint);
+});
+after(async () => {
+  client.close();
+  await store[Symbol.asyncDispose]();
+});
+
+function newFleet() {
+  const fixture = new Fixture(client);
+  const run = async (words: string, stdin = "") => {
+    const { code, stdout, stderr } = await logctl([...words.split(" "), "--prefix", fixture.prefix], {
+      endpoint: store.endpoint,
+      stdin,
+    });
+    return { code, text: String(stdout) + stderr };
+  };
+  const ok = async (words: string, stdin = "") => {
+    const { code, text } = await run(words, stdin);
+    assert.equal(code, 0, text);
+    return text;
+  };
+  const apply = async (groups: object, flags = "") =>
+    Number(
+      /Revision (\d+) is applied/.exec(
+        await ok(`apply -f - ${flags}`.trim(), JSON.stringify({ groups })),
+      )?.[1],
+    );
+  return { fixture, run, ok, apply };
+}
+
+function group(topic: string, members: readonly string[] = []) {
+  return { members, collect: JSON.parse(list(topic)) };
+}
+
+test("rollout history has revision, time, user and reason of each change, and what was put by hand", async () => {
+  const { fixture, ok, apply } = newFleet();
+  const first = await apply({ web: group("a", ["h1"]) }, "--message=first\x1b[2J");
+  const hand = await fixture.put(WEB, list("hand"));
+  await apply({ eu: group("a") });
+  const third = await apply({ web: group("b", ["h1"]) }, "--overwrite");
+  await fixture.delete(WEB);
+  const changes = JSON.parse(await ok("rollout history web -w json"));
+  assert.partialDeepStrictEqual(changes, [
+    { revision: first, outcome: "applied", reason: "first\x1b[2J", what: "group web; host h1" },
+    { revision: hand, outcome: "by hand", user: null },
+    { revision: third, outcome: "applied", keys: [`${fixture.prefix}/${WEB}`] },
+    { revision: null, outcome: "by hand" },
+  ]);
+  assert.equal(changes.length, 4);
+  assert.ok(changes[0].user.endsWith(`@${hostname()}`));
+  assert.match(
+    await ok("rollout history"),
+    /^REVISION +TIME.*\n\d+ +20\S+Z .* applied +group web; host h1 +first\\u001b\[2J\n(.*\n){4}$/,
+  );
+  assert.equal(JSON.parse(await ok("rollout history --host h1 -w json")).length, 1);
+  assert.partialDeepStrictEqual(JSON.parse(await ok("rollout status -w json")), {
+    rollout: null,
+    last: { revision: third },
+  });
+});
+
+test("rollout undo takes a group's list and members back, and leaves their other groups", async () => {
+  const { fixture, ok, apply } = newFleet();
+  const first = await apply({ web: group("a", ["h1"]) });
+  await apply({ web: group("b", ["h1"]) });
+  await apply({ web: group("c", ["h2"]), eu: { members: ["h1", "h2"] } });
+  assert.equal(
+    await ok(`rollout diff web --to ${first}`),
+    `From revision ${first} to now:\ngroup web\n    ~ /var/log/a.log\n        ~ topic: "a" → "c"\ngroups of h1\n    - web\ngroups of h2\n    + web\n`,
+  );
+  await ok("rollout undo web -m oops");
+  assert.deepEqual(await fixture.values(), {
+    [WEB]: list("b"),
+    "h1/groups": '["web","eu"]',
+    "h2/groups": '["eu"]',
+  });
+  assert.match(await ok("rollout history web"), /undo to before revision \d+: oops\n$/);
+  await ok(`rollout undo web --to ${first}`);
+  assert.equal((await fixture.values())[WEB], list("a"));
+  assert.match(await ok(`rollout undo web --to ${first}`), /^Nothing to undo/);
+});
+
+test("rollout undo takes back a put by hand, and can return to it", async () => {
+  const { fixture, ok } = newFleet();
+  await ok("apply -f -", `hosts: {h1: {collect: ${list("a")}}}`);
+  const hand = await fixture.put("h1/collect_config", list("hand"));
+  await ok("rollout undo --host h1");
+  assert.deepEqual(await fixture.values(), { "h1/collect_config": list("a") });
+  await ok(`rollout undo --host h1 --to ${hand}`);
+  assert.deepEqual(await fixture.values(), { "h1/collect_config": list("hand") });
+});
+
+test("rollout undo deletes no list whose earlier value the history never saw", async () => {
+  const { fixture, run, apply } = newFleet();
+  await fixture.put("h1/collect_config", list("old"));
+  await apply({ web: group("a") });
+  await fixture.put("h1/collect_config", list("hand"));
+  const { code, text } = await run("rollout undo --host h1");
+  assert.equal(code, 1);
+  assert.match(text, /does not know what \S+h1\/collect_config held before/);
+  assert.equal((await fixture.values())["h1/collect_config"], list("hand"));
+});
+
+test("rollout undo goes back to a value with a mistake only if it is forced", async () => {
+  const { fixture, run, ok, apply } = newFleet();
+  await fixture.put(WEB, "[oops");
+  await apply({ web: group("a") });
+  assert.match((await run("rollout undo web")).text, /the old value of \S+ has a mistake: not JSON/);
+  assert.equal((await fixture.values())[WEB], list("a"));
+  await ok("rollout undo web --force");
+  assert.equal((await fixture.values())[WEB], "[oops");
+});
+
+test("apply takes a file with a revision that the store has not reached as one that has seen nothing", async () => {
+  const { fixture, run } = newFleet();
+  await fixture.put(WEB, list("hand"));
+  const { text } = await run(
+    "apply -f -",
+    JSON.stringify({ revision: 999_999, groups: { web: group("a") } }),
+  );
+  assert.match(text, /somebody changed \S+ \(revision \d+\) by hand/);
+});
+
+test("apply stops at a refusal of the plan unless it is forced, and --wait names a host that is away", async () => {
+  const { fixture, run } = newFleet();
+  const file = "groups: {web: {members: [h1], collect: [{path: /var/log/a.log}]}}";
+  const refused = await run("apply -f -", file);
+  assert.equal(refused.code, 1);
+  assert.match(refused.text, /Refused: .*topic.*nothing is changed/s);
+  assert.deepEqual(await fixture.values(), {});
+  const forced = await run("apply -f - --force --wait", file);
+  assert.equal(forced.code, 1);
+  assert.match(forced.text, /is applied.*away: h1/s);
+});
+
+test("apply and rollout say what is wrong with a command", async () => {
+  const { run, apply } = newFleet();
+  await apply({ web: group("a") });
+  for (const [words, code, expected] of [
+    ["apply -f - --steps 10%,5%", 2, /rising percentages/],
+    ["apply -f - --steps 0%", 2, /rising percentages/],
+    ["apply -f - --steps 10", 2, /rising percentages/],
+    ["apply -f - --steps 1% --max-dead 101%", 2, /a number of hosts, or a share/],
+    ["apply -f - --bake 2m", 2, /need --steps/],
+    ["apply -f - --timeout 2m", 2, /needs --wait/],
+    ["apply -f - -w fields", 2, /not supported/],
+    ["rollout undo --to 3", 2, /need a group/],
+    ["rollout diff", 2, /needs a group/],
+    ["rollout history web --host h1", 2, /exclude each other/],
+    ["rollout undo web --to 1", 1, /revision 1 is no applied change of group web, expected one of \d+/],
+    ["rollout undo wep", 1, /has group wep, did you mean web/],
+    ["rollout undo", 1, /no rollout is running/],
+    ["rollout pause", 1, /no rollout is running/],
+    ["rollout resume", 1, /no rollout is running/],
+  ] as const) {
+    const result = await run(words);
+    assert.equal(result.code, code, words);
+    assert.match(result.text, expected);
+  }
+});
+
+// The last test, because the store asks for a login afterwards.
+test("the history has the store's login as the user", async () => {
+  for (const words of ["user add root:secret", "auth enable"])
+    assert.equal((await logctl(words.split(" "), { endpoint: store.endpoint })).code, 0);
+  const { ok, apply } = newFleet();
+  await apply({ web: group("a") }, "--user=root:secret");
+  assert.partialDeepStrictEqual(JSON.parse(await ok("rollout history -w json --user=root:secret")), [
+    { user: "root" },
+  ]);
+});

@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { zstdCompressSync } from "node:zlib";
+import { nodeDisk } from "../../../base/node-disk.ts";
+import { lastGoodFile } from "../../../logagent/control/config/last-good.ts";
+import { runBin } from "../../support/process.ts";
+import type { SourceFixture } from "../../support/source-fixture.ts";
+import {
+  compress,
+  kernelTick,
+  openCase,
+  SETTLED_MS,
+  whileDown,
+} from "../../unit/logagent/inputs/file/reported-bugs/tail-case.ts";
+
+/** An agent that has seen `app.log` being rotated twice. `between` runs while it is down; a third file follows. */
+async function rotatedLog(between: (fixture: SourceFixture) => void, pattern = "app.log") {
+  const fixture = await openCase();
+  const log = fixture.path("app.log");
+  const entry = { path: fixture.path(pattern), topic: "t" };
+  const config = join(fixture.folder, "agent.yaml");
+  writeFileSync(
+    config,
+    JSON.stringify({
+      ip: "web1",
+      sink: { type: "stdout" },
+      dataDir: fixture.folder,
+      allow: [fixture.path("**")],
+    }),
+  );
+  await lastGoodFile(nodeDisk, join(fixture.folder, "last-good.json")).write({
+    key: "k",
+    revision: 1,
+    value: JSON.stringify([entry]),
+  });
+  writeFileSync(log, "first\n");
+  let running = fixture.start(entry);
+  await fixture.step(running);
+  running = await whileDown(fixture, running, async () => {
+    renameSync(log, fixture.path("app.log.2"));
+    await kernelTick();
+    between(fixture);
+    await kernelTick();
+    writeFileSync(log, "third\n");
+  });
+  await fixture.run(running, SETTLED_MS);
+  await fixture.stop(running);
+  await fixture.checkpoints.close();
+  return { fixture, run: (...args: string[]) => runBin("logagent", [...args, "--config", config]) };
+}
+
+suite("logagent explain and audit", () => {
+  test("list a log's files in order, find nothing missing, and write nothing", async () => {
+    const { fixture, run } = await rotatedLog((fixture) =>
+      writeFileSync(fixture.path("app.log.1"), "second\n"),
+    );
+    await using _ = fixture;
+    appendFileSync(fixture.path("app.log"), "new\n");
+    compress(fixture.path("app.log.1"), "gz");
+    const checkpoints = () => readFileSync(join(fixture.folder, "checkpoints", "checkpoints"));
+    const before = checkpoints();
+    const { stdout } = await run("explain", fixture.path("app.log.2"));
+    assert.match(
+      stdout,
+      /app.log goes to topic t.*\n.*\napp.log.2 +moved +6 of 6 +rest .*\n.* 7 of 7 +rest .*\napp.log +live +6 of 10 +open +it has bytes/,
+    );
+    assert.equal((await run("audit")).code, 0);
+    writeFileSync(fixture.path("other.txt"), "x\n");
+    assert.match((await run("explain", fixture.path("other.txt"))).stdout, /no entry matches it/);
+    assert.deepEqual(checkpoints(), before);
+  });
+
+  test("name a file that may be another program's log", async () => {
+    const { fixture, run } = await rotatedLog((fixture) =>
+      writeFileSync(fixture.path("app.log.31337"), "secret\n"),
+    );
+    await using _ = fixture;
+    assert.match(
+      (await run("explain", fixture.path("app.log.31337"))).stdout,
+      /app.log.31337 +unclear +- +leave .* add \{"path"/,
+    );
+    const { code, stderr } = await run("audit");
+    assert.equal(code, 1);
+    assert.match(stderr, /Not shipped: \S+app.log.31337 may be a rotated/);
+  });
+
+  test("find nothing missing if a shipped generation is compressed anew", async () => {
+    const { fixture, run } = await rotatedLog((fixture) => {
+      writeFileSync(fixture.path("app.log.1"), "second\n");
+      compress(fixture.path("app.log.1"), "gz");
+    });
+    await using _ = fixture;
+    writeFileSync(fixture.path("app.log.1.zst"), zstdCompressSync("second\n"));
+    unlinkSync(fixture.path("app.log.1.gz"));
+    const { code, stderr } = await run("audit");
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+  });
+
+  test("list all logs of an entry for its pattern", async () => {
+    const { fixture, run } = await rotatedLog(() => undefined, "*.log");
+    await using _ = fixture;
+    assert.match((await run("explain", fixture.path("*.log"))).stdout, /^\S+app.log goes to topic t/);
+  });
+
+  for (const pack of ["", ".gz"]) {
+    test(`find app.log.1${pack}, which the agent never noticed`, async () => {
+      const { fixture, run } = await rotatedLog((fixture) =>
+        writeFileSync(join(fixture.folder, "elsewhere"), "second\n"),
+      );
+      await using _ = fixture;
+      renameSync(join(fixture.folder, "elsewhere"), fixture.path("app.log.1"));
+      if (pack !== "") compress(fixture.path("app.log.1"), "gz");
+      const { code, stderr } = await run("audit");
+      assert.equal(code, 1);
+      assert.match(stderr, /Not shipped: \S+app.log.1\S* is a rotated \S+ that the agent has missed/);
+    });
+  }
+});

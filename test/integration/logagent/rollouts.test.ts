@@ -1,0 +1,132 @@
+// Rollouts to real agents.
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { after, before, test } from "node:test";
+import { type HarnessAgent, startAgent, startLogstore } from "../../support/harness.ts";
+import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
+import { startLogctl } from "../../unit/ctl/in-background.ts";
+import { PATIENT } from "../../unit/ctl/rollout/fixture.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+
+const NAMES = ["one", "two", "three"] as const;
+const stack = new AsyncDisposableStack();
+const logs = temporaryFolder("logs");
+const LOG = path.join(logs, "a.log");
+const sinks = temporaryFolder("sinks");
+const files = temporaryFolder("fleet");
+let endpoint: string;
+let servers: Record<(typeof NAMES)[number], HarnessAgent>;
+
+before(async () => {
+  ({ endpoint } = stack.use(await startLogstore()));
+  const start = async (ip: string) => {
+    const sink = { type: "file", path: path.join(sinks, ip) };
+    return stack.use(
+      await startAgent({ endpoint, sink, more: { ip, groups: ["web"], allow: [`${logs}/**`] } }),
+    );
+  };
+  appendFileSync(LOG, "a line\n");
+  servers = { one: await start("one"), two: await start("two"), three: await start("three") };
+  await eventually(async () => assert.equal(JSON.parse(await ok("agents -w json")).length, 3), PATIENT);
+  assert.match(await ok(`apply -f ${fileWith("first")} --wait`), /3 of 3 hosts applied/);
+});
+after(() => stack.disposeAsync());
+
+function fileWith(topic: string, pattern = LOG): string {
+  const file = path.join(files, `${topic}.yaml`);
+  writeFileSync(file, JSON.stringify({ groups: { web: { collect: [{ path: pattern, topic }] } } }));
+  return file;
+}
+
+async function run(words: string) {
+  const { code, stdout, stderr } = await logctl(words.split(" "), {
+    endpoint,
+    signal: AbortSignal.timeout(200_000),
+  });
+  return { code, text: String(stdout) + stderr };
+}
+
+async function ok(words: string): Promise<string> {
+  const { code, text } = await run(words);
+  assert.equal(code, 0, text);
+  return text;
+}
+
+async function allRun(topic: string): Promise<void> {
+  for (const name of NAMES)
+    await eventually(
+      async () => assert.partialDeepStrictEqual(JSON.parse(await servers[name].tasks()).tasks, [{ topic }]),
+      PATIENT,
+    );
+  assert.doesNotMatch(await ok("get --prefix --keys-only /"), /\.next$|\/(rollout|state|lock)$/m);
+}
+
+test("a bad pattern is stopped at the first step, and the other hosts never see it", async () => {
+  const { code, text } = await run(
+    `apply -f ${fileWith("bad", "/etc/*.conf")} --force --steps 0.001%,50% -m risky`,
+  );
+  assert.equal(code, 1, text);
+  const [, tried] =
+    /taken back.*at 0.001%, 1 of 1 reached host refused the config: (\w+)\..*allow/.exec(text) ?? [];
+  assert.deepEqual(
+    NAMES.filter((name) => servers[name].running().output().includes("config refused")),
+    [tried],
+    text,
+  );
+  assert.match(
+    await ok("rollout history web"),
+    new RegExp(`taken back +group web +risky\n +at 0.001%.*: ${tried}`),
+  );
+  await allRun("first");
+});
+
+test("a topic that the sink cannot write is stopped at the first step", async () => {
+  for (const name of NAMES) mkdirSync(path.join(sinks, name, "blocked.log"), { recursive: true });
+  const apply = startLogctl(["apply", "-f", fileWith("blocked"), "--steps=0.001%", "--bake=1h"], endpoint);
+  await eventually(() => assert.match(apply.output(), /baking/), PATIENT);
+  appendFileSync(LOG, "a line for the new topic\n");
+  const { code, stderr } = await apply.ended;
+  assert.equal(code, 1);
+  assert.match(stderr, /1 of 1 reached host cannot deliver/);
+  await allRun("first");
+});
+
+test("a terminal is killed in the middle, another goes on, and a host that was away ends up right", async () => {
+  await servers.three.running().stop();
+  const args = ["apply", "-f", fileWith("second"), "--steps=0.001%", "--bake=1s"];
+  // Nobody can answer the first step, so the terminal cannot get past it.
+  const pids = [servers.one, servers.two].map((server) => server.running().pid);
+  for (const pid of pids) process.kill(pid, "SIGSTOP");
+  try {
+    await using terminal = await spawnBin("logctl", args, { env: { ETCDCTL_ENDPOINTS: endpoint } });
+    await terminal.waitForLine("reaches 1 of 2 living hosts", PATIENT);
+    await terminal.kill();
+  } finally {
+    for (const pid of pids) process.kill(pid, "SIGCONT");
+  }
+  assert.match(await ok("rollout status"), /Step 1 of 2.*1 host not reached/s);
+  assert.match(await ok("rollout resume --wait"), /Step 2 of 2.*is applied.*2 of 2 hosts applied/s);
+  await servers.three.restart();
+  await allRun("second");
+});
+
+test("a second operator is told who runs what, and takes it back after a Ctrl-C of the first", async () => {
+  await using first = startLogctl(
+    ["apply", "-f", fileWith("third"), "--steps=0.001%", "--bake=1h", "-m", "mine"],
+    endpoint,
+  );
+  await eventually(() => assert.match(first.output(), /baking/), PATIENT);
+  for (const topic of ["other", "second"]) {
+    const { code, text } = await run(`apply -f ${fileWith(topic)}`);
+    assert.equal(code, 1);
+    assert.match(text, /of \S+@\S+ runs since .*group web: mine.* steers it/);
+  }
+  await ok("rollout pause");
+  await eventually(() => assert.match(first.output(), /paused by/), PATIENT);
+  await first.stop();
+  assert.match((await first.ended).stderr, /logctl rollout resume/);
+  assert.match(await ok("rollout status"), /Paused by.*1 host applied.*Nobody steers it/s);
+  assert.match(await ok("rollout undo --wait"), /taken back.*3 of 3 hosts applied/s);
+  await allRun("second");
+});

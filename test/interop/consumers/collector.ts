@@ -1,0 +1,28 @@
+import { writeFileSync } from "node:fs";
+import path from "node:path";
+import { ensureGoProgram } from "../../support/deps/language-packages.js";
+import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
+import { type Place, pointedAt, snippet } from "./page.ts";
+import { here } from "./programs.ts";
+import { PATIENCE } from "./topics.ts";
+
+/** Starts OpenTelemetry's Collector with the config under a heading of the page. It sends to `port` of this machine. */
+export async function startCollector(heading: string, place: Place, port: number): Promise<RunningProcess> {
+  const folder = temporaryFolder("collector");
+  const config = pointedAt(snippet(heading), place).replace(
+    /(?<=http:\/\/)localhost:\d+/,
+    `127.0.0.1:${port}`,
+  );
+  writeFileSync(path.join(folder, "read.yaml"), config);
+  // Its own metrics would take a fixed port.
+  writeFileSync(path.join(folder, "no-metrics.yaml"), "service: { telemetry: { metrics: { level: none } } }");
+  return startProcess(
+    await ensureGoProgram(here("collector")),
+    ["--config=read.yaml", "--config=no-metrics.yaml"],
+    {
+      cwd: folder,
+      readyLine: "Everything is ready",
+      readyTimeoutMs: PATIENCE.timeoutMs,
+    },
+  );
+}

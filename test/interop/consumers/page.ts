@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { uniqueTopic } from "../../support/kafka.ts";
+
+const PAGE = path.resolve(import.meta.dirname, "../../../docs/read-the-topics.md");
+
+export interface Place {
+  readonly brokers: readonly string[];
+  readonly topic: string;
+}
+
+/** The block of code under a heading of docs/read-the-topics.md. */
+export function snippet(heading: string): string {
+  const sections = readFileSync(PAGE, "utf8").split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`));
+  return section?.match(/^```\w+\n(.*?)^```/ms)?.[1] ?? assert.fail(`The page has no snippet for ${heading}`);
+}
+
+/** Changes what a user would change in a program: broker, topic and group. */
+export function pointedAt(program: string, { brokers, topic }: Place): string {
+  return program
+    .replaceAll("localhost:9092", brokers[0] ?? assert.fail("There is no broker"))
+    .replaceAll(/(?<=["'=])app\b/g, topic)
+    .replaceAll("my-reader", uniqueTopic("group"));
+}

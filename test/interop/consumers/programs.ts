@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { root } from "../../../scripts/build/dependency-cache.js";
+import { ensureJavaProgram, ensurePythonPackages } from "../../support/deps/language-packages.js";
+import { eventually, run, startProcess, temporaryFolder } from "../../support/process.ts";
+import { type Place, pointedAt, snippet } from "./page.ts";
+import { PATIENCE } from "./topics.ts";
+
+const BUILD_MS = 600_000;
+const JAVA = ["java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8"];
+
+/** Fetches what a reader needs, lays its files into `folder`, and gives the command that runs there. */
+export type Program = (job: Place & { readonly folder: string }) => Promise<readonly string[]>;
+
+/** The eight clients. Four programs stand on the page, and four in the folders here. */
+export const CLIENTS = {
+  Java: java(["java"], { files: { "Read.java": snippet("Java") } }),
+  Connect: java(["connect"], {
+    main: "org.apache.kafka.connect.cli.ConnectStandalone",
+    files: {
+      "worker.properties": text("connect/worker.properties"),
+      "sink.properties": text("connect/sink.properties"),
+    },
+  }),
+  Streams: java(["streams"], { files: { "Read.java": text("streams/Read.java") } }),
+  "kafka-python": python(["kafka-python"], snippet("Python")),
+  aiokafka: python(["aiokafka"], text("aiokafka/read.py")),
+  "kafka-go": go(snippet("Go")),
+  kafkajs: node(snippet("Node")),
+  "@platformatic/kafka": node(text("platformatic/read.js")),
+} satisfies Record<string, Program>;
+
+/** The same, with what the page says they need for zstd. */
+export const ZSTD_CLIENTS: typeof CLIENTS = {
+  ...CLIENTS,
+  "kafka-python": python(["kafka-python", "python-zstd"], snippet("Python")),
+  aiokafka: python(["aiokafka", "python-zstd"], text("aiokafka/read.py")),
+  kafkajs: node(snippet("zstd") + snippet("Node")),
+};
+
+export const ONLY_ONCE = python(
+  ["kafka-python"],
+  snippet("Python").replace(/^for .*/ms, snippet("Each line only once")),
+);
+
+const FLINK_JOB = { main: "RunSql", files: { "read.sql": snippet("Flink") } };
+export const FLINK = java(["flink"], FLINK_JOB);
+export const ZSTD_FLINK = java(["flink", "flink-zstd"], FLINK_JOB);
+
+/** Runs a reader until it has printed so many lines, and gives all that it printed. */
+export async function outputOf(program: Program, place: Place, lines: number): Promise<Buffer> {
+  const folder = temporaryFolder("reader");
+  const command = await program({ ...place, folder });
+  const output = path.join(folder, "output");
+  writeFileSync(output, "");
+  // The client's own log goes to stderr, and must not get between the records.
+  await using reader = await startProcess("sh", ["-c", 'exec "$@" > output', "sh", ...command], {
+    cwd: folder,
+  });
+  let ended = false;
+  void reader.exited.then(() => {
+    ended = true;
+  });
+  const assertAllRead = () => {
+    const count = readFileSync(output, "latin1").split("\n").length - 1;
+    assert.ok(
+      count >= lines,
+      `The reader printed ${count} of ${lines} lines. It said:\n${reader.output().slice(-4_000)}`,
+    );
+  };
+  await eventually(() => ended || assertAllRead(), { ...PATIENCE, intervalMs: 200 });
+  await reader.stop();
+  assertAllRead();
+  return readFileSync(output);
+}
+
+/** A file or folder beside this one. */
+export function here(name: string): string {
+  return path.join(import.meta.dirname, name);
+}
+
+function text(name: string): string {
+  return readFileSync(here(name), "utf8");
+}
+
+/** The files are the arguments of the class `main`. Without one, Java runs the first file. */
+function java(
+  recipes: readonly string[],
+  { main, files }: { main?: string; files: Record<string, string> },
+): Program {
+  return async (job) => {
+    for (const [name, source] of Object.entries(files))
+      writeFileSync(path.join(job.folder, name), pointedAt(source, job));
+    const classPath = (await Promise.all(recipes.map((recipe) => ensureJavaProgram(here(recipe))))).join(
+      path.delimiter,
+    );
+    return [
+      ...JAVA,
+      `-Djava.io.tmpdir=${job.folder}`,
+      "-cp",
+      classPath,
+      ...(main === undefined ? [] : [main]),
+      ...Object.keys(files),
+    ];
+  };
+}
+
+function python(recipes: readonly string[], source: string): Program {
+  return async (job) => {
+    writeFileSync(path.join(job.folder, "read.py"), pointedAt(source, job));
+    const packages = await Promise.all(recipes.map((recipe) => ensurePythonPackages(here(recipe))));
+    // -S hides the machine's own packages: a codec among them would help the client.
+    return ["env", `PYTHONPATH=${packages.join(path.delimiter)}`, "python3", "-S", "read.py"];
+  };
+}
+
+function go(source: string): Program {
+  return async (job) => {
+    cpSync(here("kafka-go"), job.folder, { recursive: true });
+    writeFileSync(path.join(job.folder, "main.go"), pointedAt(source, job));
+    const options = { cwd: job.folder, env: { CGO_ENABLED: "0" }, timeoutMs: BUILD_MS };
+    const { code, stderr } = await run(
+      "go",
+      ["build", "-mod=readonly", "-trimpath", "-o", "read", "."],
+      options,
+    );
+    assert.equal(code, 0, stderr);
+    return ["./read"];
+  };
+}
+
+/** Both clients are among the project's own packages. */
+function node(source: string): Program {
+  return async (job) => {
+    symlinkSync(path.join(root, "node_modules"), path.join(job.folder, "node_modules"));
+    writeFileSync(path.join(job.folder, "read.mjs"), pointedAt(source, job));
+    return [process.execPath, "read.mjs"];
+  };
+}

@@ -1,0 +1,109 @@
+// Loki itself does not run here. This shows what the real Collector sends to it, and not what Loki keeps.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+import { gunzipSync } from "node:zlib";
+import { fromBinary } from "@bufbuild/protobuf";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { EmptySchema } from "@bufbuild/protobuf/wkt";
+import { eventually, freePort } from "../../support/process.ts";
+import { startCollector } from "./collector.ts";
+import { assertSameLines, joined } from "./lines.ts";
+import { PATIENCE, shipWithRepeats } from "./topics.ts";
+
+const LOKI_ROUTE = "/otlp/v1/logs";
+const LOKI_LINE_BYTES_MAX = 256_000;
+/** The numbers of the fields that lead to something in OTLP's protobuf. */
+const WAY_TO = {
+  resourceLogs: [1],
+  resourceAttributes: [1, 1],
+  logRecords: [2, 2],
+  body: [5, 1],
+  attributes: [6],
+  key: [1],
+  value: [2, 1],
+};
+
+interface Log {
+  readonly text: string;
+  readonly attributes: Readonly<Record<string, string>>;
+}
+
+test("a stand-in for Loki gets each record in order, though it refuses the first request", async () => {
+  const topic = await shipWithRepeats({
+    schema: "otel",
+    maxLineBytes: 250_000,
+    fields: { "service.name": "shop" },
+  });
+  const logs: Log[] = [];
+  const port = await freePort();
+  await using server = standIn(logs).listen(port, "127.0.0.1");
+  await once(server, "listening");
+  await using collector = await startCollector("Loki", topic, port);
+  const order = topic.records.map(({ headers }) => headers.pos);
+  await eventually(
+    () =>
+      assert.ok(
+        logs.length >= order.length,
+        `${logs.length} of ${order.length} records came:\n${collector.output().slice(-4_000)}`,
+      ),
+    PATIENCE,
+  );
+
+  assert.deepEqual(
+    logs.map(({ attributes }) => attributes["log.record.uid"]),
+    order,
+  );
+  const firsts = logs.filter((_, n) => order.indexOf(order[n]) === n);
+  assertSameLines(
+    joined(firsts.map(({ text, attributes }) => ({ text, part: attributes["logagent.part"] }))),
+    topic.written,
+  );
+  for (const { text, attributes } of logs) {
+    assert.equal(attributes["service.name"], "shop");
+    assert.ok(Buffer.byteLength(text) <= LOKI_LINE_BYTES_MAX);
+  }
+});
+
+/** It adds what it takes to `logs`. Its first answer is that of a rate limit. */
+function standIn(logs: Log[]): Server {
+  let requests = 0;
+  return createServer(async (request, response) => {
+    const body = await buffer(request);
+    if (request.url !== LOKI_ROUTE) return response.writeHead(404).end();
+    if (++requests === 1) return response.writeHead(429).end();
+    logs.push(...logsOf(gunzipSync(body)));
+    return response.writeHead(204).end();
+  });
+}
+
+function logsOf(request: Uint8Array): Log[] {
+  return fieldsAt(request, WAY_TO.resourceLogs).flatMap((resource) =>
+    fieldsAt(resource, WAY_TO.logRecords).map((record) => {
+      const pairs = [
+        ...fieldsAt(resource, WAY_TO.resourceAttributes),
+        ...fieldsAt(record, WAY_TO.attributes),
+      ];
+      return {
+        text: textAt(record, WAY_TO.body),
+        attributes: Object.fromEntries(
+          pairs.map((pair) => [textAt(pair, WAY_TO.key), textAt(pair, WAY_TO.value)]),
+        ),
+      };
+    }),
+  );
+}
+
+function textAt(message: Uint8Array, way: readonly number[]): string {
+  return Buffer.concat(fieldsAt(message, way)).toString();
+}
+
+function fieldsAt(message: Uint8Array, [wanted, ...further]: readonly number[]): Uint8Array[] {
+  if (wanted === undefined) return [message];
+  // To a message without fields, each field is unknown.
+  return (fromBinary(EmptySchema, message).$unknown ?? [])
+    .filter(({ no }) => no === wanted)
+    .flatMap(({ data }) => fieldsAt(new BinaryReader(data).bytes(), further));
+}

@@ -1,0 +1,150 @@
+import { mkdirSync } from "node:fs";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { type Account, type Arrival, accountOf } from "./account.ts";
+import { type Format, numberIn, PLAIN } from "./lines.ts";
+import { mayRepeat } from "./repeats.ts";
+import { WatchedAgent } from "./watched-agent.ts";
+import { type Command, WriterProcess } from "./writer-process.ts";
+import type { Writer } from "./writers.ts";
+
+/** At which size writers rotate: every 50 lines, five times a second. */
+const ROTATE_BYTES = 5_000;
+/** Generations that writers keep beside the live file. */
+const KEPT = 20;
+
+/** Lines that are written while the agents run, while they are away, and at most while they start: together, fewer than are kept. */
+const LINES = { running: 300, away: 150, starting: 250 };
+const PUT_MS = 15_000;
+/** What has not arrived when nothing new came for so long is missing: an agent looks for what it missed every 10 s. */
+const QUIET_MS = 12_000;
+const POLL_MS = 100;
+
+/** Where a trial takes place. */
+export interface Place {
+  /** For everything that it writes. */
+  readonly folder: string;
+  readonly client: StoreClient;
+  readonly endpoint: string;
+  /** One for each entry. */
+  readonly ports: readonly number[];
+}
+
+export interface Outcome {
+  readonly writer: string;
+  readonly entry: string;
+  readonly account: Account;
+  /** Warnings and errors in the agent's log. */
+  readonly complaints: readonly string[];
+  /** Why `logagent audit` failed; undefined when it did not. */
+  readonly auditFailure: string | undefined;
+}
+
+/**
+ * Runs a writer once, beside one agent for each entry: both see the same files. In the middle the agents are stopped, and killed later,
+ * while the writer goes on.
+ */
+export async function tryWriter(writer: Writer, command: Command, place: Place): Promise<readonly Outcome[]> {
+  const format = writer.format ?? PLAIN;
+  const logs = path.join(place.folder, "logs");
+  mkdirSync(logs, { recursive: true });
+  const entries = [writer.live, writer.pattern];
+  const agents = await Promise.all(
+    entries.map((entry, index) => newAgent({ writer, entry, index, logs, place })),
+  );
+  const env = { ...command.env, LOGS: logs, KEEP: `${KEPT}`, BYTES: `${ROTATE_BYTES}` };
+  let running: WriterProcess | undefined;
+  try {
+    await all(agents, (agent) => agent.start());
+    const logFile = path.join(place.folder, "writer.log");
+    running = await WriterProcess.start({ ...command, env }, { logs, logFile });
+    await running.write(LINES.running);
+    await writeWithout(agents, running, (agent) => agent.stop());
+    await arrived(agents, isLast(running.written, format));
+    await running.write(LINES.running);
+    await writeWithout(agents, running, (agent) => agent.kill());
+    await arrived(agents, isWhole(running.written, format));
+    // Generations that were delivered long ago are deleted now.
+    for (let i = 0; i < 3; i += 1) {
+      await running.write(LINES.running);
+      await arrived(agents, isLast(running.written, format));
+    }
+    await running.end();
+    await arrived(agents, isWhole(running.written, format));
+  } finally {
+    await running?.kill();
+    await all(agents, (agent) => agent.stop());
+  }
+  const { written } = running;
+  return all(agents, async (agent, index) => ({
+    writer: writer.name,
+    entry: entries[index] ?? "",
+    account: accountOf(written, agent.arrivals(), { format, mayRepeat: mayRepeat(agent.killed, format) }),
+    complaints: agent.complaints(),
+    auditFailure: await agent.auditFailure(),
+  }));
+}
+
+async function newAgent(options: {
+  readonly writer: Writer;
+  readonly entry: string;
+  readonly index: number;
+  readonly logs: string;
+  readonly place: Place;
+}): Promise<WatchedAgent> {
+  const { writer, entry, index, logs, place } = options;
+  const ip = `${writer.name}-${index}`;
+  await place.client.put(
+    `/logagent/${ip}/collect_config`,
+    WatchedAgent.listOf(path.join(logs, entry), writer.fields),
+    {
+      signal: AbortSignal.timeout(PUT_MS),
+    },
+  );
+  const { endpoint, ports, folder } = place;
+  return new WatchedAgent({ ip, folder: path.join(folder, ip), logs, endpoint, port: ports[index] ?? 0 });
+}
+
+/** Ends the agents, goes on writing, and starts them again while lines are written. */
+async function writeWithout(
+  agents: readonly WatchedAgent[],
+  running: WriterProcess,
+  end: (agent: WatchedAgent) => Promise<void>,
+): Promise<void> {
+  await all(agents, end);
+  await running.write(LINES.away);
+  await Promise.all([running.write(LINES.starting), all(agents, (agent) => agent.start())]);
+}
+
+type Condition = (arrivals: readonly Arrival[]) => boolean;
+
+function isLast(written: number, format: Format): Condition {
+  return (arrivals) => arrivals.some(({ text }) => numberIn(text, format) === written);
+}
+
+function isWhole(written: number, format: Format): Condition {
+  return (arrivals) => {
+    const numbers = new Set(arrivals.map(({ text }) => numberIn(text, format)));
+    numbers.delete(undefined);
+    return numbers.size === written;
+  };
+}
+
+/** Waits until this is so of what each agent has delivered, or until nothing new comes any more. */
+async function arrived(agents: readonly WatchedAgent[], condition: Condition): Promise<void> {
+  await all(agents, async (agent) => {
+    let delivered = -1;
+    for (let sinceMs = performance.now(); performance.now() - sinceMs < QUIET_MS; await sleep(POLL_MS)) {
+      const arrivals = agent.arrivals();
+      if (arrivals.length === delivered) continue;
+      if (condition(arrivals)) return;
+      delivered = arrivals.length;
+      sinceMs = performance.now();
+    }
+  });
+}
+
+function all<T, R>(items: readonly T[], work: (item: T, index: number) => Promise<R>): Promise<R[]> {
+  return Promise.all(items.map(work));
+}

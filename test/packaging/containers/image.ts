@@ -1,0 +1,123 @@
+/**
+ * Follows deploy/Dockerfile step by step, without Docker. Two things stand in for the real ones. The build stage runs on this machine,
+ * with the clone's node_modules in place of `npm ci`. The base is a few of the packages that Debian's slim image has.
+ */
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { ensurePart } from "../../../scripts/build/dependency-cache.js";
+import { unpackPackages } from "../../support/deps/debian-packages.js";
+import { must } from "../../support/namespace.ts";
+import { run, temporaryFolder } from "../../support/process.ts";
+import { dockerfile, read, root } from "../deploy/deployed-files.ts";
+
+export interface Image {
+  readonly root: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly command: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+}
+
+interface Step {
+  readonly verb: string;
+  readonly text: string;
+}
+
+const ENV = { PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" };
+const STEP_TIMEOUT_MS = 240_000;
+
+const [BUILD_STAGE = [], LAST_STAGE = []] = dockerfile
+  .replace(/^#.*\n/gm, "")
+  .replaceAll("\\\n", "")
+  .split(/^(?=FROM )/m)
+  .map((stage) => [...stage.matchAll(/^(\w+) (.*)$/gm)].map(([, verb = "", text = ""]) => ({ verb, text })));
+
+/** It may need the network, and needs no rights. Returns the folder that stands for the stage's `/`. */
+export async function runBuildStage(): Promise<string> {
+  const stage = temporaryFolder("build");
+  const env = {
+    PATH: `${path.dirname(process.execPath)}:${process.env.PATH}`,
+    TEST_PARTS: process.env.TEST_PARTS || path.join(root, ".cache", "parts"),
+    INIT_CWD: undefined,
+  };
+  let cwd = stage;
+  for (const step of BUILD_STAGE) {
+    const { verb, text } = step;
+    if (verb === "FROM") assert.equal(text, "node:24-bookworm-slim AS build");
+    else if (verb === "WORKDIR") cwd = fs.mkdirSync(path.join(stage, text), { recursive: true }) ?? cwd;
+    else if (verb === "COPY") copy(text, { from: root, to: cwd });
+    else if (verb !== "RUN") unknown(step);
+    else if (text.startsWith("npm ci "))
+      fs.symlinkSync(path.join(root, "node_modules"), path.join(cwd, "node_modules"));
+    else {
+      const { code, stderr } = await run("sh", ["-c", text], { cwd, env, timeoutMs: STEP_TIMEOUT_MS });
+      assert.equal(code, 0, `RUN ${text}: ${stderr}`);
+    }
+  }
+  return stage;
+}
+
+/** The unpacked packages of the base. */
+export function ensureBase(): Promise<string> {
+  const recipe = path.join(root, "test/support/deps/recipes/debian-slim");
+  return ensurePart("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
+}
+
+/** It needs root, or a namespace with users. */
+export function runLastStage({ base, built }: { readonly base: string; readonly built: string }): Image {
+  let image: Image = { root: temporaryFolder("image"), uid: 0, gid: 0, command: [], env: ENV };
+  for (const step of LAST_STAGE) {
+    const { verb, text } = step;
+    const [, ofBuild] = /^--from=build (.*)/.exec(text) ?? [];
+    if (verb === "FROM" && text === "debian:bookworm-slim") layBase(base, image.root);
+    else if (verb === "RUN")
+      must("chroot", image.root, "/usr/bin/env", "-i", `PATH=${ENV.PATH}`, "sh", "-c", text);
+    else if (verb === "COPY")
+      copy(ofBuild ?? text, { from: ofBuild === undefined ? root : built, to: image.root });
+    else if (verb === "CMD") image = { ...image, command: JSON.parse(text) };
+    else if (verb === "ENV") {
+      const [, name = "", value = ""] = /^(\w+)=([\w/.]+)$/.exec(text) ?? unknown(step);
+      image = { ...image, env: { ...image.env, [name]: value } };
+    } else if (verb === "USER") {
+      const [, uid, gid] = /^(\d+):(\d+)$/.exec(text) ?? unknown(step);
+      image = { ...image, uid: Number(uid), gid: Number(gid) };
+    } else if (verb !== "VOLUME" && verb !== "EXPOSE") unknown(step);
+  }
+  return image;
+}
+
+/** Adds what the packages' scripts and a runtime would make. Names are looked up in /etc/hosts alone. */
+function layBase(base: string, folder: string): void {
+  must("cp", "-dR", "--preserve=mode", `${base}/.`, folder);
+  fs.chmodSync(folder, 0o755);
+  for (const name of ["passwd", "group"])
+    fs.copyFileSync(
+      path.join(folder, `usr/share/base-passwd/${name}.master`),
+      path.join(folder, "etc", name),
+    );
+  for (const name of ["proc", "dev", "var/lib", "var/log"])
+    fs.mkdirSync(path.join(folder, name), { recursive: true });
+  const files = { hosts: "", "login.defs": "", "nsswitch.conf": "hosts: files\n" };
+  for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(folder, "etc", name), text);
+}
+
+function copy(text: string, { from, to }: { readonly from: string; readonly to: string }): void {
+  const ignored = new Set(
+    read(".dockerignore")
+      .trim()
+      .split("\n")
+      .map((name) => path.join(root, name)),
+  );
+  const sources = text.split(" ");
+  const target = sources.pop() ?? "";
+  for (const source of sources) {
+    const name = target.endsWith("/") ? path.basename(source) : "";
+    const options = { recursive: true, verbatimSymlinks: true, filter: (file: string) => !ignored.has(file) };
+    fs.cpSync(path.join(from, source), path.join(to, target, name), options);
+  }
+}
+
+function unknown({ verb, text }: Step): never {
+  assert.fail(`The test cannot follow this step of the Dockerfile: ${verb} ${text}`);
+}

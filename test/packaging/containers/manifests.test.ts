@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { ensurePythonPackages } from "../../support/deps/language-packages.js";
+import { run, temporaryFolder } from "../../support/process.ts";
+import { read, root } from "../deploy/deployed-files.ts";
+import { KUBERNETES, render, renderSecrets, renderWith, resourcesIn } from "./manifests.ts";
+
+/** The oldest and the newest that kubernetes-validate has. */
+const VERSIONS = ["1.25", "1.37"];
+
+async function validate(yaml: string) {
+  const PYTHONPATH = await ensurePythonPackages(
+    path.join(root, "test/support/deps/recipes/kubernetes-validate"),
+  );
+  const versions = VERSIONS.flatMap((version) => ["--kubernetes-version", version]);
+  const file = path.join(temporaryFolder("manifests"), "all.yaml");
+  writeFileSync(file, yaml);
+  return run("python3", ["-m", "kubernetes_validate", "--strict", ...versions, file], {
+    env: { PYTHONPATH },
+  });
+}
+
+suite("deploy/kubernetes", () => {
+  test("fits Kubernetes' schemas, with its Secrets and its components", async () => {
+    const secrets = await renderSecrets(temporaryFolder("certificates"));
+    const yaml = `${await render(KUBERNETES)}---\n${await renderWith("docker-engine")}${secrets}`;
+    const { code, stdout, stderr } = await validate(yaml);
+    assert.equal(code, 0, stdout + stderr);
+    // A kind without a schema gets only a warning.
+    assert.equal(
+      stdout.match(/^INFO .* passed /gm)?.length,
+      resourcesIn(yaml).length * VERSIONS.length,
+      stdout,
+    );
+  });
+
+  test("would not fit them with a misspelled field", async () => {
+    const { code, stdout } = await validate(
+      (await render(KUBERNETES)).replace("readOnlyRootFilesystem", "readOnlyRoot"),
+    );
+    assert.equal(code, 1);
+    assert.match(stdout, /'readOnlyRoot' was unexpected/);
+  });
+
+  test("has what the first start of the store needs, which only a cluster could show", async () => {
+    const resources = resourcesIn(await render(KUBERNETES));
+    const find = (kind: string) => resources.find((one) => one.kind === kind) ?? assert.fail(kind);
+    const [service, store, budget] = [find("Service"), find("StatefulSet"), find("PodDisruptionBudget")];
+    const labels = store.spec?.template?.metadata.labels;
+    assert.deepEqual(
+      [store.spec?.serviceName, store.spec?.podManagementPolicy],
+      [service.metadata.name, "Parallel"],
+    );
+    assert.deepEqual([service.spec?.clusterIP, service.spec?.publishNotReadyAddresses], ["None", true]);
+    assert.deepEqual([service.spec?.selector, budget.spec?.selector], [labels, { matchLabels: labels }]);
+    for (const { spec } of [store, find("DaemonSet")])
+      assert.equal(spec?.template?.spec.enableServiceLinks, false);
+  });
+
+  test("names the image by the project's version", () => {
+    const { version } = JSON.parse(read("package.json")) as { version: string };
+    assert.ok(
+      readFileSync(path.join(KUBERNETES, "kustomization.yaml"), "utf8").includes(`newTag: ${version}\n`),
+    );
+  });
+
+  test("secrets prints the same again, and nothing if a key is missing", async () => {
+    const folder = path.join(temporaryFolder("certificates"), "with a blank");
+    assert.equal(await renderSecrets(folder), await renderSecrets(folder));
+    rmSync(path.join(folder, "members/logstore.key"));
+    const { code, stdout } = await run(path.join(KUBERNETES, "secrets"), [folder]);
+    assert.deepEqual([code, stdout], [1, ""]);
+  });
+});

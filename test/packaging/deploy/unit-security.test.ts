@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { test } from "node:test";
+import { ensurePart } from "../../../scripts/build/dependency-cache.js";
+import { librariesIn, unpackPackages } from "../../support/deps/debian-packages.js";
+import { run } from "../../support/process.ts";
+import { root, units } from "./deployed-files.ts";
+
+/** Of 10. Less is better. */
+const EXPOSURE_MAX = 2.0;
+
+const recipe = path.join(root, "test/support/deps/recipes/systemd-analyze");
+const part = await ensurePart("systemd-analyze", recipe, (target) =>
+  unpackPackages("systemd-analyze", recipe, target),
+);
+const libraries = (await librariesIn(part)).flatMap((folder) => [folder, path.join(folder, "systemd")]);
+
+for (const { name } of units) {
+  test(`systemd-analyze security gives ${name}.service an exposure of ${EXPOSURE_MAX} at most, and knows each line`, async () => {
+    const { code, stdout, stderr } = await run(
+      path.join(part, "usr/bin/systemd-analyze"),
+      ["security", "--offline=true", path.join(root, `deploy/systemd/${name}.service`)],
+      { env: { LD_LIBRARY_PATH: libraries.join(":") } },
+    );
+    assert.equal(code, 0, stderr);
+    assert.doesNotMatch(stderr, new RegExp(`${name}\\.service:\\d+`));
+    assert.ok(Number(/Overall exposure level for \S+ ([\d.]+)/.exec(stdout)?.[1]) <= EXPOSURE_MAX, stdout);
+  });
+}

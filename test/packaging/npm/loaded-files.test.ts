@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { startEtcd } from "../../support/etcd.ts";
+import { run } from "../../support/process.ts";
+import { npmPackage } from "./npm-package.ts";
+
+const PRINT_MODULES = path.resolve(import.meta.dirname, "../../unit/ctl/print-modules.js");
+
+/** A person waits for each file that is loaded. */
+test("logctl put loads its own bundle alone, and of that neither other verbs nor schemas", async () => {
+  await using store = await startEtcd();
+  const folder = await npmPackage();
+  const { code, stdout, stderr } = await run(
+    process.execPath,
+    ["--import", PRINT_MODULES, path.join(folder, "ctl/bin.js"), "put", "key", "value"],
+    { env: { ETCDCTL_ENDPOINTS: store.endpoint } },
+  );
+  assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+  assert.match(stdout, /^OK$/m);
+  const files = [...stdout.matchAll(/^module (file:.*)$/gm)].map(([, url]) =>
+    url?.replace(`${pathToFileURL(folder)}/`, ""),
+  );
+  assert.deepEqual(
+    files.filter(
+      (file) =>
+        !/^(ctl\/bin|ctl\/compiled-code|base\/launch)\.js$|^dist\/ctl\/[a-z-]+\d*\.cjs$/.test(file ?? ""),
+    ),
+    [],
+  );
+  assert.ok(files.includes("dist/ctl/client.cjs"), `${files}`);
+  assert.deepEqual(
+    files.filter((file) => /\/(get|watch|agents|schemas|check-config|tls-files)\d*\.cjs$/.test(file ?? "")),
+    [],
+  );
+});
+
+/** A call from one file of a bundle into another is slow. */
+test("logstore starts from one file, though its proxies share the code of its hot path", async () => {
+  const folder = await npmPackage();
+  const args = ["--import", PRINT_MODULES, path.join(folder, "store/bin.js"), "--version"];
+  const { stdout } = await run(process.execPath, args);
+  const files = [...stdout.matchAll(/^module .*\/dist\/store\/(.*)$/gm)].map(([, name]) => name);
+  assert.deepEqual(files.sort(), ["main.cjs", "rolldown-runtime.cjs", "start.cjs"]);
+});

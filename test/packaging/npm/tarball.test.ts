@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync, statSync, symlinkSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { gunzipSync } from "node:zlib";
+import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { leafFields } from "../../../conf/schema-fields.ts";
+import { run, temporaryFolder } from "../../support/process.ts";
+
+const MAIN = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
+const TIME_SECONDS = 1_700_000_000;
+const NAME = `logagent-1.2.3-rc.1-linux-${process.arch}`;
+
+const out = temporaryFolder("tarball");
+const only = ["--program", "logagent", "--format", "tar", "--arch", process.arch];
+const made = await run(process.execPath, [MAIN, ...only, "--fast", "--version", "1.2.3-rc.1", "--out", out], {
+  env: { SOURCE_DATE_EPOCH: String(TIME_SECONDS) },
+  timeoutMs: 280_000,
+});
+assert.equal(made.code, 0, made.stderr);
+const unpacked = await run("tar", ["-xpf", made.stdout.trim(), "-C", out]);
+assert.deepEqual([unpacked.code, unpacked.stderr], [0, ""]);
+const inside = (file: string) => path.join(out, NAME, file);
+
+test("npm run package prints what it made, and writes its sum", () => {
+  const file = path.join(out, `${NAME}.tar.gz`);
+  assert.equal(made.stdout, `${file}\n`);
+  const sum = createHash("sha256").update(readFileSync(file)).digest("hex");
+  assert.equal(readFileSync(path.join(out, "SHA256SUMS"), "utf8"), `${sum}  ${NAME}.tar.gz\n`);
+});
+
+test("the tarball's agent runs where it is unpacked, also through a link, and has the package's version", async () => {
+  const link = path.join(temporaryFolder("bin"), "logagent");
+  symlinkSync(inside("bin/logagent"), link);
+  const { code, stdout } = await run(link, ["--version"], { env: { PATH: "" } });
+  assert.deepEqual({ code, stdout }, { code: 0, stdout: "1.2.3-rc.1\n" });
+});
+
+test("the files of a tarball have fixed rights, and the time of the commit", () => {
+  const modes = {
+    install: 0o755,
+    lib: 0o755,
+    "etc/logagent/agent.yaml": 0o644,
+    "lib/logagent/node": 0o755,
+    "lib/systemd/system/logagent.service": 0o644,
+  };
+  for (const [file, mode] of Object.entries(modes)) {
+    const stats = statSync(inside(file));
+    assert.deepEqual([file, stats.mode & 0o777, stats.mtimeMs], [file, mode, TIME_SECONDS * 1000]);
+  }
+});
+
+test("a bundle does not tell where it was built", () => {
+  const bundle = readFileSync(inside("lib/logagent/logagent.bundle"), "utf8");
+  assert.ok(!bundle.includes(path.resolve(import.meta.dirname, "../../..")));
+});
+
+test("the tarball has the licences of Node, of bundled libraries and of those that load late", () => {
+  const licences = readFileSync(inside("share/licenses/logagent/THIRD-PARTY"), "utf8");
+  for (const name of [`node-linux-${process.arch}`, "zod", "re2js", "@node-rs/crc32"])
+    assert.match(licences, new RegExp(`^${name} [\\d.]+\\n=+\\n\\nLICENSE`, "m"));
+});
+
+test("logagent.yaml(5) has each option of the config", () => {
+  const page = gunzipSync(readFileSync(inside("share/man/man5/logagent.yaml.5.gz"))).toString();
+  for (const field of leafFields(agentConfigSchema))
+    assert.ok(page.includes(`.TP\n\\fB${field.path.join(".")}\\fR\n`), field.path.join("."));
+});
+
+test("npm run package refuses a version that dpkg or rpm would", async () => {
+  const { code, stderr } = await run(process.execPath, [MAIN, "--version", "v1"]);
+  assert.equal(code, 2);
+  assert.match(stderr, /Expected a version such as 1\.2\.3/);
+});

@@ -1,0 +1,65 @@
+import { cpSync, mkdirSync } from "node:fs";
+import path from "node:path";
+import { type RunResult, run, temporaryFolder } from "../../support/process.ts";
+
+const root = path.resolve(import.meta.dirname, "../../..");
+/** An installation downloads some ten megabytes, and the packages of a build some hundred. */
+const INSTALL_TIMEOUT_MS = 480_000;
+/** Of a whole test here, on a busy machine. */
+export const TEST_TIMEOUT_MS = 900_000;
+
+/** A user's shell: an empty folder, the machine's npm with an empty cache, and a Node that is new enough. */
+export interface UserShell {
+  readonly folder: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Runs a program there. Throws with its output when it fails. */
+  run(command: string, ...args: readonly string[]): Promise<RunResult>;
+}
+
+export function newUserShell(): UserShell {
+  const home = temporaryFolder("npm");
+  const folder = temporaryFolder("user");
+  const env = { ...withoutNpm(), npm_config_cache: path.join(home, "cache"), npm_config_prefix: home };
+  const searchPath = (process.env.PATH ?? "").split(path.delimiter);
+  const own = searchPath.filter((entry) => !entry.endsWith(path.join("node_modules", ".bin")));
+  const PATH = [path.join(home, "bin"), path.dirname(process.execPath), ...own].join(path.delimiter);
+  return {
+    folder,
+    env: { ...env, PATH },
+    run: (command, ...args) => runThere(command, args, { cwd: folder, env: { ...env, PATH } }),
+  };
+}
+
+/** A git repository that holds the files of this working tree, with what is not committed yet. */
+export async function repositoryOfThisTree(shell: UserShell): Promise<string> {
+  const folder = temporaryFolder("repository");
+  const listed = await run("git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], {
+    cwd: root,
+  });
+  for (const file of new Set(listed.stdout.split("\0").filter(Boolean))) {
+    mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
+    cpSync(path.join(root, file), path.join(folder, file));
+  }
+  const git = (...args: string[]) =>
+    shell.run("git", "-C", folder, "-c", "user.name=test", "-c", "user.email=test@localhost", ...args);
+  await git("init", "--quiet");
+  await git("add", "--all");
+  await git("commit", "--quiet", "--message", "as it is");
+  return folder;
+}
+
+async function runThere(
+  command: string,
+  args: readonly string[],
+  options: { readonly cwd: string; readonly env: Readonly<Record<string, string | undefined>> },
+): Promise<RunResult> {
+  const result = await run(command, args, { ...options, timeoutMs: INSTALL_TIMEOUT_MS });
+  if (result.code === 0) return result;
+  throw new Error(`${command} ${args.join(" ")}: exit code ${result.code}\n${result.stdout}${result.stderr}`);
+}
+
+/** `npm test` hands its own settings down by such variables; a user's npm has none of them. */
+function withoutNpm(): Record<string, undefined> {
+  const names = Object.keys(process.env).filter((name) => /^npm_|^INIT_CWD$/.test(name));
+  return Object.fromEntries(names.map((name) => [name, undefined]));
+}

@@ -1,0 +1,74 @@
+import type { TestContext } from "node:test";
+import { ContentLedger } from "../../../../logagent/inputs/file/context/content-ledger.ts";
+import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { Graves } from "../../../../logagent/state/checkpoints/graves.ts";
+import { Mirror } from "../../../../logagent/state/positions/mirror.ts";
+import { SessionSink } from "../../../../logagent/state/positions/session-sink.ts";
+import { SessionTask } from "../../../../logagent/state/positions/session-task.ts";
+
+export interface Fault {
+  /** The search begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
+  readonly seed: number;
+  switchOn(mock: TestContext["mock"]): void;
+}
+
+/** Deliberate bugs of exactly-once entries, by name. Each replaces a method of the agent for the time of one test. */
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  "a position that lags behind its lines": {
+    seed: 1,
+    switchOn: (mock) =>
+      mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
+        return this.record;
+      }),
+  },
+  "a position that runs ahead of its lines": {
+    seed: 195,
+    switchOn(mock) {
+      const { recordAt } = ContentLedger.prototype;
+      mock.method(ContentLedger.prototype, "recordAt", function (this: ContentLedger) {
+        return recordAt.call(this, this.sentTo);
+      });
+    },
+  },
+  "a lost data folder that is not filled from the topic": {
+    seed: 2,
+    switchOn: (mock) => mock.method(CheckpointStore.prototype, "adopt", () => undefined),
+  },
+  "a stale checkpoint that wins over the topic": {
+    seed: 1,
+    switchOn(mock) {
+      const { get } = CheckpointStore.prototype;
+      mock.method(CheckpointStore.prototype, "get", function (this: CheckpointStore, id: string) {
+        const record = get.call(this, id);
+        // Only a merge runs without a listener. It changes a copy in place of the record.
+        return this.onChange === undefined ? structuredClone(record) : record;
+      });
+    },
+  },
+  "a change without a line that is not mirrored": {
+    seed: 2,
+    switchOn: (mock) => mock.method(Mirror.prototype, "writes", () => []),
+  },
+  "an old key that stays in the topic": {
+    seed: 1,
+    switchOn(mock) {
+      const { put } = Mirror.prototype;
+      mock.method(Mirror.prototype, "put", function (this: Mirror, ...args: Parameters<typeof put>) {
+        const attempt = put.apply(this, args);
+        return { ...attempt, writes: attempt.writes.slice(0, 1) };
+      });
+    },
+  },
+  "a task that outlives its session": {
+    seed: 5,
+    switchOn: (mock) => mock.method(SessionTask.prototype, "leave", async () => undefined),
+  },
+  "lines that are committed after their task has ended": {
+    seed: 72,
+    switchOn: (mock) => mock.method(SessionSink.prototype, "letGo", () => undefined),
+  },
+  "a removed record that comes back from the topic": {
+    seed: 5,
+    switchOn: (mock) => mock.method(Graves.prototype, "add", () => undefined),
+  },
+};

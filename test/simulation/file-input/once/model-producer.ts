@@ -1,0 +1,155 @@
+import { untilAborted } from "../../../../base/until-aborted.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "../../../../logagent/outputs/port.ts";
+import type {
+  PositionedFile,
+  PositionWrite,
+  Session,
+  SessionLoss,
+  SessionState,
+  StagedChanges,
+  TransactionalSink,
+} from "../../../../logagent/outputs/transactional-port.ts";
+import type { Parcel } from "../model-sink.ts";
+import type { ModelLog } from "./model-log.ts";
+
+export interface Lines extends Parcel {
+  readonly file: PositionedFile;
+  readonly bytes: Buffer;
+  /** They go to the dead letters, and their position is committed without them. */
+  isRefused: boolean;
+}
+
+export interface Transaction {
+  /** `asked`: its commit is on its way. `committed`: the answer is. */
+  stage: "written" | "asked" | "committed";
+  readonly parcels: readonly Lines[];
+  readonly staged: readonly StagedChanges[];
+  readonly writes: readonly PositionWrite[];
+}
+
+type Abortable = { readonly signal: AbortSignal };
+
+/** The transactional sink of one agent, as its port describes it. It moves only when its log is told to. */
+export class ModelProducer implements TransactionalSink {
+  readonly counts = { committed: 0, aborted: 0, fenced: 0, commitSeconds: 0 };
+  state: SessionState = { kind: "closed", loss: undefined };
+  /** Accepted and not acknowledged, in order. */
+  parcels: Lines[] = [];
+  transaction: Transaction | undefined;
+  readonly #log: ModelLog;
+  readonly #staged = new Set<StagedChanges>();
+  /** It stands for the session. */
+  #lost: PromiseWithResolvers<SessionLoss> | undefined;
+  readonly #sessionOf = new WeakMap<ShippedFile, object | undefined>();
+
+  constructor(log: ModelLog) {
+    this.#log = log;
+  }
+
+  get inFlightBytes(): number {
+    return this.parcels.reduce((sum, { from, to }) => sum + to - from, 0);
+  }
+
+  get hasWork(): boolean {
+    return this.transaction !== undefined || this.parcels.length + this.#staged.size > 0;
+  }
+
+  async open({ signal }: Abortable): Promise<Session> {
+    this.#end({ kind: "opening", trouble: undefined });
+    const positions = await this.#log.fence(this, { signal });
+    this.#lost = Promise.withResolvers();
+    this.state = { kind: "open", trouble: undefined };
+    return { positions, lost: this.#lost.promise };
+  }
+
+  async deliver(delivery: Delivery & { readonly file: PositionedFile }, options: Abortable): Promise<void> {
+    const { topic, file, spans } = delivery;
+    const { from, to, count, base } = spans;
+    if (!this.#sessionOf.has(file)) this.#sessionOf.set(file, this.#lost);
+    await this.#log.whenOpen(options);
+    if (this.#lost === undefined || this.#sessionOf.get(file) !== this.#lost)
+      await untilAborted(new Promise(() => undefined), options);
+    const bytes = Buffer.from(spans.bytes.subarray(from - base, to - base));
+    const parcel = { topic, file, from, to, lines: count, bytes, isRefused: false };
+    this.#log.delivered(this, parcel);
+    this.parcels.push(parcel);
+  }
+
+  stage(changes: StagedChanges): void {
+    if (this.#lost !== undefined) this.#staged.add(changes);
+  }
+
+  letGo({ files }: { readonly files: readonly ShippedFile[] }): void {
+    for (const file of files) this.#sessionOf.set(file, undefined);
+    if (this.transaction?.parcels.some(({ file }) => files.includes(file)) === true) {
+      if (this.transaction.stage === "written") this.abort();
+      else this.lose({ kind: "in-doubt", reason: "A task has ended during a commit." });
+    }
+    this.parcels = this.parcels.filter(({ file }) => !files.includes(file));
+  }
+
+  /** It takes so many of the oldest deliveries. One that tries a topic by itself has no staged changes. */
+  begin({ count, isTrial }: { readonly count: number; readonly isTrial: boolean }): void {
+    const parcels = this.parcels.slice(0, count);
+    const staged = isTrial ? [] : [...this.#staged];
+    for (const changes of staged) this.#staged.delete(changes);
+    const ends = new Map(parcels.map(({ file, to }) => [file, to]));
+    const writes = [
+      ...staged.flatMap((changes) => changes.writes()),
+      ...[...ends].flatMap(([file, to]) => file.positionAt(to)),
+    ];
+    this.transaction = { stage: "written", parcels, staged, writes };
+  }
+
+  /** Its lines and changes go into a later transaction. */
+  abort(): void {
+    for (const changes of this.transaction?.staged ?? []) this.#staged.add(changes);
+    this.transaction = undefined;
+  }
+
+  /** The answer to a commit arrives. */
+  acknowledge(): void {
+    const { parcels = [], staged = [] } = this.transaction ?? {};
+    this.transaction = undefined;
+    this.parcels = this.parcels.filter((parcel) => !parcels.includes(parcel));
+    for (const changes of staged) changes.committed();
+    for (const { file, from, to, lines, isRefused } of parcels) {
+      if (isRefused)
+        file.rejected(from, to, lines, { code: "MESSAGE_TOO_LARGE", message: "the line is too large" });
+      else file.acked(from, to, lines);
+    }
+  }
+
+  lose(loss: SessionLoss): void {
+    const lost = this.#lost;
+    if (lost === undefined) return;
+    this.#end({ kind: "closed", loss });
+    lost.resolve(loss);
+  }
+
+  /** The model lets no time pass for it: all is committed at once, or nothing. */
+  async flush(): Promise<void> {
+    this.#log.settleAll();
+  }
+
+  topic(name: string): TopicStatus {
+    return this.#log.topic(name);
+  }
+
+  async close(): Promise<void> {
+    this.#end({ kind: "closed", loss: undefined });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #end(state: SessionState): void {
+    this.#log.left(this);
+    this.state = state;
+    this.#lost = undefined;
+    this.transaction = undefined;
+    this.parcels = [];
+    this.#staged.clear();
+  }
+}

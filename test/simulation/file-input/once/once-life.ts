@@ -1,0 +1,86 @@
+import type { Logger } from "../../../../base/log.ts";
+import type { Random } from "../../../../base/random.ts";
+import { entrySchema, type FileEntry } from "../../../../conf/collect-config.ts";
+import { idleStatus } from "../../../../logagent/runtime/loaded-task.ts";
+import type { TailDeps, TailTask } from "../../../../logagent/runtime/types.ts";
+import { Sessions } from "../../../../logagent/state/positions/sessions.ts";
+import type { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
+import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import type { Facts } from "../facts.ts";
+import type { ModelProducer } from "./model-producer.ts";
+
+const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
+
+export interface OnceLifeParts {
+  readonly life: AgentLife;
+  readonly producer: ModelProducer;
+  readonly facts: Pick<Facts, "isEnding">;
+  readonly clock: ProcessClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The positions are merged, and a source is about to begin. */
+  readonly onSource: () => void;
+}
+
+/** What an agent has besides for an exactly-once entry: the real sessions, which start and stop its source. */
+export class OnceLife {
+  readonly parts: OnceLifeParts;
+  readonly #sessions: Sessions;
+  #task: TailTask | undefined;
+  #hasEntry = false;
+
+  constructor(parts: OnceLifeParts) {
+    const { life, producer, clock, random, logger } = parts;
+    this.parts = parts;
+    this.#sessions = new Sessions({
+      identity: "10.0.0.1",
+      sink: producer,
+      checkpoints: life.checkpoints,
+      claims: life.claims,
+      isExactlyOnce: () => (this.#hasEntry ? true : undefined),
+      isAlone: () => true,
+      clock,
+      random,
+      logger,
+    });
+  }
+
+  async addEntry(fields: ModelEntry): Promise<void> {
+    const entry = entrySchema.parse({ ...fields, delivery: "exactly-once" });
+    this.parts.life.claims.setOrder([entry.path]);
+    this.#hasEntry = true;
+    this.#task ??= this.#sessions.startTask(entry, (sink) => this.#tailTask(entry, sink));
+    await this.parts.life.rest();
+  }
+
+  async removeEntry(): Promise<void> {
+    await this.parts.life.atRest(Promise.resolve(this.#task?.stop(AT_ONCE)));
+    this.#task = undefined;
+    this.#hasEntry = false;
+  }
+
+  /** It commits its last changes, unless its producer is closed already. */
+  async close(): Promise<void> {
+    await this.removeEntry();
+    await this.parts.life.atRest(this.#sessions.close({ signal: new AbortController().signal }));
+    await this.parts.producer.close();
+  }
+
+  /** The model polls the source itself, so this task has no pulse. */
+  #tailTask(entry: FileEntry, sink: TailDeps["sink"]): TailTask {
+    const { life, facts, onSource } = this.parts;
+    onSource();
+    const source = life.startSource(entry, sink);
+    let stopped: Promise<void> | undefined;
+    const stop = async () => {
+      await source.stop();
+      const { isEnding } = facts;
+      facts.isEnding = true;
+      source.close();
+      facts.isEnding = isEnding;
+      life.source = undefined;
+      await life.checkpoints.persisted();
+    };
+    return { entry, status: idleStatus(entry), stop: () => (stopped ??= stop()) };
+  }
+}

@@ -1,0 +1,119 @@
+import { pino } from "pino";
+import type { Clock } from "../../../../base/clock.ts";
+import type { Random } from "../../../../base/random.ts";
+import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import type { LossRecord } from "../../../../logagent/state/checkpoints/loss.ts";
+import type { CheckpointRecord } from "../../../../logagent/state/checkpoints/record.ts";
+import type { MemoryDisk } from "../../../support/memory-disk.ts";
+import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
+import { AgentLife } from "../agent-life.ts";
+import { copyOfFolder, quickDisk } from "../data-folder.ts";
+import type { ModelLog } from "../once/model-log.ts";
+import { ModelProducer } from "../once/model-producer.ts";
+import { OnceLife } from "../once/once-life.ts";
+import { ENOUGH } from "../plan.ts";
+import type { World } from "../world.ts";
+import type { Reader } from "./reader.ts";
+
+export interface AgentsOptions {
+  readonly world: World;
+  readonly log: ModelLog<Reader>;
+  readonly glob: string;
+  readonly isWide: boolean;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly history: string[];
+  /** Calls about files so far. */
+  readonly calls: () => number;
+}
+
+/** The data folder that an agent starts with. */
+export type Folder = "kept" | "lost" | "stale";
+
+/** One agent after another. Each has one entry that ships exactly once. */
+export class Agents {
+  readonly #options: AgentsOptions;
+  #once: OnceLife | undefined;
+  #disk = quickDisk();
+  #backup: MemoryDisk | undefined;
+  /** By id. */
+  #told: ReadonlyMap<string, string> = new Map();
+
+  constructor(options: AgentsOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined: no agent runs, or it is killed. */
+  get life(): AgentLife | undefined {
+    const life = this.#once?.parts.life;
+    return life?.disk.isDead === true ? undefined : life;
+  }
+
+  async start(folder: Folder): Promise<void> {
+    const { world, log, glob, isWide, random, calls } = this.#options;
+    await this.bury();
+    if (folder === "lost") this.#disk = quickDisk();
+    if (folder === "stale" && this.#backup !== undefined) this.#disk = await this.#copyOf(this.#backup);
+    const [producer, clock] = [new ModelProducer(log), new ProcessClock(this.#options.clock)];
+    const logger = pino({ base: null }, { write: (line) => this.#said(line) });
+    const life = await AgentLife.begin({
+      ...{ disk: this.#disk.forProcess(), clock, random, logger, sink: producer, logs: world.folder, isWide },
+      ...{ chunkPoolBytes: CHUNK_POOL_BYTES, openFilesMax: ENOUGH, looksDuringScan: 0 },
+      activity: () => calls() + log.deliveries,
+    });
+    const unwatched = { facts: { isEnding: false }, onSource: () => undefined };
+    this.#once = new OnceLife({ life, producer, clock, random, logger, ...unwatched });
+    log.producer = producer;
+    await this.#once.addEntry({ path: world.path(glob), topic: "t", from: "beginning" });
+  }
+
+  /** It may happen in the middle of a scan. Nothing that the agent does after it reaches its disk or the brokers. */
+  kill(): void {
+    this.#once?.parts.life.disk.dieAfter(0);
+    void this.#once?.parts.producer.close();
+    this.#options.log.producer = undefined;
+  }
+
+  /** Kills the agent, and waits until its files are closed. */
+  async bury(): Promise<void> {
+    this.kill();
+    await this.#once?.parts.life.die();
+    await this.#once?.close();
+    this.#once = undefined;
+  }
+
+  loseSession(): void {
+    this.#once?.parts.producer.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
+  }
+
+  async backUp(): Promise<void> {
+    this.#backup = await this.#copyOf(this.#disk);
+  }
+
+  /** Adds the records that have changed to the history. */
+  tellRecords(): void {
+    const records = [...(this.life?.checkpoints.records() ?? [])];
+    const told = new Map(records.map((record) => [record.id, textOf(record)]));
+    for (const id of new Set([...this.#told.keys(), ...told.keys()]))
+      if (told.get(id) !== this.#told.get(id))
+        this.#options.history.push(`    ${id} ${told.get(id) ?? "is gone"}`);
+    this.#told = told;
+  }
+
+  #copyOf(disk: MemoryDisk): Promise<MemoryDisk> {
+    return copyOfFolder(disk, `${this.#options.world.folder}.c`);
+  }
+
+  #said(line: string): void {
+    if (this.life === undefined) return;
+    const { level, time, msg, entry, topic, ...fields } = JSON.parse(line) as Record<string, unknown>;
+    this.#options.history.push(`    ${msg} ${JSON.stringify(fields)}`);
+    if (fields.loss !== undefined) this.#options.log.judge.lossReported(fields.loss as LossRecord);
+  }
+}
+
+function textOf(record: CheckpointRecord): string {
+  const { path, ino, offset, seen, fingerprint, leftAtMs, cutBy, packedAs, isResting, isGone } = record;
+  const life = JSON.stringify({ leftAtMs, cutBy, packedAs, isResting, isGone });
+  return `${path}, inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;
+}

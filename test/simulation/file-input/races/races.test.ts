@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { Violation } from "../../../support/violation.ts";
+import { runRace } from "./run-race.ts";
+
+const RACES = 150;
+
+suite("an agent that races logrotate", () => {
+  test(`ships each line once and in order in ${RACES} races`, async () => {
+    let lines = 0;
+    for (let seed = 1; seed <= RACES; seed += 1) {
+      const outcome = await runRace(seed);
+      if (outcome.violation !== undefined)
+        assert.fail(`${outcome.violation}\nagain: npm run races -- --seed ${seed}`);
+      lines += outcome.lines;
+    }
+    // Worth something only if something happened.
+    assert.ok(lines > 20 * RACES, `${lines} lines`);
+  });
+
+  test("finds the compressed file of an empty log behind another one that is empty", async () => {
+    assert.equal((await runRace(43729)).violation, undefined);
+  });
+
+  test("is caught if it forgets which content a copy has", async (t) => {
+    t.mock.method(CheckpointStore.prototype, "reidentify", () => undefined);
+    for (let seed = 1; seed <= RACES; seed += 1)
+      if ((await runRace(seed)).violation instanceof Violation) return;
+    assert.fail("no race broke an invariant");
+  });
+});

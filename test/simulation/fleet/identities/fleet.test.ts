@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { KeyFollower } from "../../../../logagent/control/config/key-follower.ts";
+import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
+import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { configKey } from "./events.ts";
+import { Fleet } from "./fleet.ts";
+import { runningOf } from "./invariants.ts";
+import { runFleet } from "./run-fleet.ts";
+import { Server } from "./server.ts";
+
+const SEEDS = 300;
+
+suite("a simulated fleet", () => {
+  test(`keeps its invariants for ${SEEDS} seeds`, async () => {
+    let lines = 0;
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const { failure, scenario, linesShipped } = await runFleet(seed);
+      assert.equal(failure, undefined, [`seed ${seed}: ${failure}`, ...scenario].join("\n"));
+      lines += linesShipped;
+    }
+    assert.ok(lines > 3 * SEEDS, `${lines} lines`);
+  });
+
+  test("lives the same scenario again from the same seed", async () => {
+    assert.deepEqual(await runFleet(7), await runFleet(7));
+  });
+
+  test("a machine behind a proxy stops when its own config is deleted, and does not turn to the shared one", async () => {
+    const fleet = new Fleet(1);
+    for (const ip of ["10.0.0.1", "127.0.0.1"])
+      fleet.store.put(configKey(ip), JSON.stringify([{ path: "/a.log", topic: ip }]));
+    await fleet.start(Object.assign(new Server("m0"), { address: "10.0.0.1", hasProxy: true }));
+    await fleet.pass(20);
+    fleet.store.delete(configKey("10.0.0.1"));
+    await fleet.pass(20);
+    assert.deepEqual([...fleet.agents].map(runningOf), [{ ip: "10.0.0.1", topic: undefined }]);
+  });
+
+  test("finds an agent that trusts a stream which a proxy keeps open", async (t) => {
+    t.mock.method(KeyFollower.prototype, "startOver", () => undefined);
+    assert.notEqual(await firstFailure(), "none");
+  });
+
+  test("finds ids that are renewed under a running task", async (t) => {
+    t.mock.method(Supervisor.prototype, "settled", async () => undefined);
+    assert.match(await firstFailure(), /no task runs while/);
+  });
+
+  test("finds a clone that keeps its file ids", async (t) => {
+    t.mock.method(CheckpointStore.prototype, "renewIds", () => undefined);
+    assert.match(await firstFailure(), /a pos has one owner/);
+  });
+});
+
+async function firstFailure(): Promise<string> {
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
+    const { failure } = await runFleet(seed);
+    if (failure !== undefined) return failure;
+  }
+  return "none";
+}

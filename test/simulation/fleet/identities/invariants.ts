@@ -1,0 +1,109 @@
+import type { AgentReport } from "../../../../ctl/agents/report.ts";
+import { fleetReport } from "../../../../ctl/agents/report.ts";
+import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import { hold } from "../../../support/violation.ts";
+import { configKey } from "./events.ts";
+import type { Fleet } from "./fleet.ts";
+import type { SimAgent } from "./sim-agent.ts";
+
+const LOOPBACK = "127.0.0.1";
+
+/** What an agent ran at some moment. */
+export interface Running {
+  readonly ip: string | undefined;
+  readonly topic: string | undefined;
+}
+
+export function runningOf({ member, tasks }: SimAgent): Running {
+  return { ip: member.session?.ip, topic: tasks[0]?.entry.topic };
+}
+
+/** Holds once the events have ended and the fleet has had its time. */
+export function checkSettled(fleet: Fleet): void {
+  const rows = fleetReport("/logagent", fleet.store.below("/logagent/"), fleet.clock.wallMs());
+  const living = rows.filter(({ status }) => status !== undefined);
+  hold("the store shows each agent once", living.length === fleet.agents.size, () =>
+    living.map(({ id, status }) => `${id} ${status?.instance?.host}`).join(),
+  );
+  for (const agent of fleet.agents) {
+    checkIdentity(agent, fleet);
+    checkList(agent, fleet);
+    checkTold(agent, fleet, rows);
+  }
+}
+
+function checkIdentity(agent: SimAgent, fleet: Fleet): void {
+  const { server, member } = agent;
+  const { ip = "" } = runningOf(agent);
+  const say = () => `${server.name} at ${server.address} goes by ${ip}`;
+  if (server.ip !== "auto") {
+    hold("a written identity stays", ip === server.ip, say);
+    return;
+  }
+  const hasConfig = topicIn(fleet, ip) !== undefined || member.session?.config.state.storeIsOlder === true;
+  hold("only a config keeps a machine from its address", ip === server.address || hasConfig, say);
+  const hasOwnList = ![undefined, "refused"].includes(topicIn(fleet, server.address ?? ""));
+  hold(
+    "a machine follows the config of its address",
+    ip === server.address || (ip === LOOPBACK && topicIn(fleet, ip) !== undefined) || !hasOwnList,
+    say,
+  );
+  hold(
+    "a config under the loopback address is run",
+    !server.hasProxy ||
+      hasConfig ||
+      server.hadOwnConfig ||
+      server.hadTwoAgents ||
+      topicIn(fleet, LOOPBACK) === undefined,
+    say,
+  );
+}
+
+function checkList(agent: SimAgent, fleet: Fleet): void {
+  const { ip = "", topic } = runningOf(agent);
+  const { storeIsOlder, failed } = agent.member.session?.config.state ?? NO_CONFIG;
+  const named = topicIn(fleet, ip);
+  const say = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
+  hold("a refusal is told", (named === "refused") === (failed !== undefined), say);
+  const mayKeep =
+    named === "refused" ||
+    (named === undefined &&
+      storeIsOlder &&
+      topic !== undefined &&
+      fleet.store.get(`/.logagent/seen${configKey(ip)}`) === undefined);
+  hold("a machine runs the list that the store names", topic === named || mayKeep, say);
+  hold(
+    "a list runs under its own identity",
+    agent.tasks.every(({ entry, sender }) => sender.ip === ip && entry.topic.startsWith(`${ip}_`)),
+    say,
+  );
+}
+
+function checkTold(agent: SimAgent, fleet: Fleet, rows: readonly AgentReport[]): void {
+  const { server } = agent;
+  const { ip } = runningOf(agent);
+  const row = rows.find(({ id, status }) => id === ip && status?.instance?.host === server.name);
+  const flags = row?.status?.flags ?? [];
+  const say = () =>
+    `${server.name} at ${server.address} as ${ip}: ${row?.state} ${row?.configState} ${flags}`;
+  hold("its status is up to date", row !== undefined && row.configState !== "waiting", say);
+  const isShared = [...fleet.agents].some((other) => other !== agent && runningOf(other).ip === ip);
+  hold(
+    "all who share an identity are told, and nobody else",
+    isShared === flags.some((flag) => /^identity-(contested|conflict)$/.test(flag)),
+    say,
+  );
+  if (server.ip !== "auto" || ip === server.address || ip === LOOPBACK) return;
+  const tells = ({ findings }: AgentReport) =>
+    findings.some(({ problem }) => problem.includes(`is now ${server.address}. It goes on as ${ip}`));
+  hold(
+    "both addresses show the change",
+    [ip, server.address].every((id) => rows.some((one) => one.id === id && tells(one))),
+    say,
+  );
+}
+
+function topicIn({ store }: Fleet, ip: string): string | undefined {
+  const value = store.get(configKey(ip))?.value.toString();
+  return value && (/"topic":"(.*?)"/.exec(value)?.[1] ?? "refused");
+}

@@ -1,0 +1,68 @@
+import { writeFileAtomically } from "../../../../base/atomic-file.ts";
+import type { Machine, MachineMarks } from "../../../../logagent/control/identity/machine.ts";
+import { MemoryDisk } from "../../../support/memory-disk.ts";
+
+export const DATA_DIR = "/data";
+
+/** A simulated machine with one log. Its lines are one byte each. */
+export class Server implements Machine {
+  readonly name: string;
+  readonly disk = new MemoryDisk();
+  /** The option `ip`. */
+  ip = "auto";
+  address: string | undefined;
+  /** It reaches the store through a proxy on its loopback. */
+  hasProxy = false;
+  isCutOff = false;
+  wallOffsetMs = 0;
+  hardware: MachineMarks;
+  lines = 0;
+  /** Two agents have overwritten each other's files. */
+  hadTwoAgents = false;
+  /** It has got other hardware, so it counts as a new machine. */
+  hasMoved = false;
+  /** An agent on it has gone by an address that had a config key. */
+  get hadOwnConfig(): boolean {
+    return this.disk.bytes(`${DATA_DIR}/identity.json`).includes("hadOwnConfig");
+  }
+
+  constructor(name: string) {
+    this.name = name;
+    this.hardware = { machineId: name, hardwareId: name, cards: [name] };
+    this.disk.turn = async () => undefined;
+  }
+
+  /** A machine with a copy of this one's disk. It differs in one mark only. */
+  async clone(name: string, mark: keyof MachineMarks): Promise<Server> {
+    const clone = new Server(name);
+    clone.hardware = { ...this.hardware, [mark]: clone.hardware[mark] };
+    clone.ip = this.ip;
+    clone.hasProxy = this.hasProxy;
+    clone.lines = this.lines;
+    for (const folder of [DATA_DIR, `${DATA_DIR}/checkpoints`]) {
+      await clone.disk.makeFolder(folder);
+      const paths = (await this.disk.list(folder)).map((file) => `${folder}/${file}`);
+      for (const path of paths.filter((one) => one !== `${DATA_DIR}/checkpoints`))
+        await writeFileAtomically(clone.disk, path, Buffer.from(this.disk.bytes(path)));
+    }
+    return clone;
+  }
+
+  marks(): MachineMarks {
+    return this.hardware;
+  }
+
+  addresses(): readonly string[] {
+    return ["127.0.0.1", this.address ?? []].flat();
+  }
+
+  async routeTo(): Promise<string> {
+    const source = this.hasProxy ? "127.0.0.1" : this.address;
+    if (source === undefined) throw new Error("ENETUNREACH");
+    return source;
+  }
+
+  async mainAddress(): Promise<string | undefined> {
+    return this.address;
+  }
+}

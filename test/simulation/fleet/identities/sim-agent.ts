@@ -1,0 +1,200 @@
+import { pino } from "pino";
+import type { Clock } from "../../../../base/clock.ts";
+import type { Random } from "../../../../base/random.ts";
+import type { Entry } from "../../../../conf/collect-config.ts";
+import { FleetMember } from "../../../../logagent/control/identity/fleet-member.ts";
+import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
+import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
+import type { Sender } from "../../../../logagent/runtime/types.ts";
+import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { NO_BYTES } from "../../../../logagent/state/checkpoints/record.ts";
+import { hold } from "../../../support/violation.ts";
+import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
+import type { History } from "../store/history.ts";
+import { StoreLink } from "../store/store-link.ts";
+import { DATA_DIR, type Server } from "./server.ts";
+
+const log = pino({ level: "silent" });
+/** The share of requests, answers and events that take a second. */
+const SLOW_SHARE = 0.1;
+
+/** What an agent needs of the fleet around it. */
+export interface Surroundings {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly store: History;
+  shipped(line: { readonly pos: string; readonly server: Server; readonly sender: Sender }): void;
+  failed(error: unknown): void;
+}
+
+/** One process. Identity, config, status, supervisor and checkpoints are the agent's own code. A task only counts lines. */
+export class SimAgent {
+  readonly server: Server;
+  readonly member: FleetMember;
+  readonly link: StoreLink;
+  readonly #parts: Parts;
+  readonly #stop = new AbortController();
+  readonly #running: Promise<void>;
+
+  private constructor(parts: Parts) {
+    this.#parts = parts;
+    ({ server: this.server, member: this.member, link: this.link } = parts);
+    this.#running = parts.member.run(this.#stop.signal).catch((error) => parts.fleet.failed(error));
+  }
+
+  static async start(server: Server, fleet: Surroundings): Promise<SimAgent> {
+    const { random } = fleet;
+    const process = { isDead: false };
+    // A dead process never wakes up.
+    const unlessDead = () => (process.isDead ? new Promise<void>(() => undefined) : undefined);
+    const clock: Clock = {
+      monotonicMs: () => fleet.clock.monotonicMs(),
+      wallMs: () => fleet.clock.wallMs() + server.wallOffsetMs,
+      sleep: (ms, options) => fleet.clock.sleep(ms, options).finally(unlessDead),
+    };
+    const disk = server.disk.forProcess();
+    const folders = { list: async () => ({ files: new Map(), folders: [], isComplete: false }) };
+    const checkpoints = await CheckpointStore.open({
+      folder: `${DATA_DIR}/checkpoints`,
+      disk,
+      folders,
+      clock,
+      random,
+      logger: log,
+    });
+    const tasks = new Set<Task>();
+    const supervisor = newSupervisor(tasks, { clock, random });
+    const renewIds = checkpoints.renewIds.bind(checkpoints);
+    checkpoints.renewIds = () => {
+      hold("no task runs while ids are renewed", tasks.size === 0, () => server.name);
+      renewIds();
+    };
+    const link = new StoreLink({
+      name: server.name,
+      delayMs: () => (random.next() < SLOW_SHARE ? 1_000 : 0),
+      reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
+      hidesChange: () => server.hasProxy,
+      onConnected: () => member.session?.connectionChanged({ kind: "connected", endpoint: "store" }),
+      clock,
+      random,
+    });
+    const instance = { id: random.uint64().toString(16), host: server.name, pid: 1 };
+    const store = {
+      endpoints: ["store"],
+      key: "/logagent/%s/collect_config",
+      statusKey: "/logagent/%s/status",
+      leaseSeconds: 30,
+    };
+    const member: FleetMember = await FleetMember.open({
+      config: { ip: server.ip, groups: [], dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },
+      store: link,
+      machine: server,
+      supervisor,
+      checkpoints,
+      buildStatus: () =>
+        buildStatus(
+          agentView({
+            ip: member.session?.ip ?? "",
+            address: member.otherAddress,
+            instance,
+            nowMs: clock.wallMs,
+            config: () => member.session?.config.state ?? NO_CONFIG,
+            hasIdentityConflict: () => member.session?.status.hasConflict === true,
+            conditions: () => member.conditions,
+          }),
+        ),
+      disk,
+      clock,
+      random,
+      log,
+    });
+    link.check();
+    return new SimAgent({ server, fleet, member, link, supervisor, checkpoints, tasks, process });
+  }
+
+  get tasks(): readonly Task[] {
+    return [...this.#parts.tasks];
+  }
+
+  ship(): void {
+    const { checkpoints, fleet, server } = this.#parts;
+    hold("a line has one task", this.tasks.length <= 1, () => server.name);
+    const [task] = this.tasks;
+    if (task === undefined) return;
+    const { path, topic } = task.entry;
+    const file = { dev: 1n, ino: 1n, birthtimeNs: 1n };
+    const record =
+      checkpoints.find(file)[0] ??
+      checkpoints.mint({
+        ...file,
+        path,
+        entry: path,
+        topic,
+        fingerprint: NO_BYTES,
+        offset: 0,
+        tail: NO_BYTES,
+        seen: 0,
+        seenAtMs: fleet.clock.wallMs(),
+      });
+    for (; record.offset < server.lines; record.offset += 1) {
+      fleet.shipped({ pos: `${record.id}:${record.offset}`, server, sender: task.sender });
+      checkpoints.saw(record, record.offset + 1);
+    }
+  }
+
+  kill(): void {
+    this.#parts.process.isDead = true;
+  }
+
+  /** As SIGTERM. Time has to pass meanwhile. */
+  async stop(): Promise<void> {
+    const { signal } = new AbortController();
+    this.#stop.abort(new Error("stopped"));
+    await this.#parts.supervisor.close({ signal });
+    await this.#running;
+    await this.member.close(signal);
+    await this.#parts.checkpoints.close();
+  }
+}
+
+interface Task {
+  readonly entry: Entry;
+  readonly sender: Sender;
+}
+
+interface Parts {
+  readonly server: Server;
+  readonly fleet: Surroundings;
+  readonly member: FleetMember;
+  readonly link: StoreLink;
+  readonly supervisor: Supervisor;
+  readonly checkpoints: CheckpointStore;
+  readonly tasks: ReadonlySet<Task>;
+  readonly process: { isDead: boolean };
+}
+
+function newSupervisor(
+  tasks: Set<Task>,
+  { clock, random }: Pick<Surroundings, "clock" | "random">,
+): Supervisor {
+  const nothing = () => undefined;
+  const startTask = (entry: Entry, sender: Sender) => {
+    const task = { entry, sender };
+    tasks.add(task);
+    return {
+      entry,
+      status: taskStatus(),
+      stop: () => clock.sleep(random.next() * 3_000).then(() => void tasks.delete(task)),
+    };
+  };
+  return new Supervisor({
+    startTask,
+    onConfig: nothing,
+    onClose: nothing,
+    onClosed: nothing,
+    drainMs: 10_000,
+    clock,
+    log,
+  });
+}

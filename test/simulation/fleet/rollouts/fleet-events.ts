@@ -1,0 +1,112 @@
+/** What happens to the hosts and the store, and what people do to the keys by hand. */
+import type { Operation } from "../../../../store/client/operations.ts";
+import { History } from "../store/history.ts";
+import type { Host } from "./host.ts";
+import { badList, GROUPS, goodList, memberList } from "./lists.ts";
+import { groupKey, memberKey, ownKey } from "./oracle.ts";
+import type { World } from "./world.ts";
+
+/** Returns words for the scenario. */
+export type WorldEvent = (world: World) => string;
+
+/** Some are shorter than a lease, and some longer than a rollout. */
+const OUTAGES_MS = [50, 3_000, 20_000, 45_000, 300_000];
+
+export const HAND_EVENTS: Readonly<Record<string, WorldEvent>> = {
+  put: (world) => write(world, [anySetting(world)]),
+  transaction: (world) => write(world, [anySetting(world), anySetting(world), anySetting(world)]),
+  "lists change places": (world) => {
+    const [one = "", other = ""] = world.dice.some([...GROUPS, "all"], 1).map(groupKey);
+    const valueAt = (key: string) => world.store.get(key)?.value.toString();
+    return write(world, [
+      [one, valueAt(other)],
+      [other, valueAt(one)],
+    ]);
+  },
+  "put nonsense": (world) => {
+    const [key] = anySetting(world);
+    const nonsense = key.endsWith("/groups") ? ["[", "no/name"] : ["{", badList(world.dice, "refused")];
+    return write(world, [[key, world.dice.pick(nonsense)]]);
+  },
+};
+
+export const HOST_EVENTS: Readonly<Record<string, WorldEvent>> = {
+  restart: (world) =>
+    strike(world, (host) => {
+      if (world.dice.chance(0.3)) host.shutDown();
+      else host.kill();
+      // Some come back as a newer version.
+      host.isOld &&= world.dice.chance(0.7);
+      return () => host.start();
+    }),
+  "cut off": (world) =>
+    strike(world, (host) => {
+      host.cutOff(true);
+      return () => host.cutOff(false);
+    }),
+};
+
+export const STORE_EVENTS: Readonly<Record<string, WorldEvent>> = {
+  "store away": (world) => {
+    const ms = world.dice.pick(OUTAGES_MS.slice(0, -1));
+    world.takeStoreAway(true);
+    world.storeTroubleAtMs = Math.max(world.storeTroubleAtMs, world.now.atMs + ms);
+    world.after(ms, () => world.takeStoreAway(false));
+    return `for ${ms} ms`;
+  },
+  compact: (world) => {
+    world.store.compact();
+    return "";
+  },
+  "back up": (world) => {
+    world.backup = world.store.backup();
+    return "";
+  },
+};
+
+export const STORE_LOSSES: Readonly<Record<string, WorldEvent>> = {
+  restore: (world) => {
+    world.loseStore(world.backup.backup());
+    return "";
+  },
+  wipe: (world) => {
+    world.loseStore(new History());
+    return "";
+  },
+};
+
+/** A key, and its next value. Undefined: it goes. */
+export type Setting = readonly [key: string, value: string | undefined];
+
+export function anySetting({ dice, hosts }: World): Setting {
+  const { ip, isOld } = dice.pick(hosts);
+  const [key, value] = dice.pick<Setting>([
+    [groupKey(dice.pick(GROUPS)), goodList(dice, { mayTurnOff: true })],
+    [groupKey(dice.pick([...GROUPS, "all"])), goodList(dice, { mayTurnOff: true })],
+    [ownKey(ip), goodList(dice, { mayTurnOff: !isOld })],
+    [memberKey(ip), memberList(dice)],
+  ]);
+  return [key, dice.chance(0.2) ? undefined : value];
+}
+
+function write({ store }: World, settings: readonly Setting[]): string {
+  const distinct = [...new Map(settings)];
+  const success = distinct.map(
+    ([key, value]): Operation =>
+      value === undefined ? { kind: "delete", key } : { kind: "put", key, value },
+  );
+  store.txn({ success });
+  return distinct.map(([key, value]) => `${key} = ${value}`).join(", ");
+}
+
+/** One host, or a rack of them. `begin` returns what ends the outage. */
+function strike(world: World, begin: (host: Host) => () => void): string {
+  const { dice, hosts } = world;
+  const struck = dice.chance(0.7) ? [dice.pick(hosts)] : dice.some(hosts, 0.3);
+  const ms = dice.pick(OUTAGES_MS);
+  for (const host of struck) {
+    host.troubleAtMs = Math.max(host.troubleAtMs, world.now.atMs + ms);
+    world.after(ms, begin(host));
+  }
+  return `${struck.length > 5 ? `${struck.length} hosts` : struck.map(({ ip }) => ip).join()} for ${ms} ms`;
+}

@@ -1,0 +1,98 @@
+import { hold } from "../../../support/violation.ts";
+import type { Commit } from "../store/history.ts";
+import { keyOf } from "../store/key-versions.ts";
+import type { Host } from "./host.ts";
+import { isReached, type Keys, listOf, PREFIX, REFUSED, SWITCH_KEY, type Switch } from "./oracle.ts";
+import type { Intent } from "./rollout-invariants.ts";
+import { keysAt, settingsIn } from "./timeline.ts";
+import type { World } from "./world.ts";
+
+/** What has happened to a host still shows in the store after this time: its lease, a backoff, and a write of its status. */
+const AFTERMATH_MS = 50_000;
+/** Between a terminal's look at the fleet and its write lie a few calls, or a freeze that its lock has outlived. */
+const LOOK_AGE_MS_MAX = 15_000;
+
+/** The invariants of when a rollout goes on, and when it is taken back. They know what hosts really run, which the gates do not. */
+export class GateInvariants {
+  /** A bad change has come to stay, because no host has shown it. So hosts are in trouble before a rollout begins. */
+  isHarmed = false;
+  readonly #world: World;
+  readonly #goneAtMs = new Map<string, number>();
+  /** The gates hold a host against its own past, so an earlier rollout's harm can hide this one's. */
+  #harmedEarlier: ReadonlySet<Host> = new Set();
+  #stepAtMs = 0;
+  /** When a setting was last changed past the rollout that stands. */
+  #besideAtMs = Number.NEGATIVE_INFINITY;
+  #badStepAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  note(commit: Commit): void {
+    const { atMs } = this.#world.now;
+    for (const { type, kv } of commit.events) if (type === "delete") this.#goneAtMs.set(keyOf(kv), atMs);
+    const isPlain = (key: string) => key !== SWITCH_KEY && !key.endsWith(".next");
+    if (settingsIn(commit).some(isPlain)) this.#besideAtMs = atMs;
+  }
+
+  /** `to` undefined: the last step is over. */
+  stepped(intent: Intent, { from, to }: Record<"from" | "to", Switch | undefined>): void {
+    const { hosts, store, now } = this.#world;
+    if (from !== undefined && intent.fault !== undefined) this.#checkUnseen(intent, from);
+    if (from === undefined) this.#harmedEarlier = new Set(hosts.filter(({ wasHarmed }) => wasHarmed));
+    if (to === undefined) return;
+    const lives = (key: string) =>
+      store.get(key) !== undefined || (this.#goneAtMs.get(key) ?? Number.NaN) > now.atMs - LOOK_AGE_MS_MAX;
+    const isTried = hosts.some((host) => isReached(host, to) && lives(`${PREFIX}/${host.ip}/status`));
+    const isStale = this.#world.storeTroubleAtMs > now.atMs - LOOK_AGE_MS_MAX;
+    hold("a step reaches a living host", isTried || isStale, () => `${to.percent}%`);
+    this.#stepAtMs = now.atMs;
+    this.#world.count("step");
+  }
+
+  /** By a gate, or because somebody was in its way. */
+  takenBack({ fault }: Intent): void {
+    const { hosts, now } = this.#world;
+    const isExplained =
+      fault !== undefined ||
+      this.isHarmed ||
+      // A host that keeps a lost list never runs just what the keys say.
+      this.#world.hasLostStore ||
+      Math.max(this.#besideAtMs, this.#badStepAtMs) > this.#stepAtMs - AFTERMATH_MS ||
+      hosts.some((host) => this.#isDisturbed(host) || listOf(host, keysAt(now)) === REFUSED);
+    this.#world.count(fault === undefined ? "good change stopped" : `gate stopped a change that is ${fault}`);
+    if (fault !== undefined) this.#badStepAtMs = now.atMs;
+    hold(
+      "a good change is not taken back without a reason",
+      isExplained,
+      () => `at revision ${now.revision}`,
+    );
+  }
+
+  /** The gates allow trouble on one host in a hundred. They take deaths for an outage if other hosts die too. */
+  #checkUnseen({ fault }: Intent, step: Switch): void {
+    const { hosts, now } = this.#world;
+    if (this.isHarmed || this.#besideAtMs > this.#stepAtMs) return;
+    if (fault === "deadly" && hosts.some((host) => this.#isDisturbed(host))) return;
+    const after = keysAt({ ...now, revision: now.revision - 1 });
+    const before: Keys = (key) => (key === SWITCH_KEY ? undefined : after(key));
+    const isBad = (line: string) => (fault === "refused" ? line === REFUSED : line.includes(`>${fault}`));
+    const reached = hosts.filter((host) => isReached(host, step));
+    const showing = reached
+      .filter((host) => !this.#harmedEarlier.has(host))
+      .filter(
+        (host) => !this.#isDisturbed(host) && isBad(listOf(host, after)) && listOf(host, before) !== REFUSED,
+      );
+    hold(
+      "a bad change never passes the first step that shows it",
+      showing.length <= reached.length / 100,
+      () => `${showing.map(({ ip }) => ip).slice(0, 5)} at ${step.percent}% is ${fault}`,
+    );
+  }
+
+  /** Whether an event has struck the host or the store during this step, or shortly before it. */
+  #isDisturbed(host: Host): boolean {
+    return Math.max(host.troubleAtMs, this.#world.storeTroubleAtMs) > this.#stepAtMs - AFTERMATH_MS;
+  }
+}

@@ -1,0 +1,212 @@
+import { pino } from "pino";
+import type { Clock } from "../../../../base/clock.ts";
+import type { Random } from "../../../../base/random.ts";
+import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import type { Entry } from "../../../../conf/collect-config.ts";
+import type { MemberDeps } from "../../../../logagent/control/identity/member-deps.ts";
+import { Session } from "../../../../logagent/control/identity/session.ts";
+import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
+import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
+import type { TailTask } from "../../../../logagent/runtime/types.ts";
+import { MemoryDisk } from "../../../support/memory-disk.ts";
+import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
+import { Server } from "../identities/server.ts";
+import type { History } from "../store/history.ts";
+import { StoreLink } from "../store/store-link.ts";
+import { harmOf } from "./lists.ts";
+import { ownKey, PREFIX, type Reader } from "./oracle.ts";
+import { TaskInvariants } from "./task-invariants.ts";
+import type { Moment } from "./timeline.ts";
+import { ProcessClock } from "./world-clock.ts";
+
+const log = pino({ level: "silent" });
+const DATA_DIR = "/data";
+const DRAIN_MS_MAX = 2_000;
+/** A deadly entry ends the agent after this time. systemd starts it again after the same time. */
+const DEATH_MS = 4_000;
+/** A session asks nothing of its machine. */
+const MACHINE = new Server("any");
+
+/** What a host needs of the world around it. */
+export interface Surroundings {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly store: History;
+  /** Undefined: the store is away. */
+  readonly reachable: History | undefined;
+  /** Each moment at which a setting has changed, the oldest first. */
+  readonly moments: readonly Moment[];
+  readonly now: Moment;
+  readonly isMended: boolean;
+  delayMs(): number;
+  losesAnswer(): boolean;
+  failed(error: unknown): void;
+}
+
+/** One run of the agent. Its config, status, lease and supervisor are the agent's own code. A task only has figures. */
+interface Agent {
+  readonly clock: ProcessClock;
+  readonly link: StoreLink;
+  readonly session: Session;
+  readonly supervisor: Supervisor;
+}
+
+/** A machine of the fleet, with its disk and its agent. */
+export class Host implements Reader {
+  readonly ip: string;
+  readonly groups: readonly string[];
+  readonly invariants: TaskInvariants;
+  /** It counts from the next start on. */
+  isOld: boolean;
+  /** When the last outage that an event has brought ends. */
+  troubleAtMs = Number.NEGATIVE_INFINITY;
+  /** It has run a harmful entry at some time. */
+  wasHarmed = false;
+  readonly #world: Surroundings;
+  readonly #disk = new MemoryDisk();
+  #agent: Agent | undefined;
+  #isCutOff = false;
+
+  constructor({ ip, groups, isOld }: Reader, world: Surroundings) {
+    this.ip = ip;
+    this.groups = groups;
+    this.isOld = isOld;
+    this.#world = world;
+    this.invariants = new TaskInvariants(this, world);
+    this.#disk.turn = async () => undefined;
+    void this.#disk.makeFolder(DATA_DIR);
+  }
+
+  start(): void {
+    if (this.#agent !== undefined) return;
+    this.#agent = this.#newAgent();
+    this.#agent.session.run().catch((error) => this.#world.failed(error));
+    this.checkLink();
+  }
+
+  /** As SIGKILL. */
+  kill(): void {
+    if (this.#agent === undefined) return;
+    this.invariants.killed();
+    this.#agent.clock.freeze();
+    this.#agent = undefined;
+  }
+
+  /** As SIGTERM: its status goes at once. */
+  shutDown(): void {
+    const { store } = this.#world;
+    const lease = store.get(`${PREFIX}/${this.ip}/status`)?.lease;
+    this.kill();
+    if (lease !== undefined) store.revoke(lease);
+  }
+
+  cutOff(isCutOff: boolean): void {
+    this.#isCutOff = isCutOff;
+    this.checkLink();
+  }
+
+  checkLink(): void {
+    this.#agent?.link.check();
+  }
+
+  #newAgent(): Agent {
+    const world = this.#world;
+    const { ip, groups, invariants } = this;
+    const { random } = world;
+    const clock = new ProcessClock(world.clock);
+    const link = new StoreLink({
+      name: ip,
+      reach: () => (this.#isCutOff ? undefined : world.reachable),
+      delayMs: () => world.delayMs(),
+      losesAnswer: () => world.losesAnswer(),
+      onConnected: () => session.connectionChanged({ kind: "connected", endpoint: "store" }),
+      clock,
+      random,
+    });
+    const figures = { sinkErrors: 0 };
+    const supervisor = new Supervisor({
+      startTask: (entry) => this.#startTask(entry, { clock, figures }),
+      onConfig: (entries) => invariants.applied(entries),
+      onClose: () => undefined,
+      onClosed: () => undefined,
+      drainMs: 10_000,
+      clock,
+      log,
+    });
+    const view = agentView({
+      ip,
+      instance: { id: random.uint64().toString(16), host: ip, pid: 1 },
+      startedAtMs: clock.wallMs(),
+      nowMs: () => clock.wallMs(),
+      config: () => session.config.state,
+      tasks: () => supervisor.tasks.map(({ status }) => status),
+      sinkErrors: () => figures.sinkErrors,
+      hasIdentityConflict: () => session.status.hasConflict,
+    });
+    // A key without the identity in it has no place for groups, so the agent follows it alone, as the release does.
+    const key = this.isOld ? ownKey(ip) : ownKey("%s");
+    const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status`, leaseSeconds: 30 };
+    const deps: MemberDeps = {
+      config: { ip, groups: [...groups], dataDir: DATA_DIR, allow: ["/var/log/**"], variables: {}, store },
+      store: link,
+      machine: MACHINE,
+      supervisor,
+      checkpoints: { renewIds: () => undefined, persisted: async () => undefined, failure: undefined },
+      buildStatus: () => (this.isOld ? asOfRelease(buildStatus(view)) : buildStatus(view)),
+      disk: this.#disk,
+      clock,
+      random,
+      log,
+    };
+    const events = { onChange: () => undefined, onDoubt: () => undefined };
+    const session: Session = new Session({ ip, partitionBy: ip }, deps, events);
+    return { clock, link, session, supervisor };
+  }
+
+  #startTask(
+    entry: Entry,
+    agent: { readonly clock: Clock; readonly figures: { sinkErrors: number } },
+  ): TailTask {
+    const { clock, figures } = agent;
+    const { path, topic } = entry;
+    const stopping = new AbortController();
+    const task = {
+      entry,
+      status: taskStatus({ path, topic }),
+      stop: async () => {
+        this.invariants.stopping(entry);
+        stopping.abort("stopped");
+        await clock.sleep(this.#world.random.next() * DRAIN_MS_MAX);
+        this.invariants.stopped(entry);
+      },
+    };
+    const harm = harmOf(topic);
+    const doHarm = async () => {
+      for (let ms = 1_000; ; ms += 1_000) {
+        await clock.sleep(1_000, stopping);
+        if (harm === "failing") figures.sinkErrors += 1;
+        if (harm === "losing") task.status = { ...task.status, bytesLost: ms };
+        if (harm === "lagging")
+          task.status = { ...task.status, bytesBehind: ms * 1e4, oldestUnackedAgeMs: ms };
+        if (harm === "deadly" && ms >= DEATH_MS && !this.#world.isMended) return this.#crash();
+      }
+    };
+    this.invariants.starting(entry);
+    this.wasHarmed ||= harm !== undefined;
+    if (harm !== undefined) doHarm().catch(() => undefined);
+    return task;
+  }
+
+  async #crash(): Promise<void> {
+    this.kill();
+    await this.#world.clock.sleep(DEATH_MS);
+    this.start();
+  }
+}
+
+function asOfRelease(status: AgentStatus): AgentStatus {
+  const { applied, failed } = status.config;
+  const { sinkErrors: _, ...totals } = status.totals;
+  const config = { applied, ...(failed && { failed: { revision: failed.revision, reason: failed.reason } }) };
+  return { ...status, config, totals, knownFields: status.knownFields.filter((name) => name !== "off") };
+}

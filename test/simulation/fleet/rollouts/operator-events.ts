@@ -1,0 +1,139 @@
+/** What operators do with `logctl`. */
+import { errorCode } from "../../../../base/errors.ts";
+import { readFleetKeys } from "../../../../ctl/fleet/fleet-keys.ts";
+import {
+  applyChanges,
+  finishLeftovers,
+  pauseRollout,
+  resumeRollout,
+  undoRollout,
+} from "../../../../ctl/rollout/engine/engine.ts";
+import { DEFAULT_GATES } from "../../../../ctl/rollout/gates/gates.ts";
+import type { Ending } from "../../../../ctl/rollout/history/history.ts";
+import type { Ports } from "../../../../ctl/rollout/keys/ports.ts";
+import type { Pace } from "../../../../ctl/rollout/keys/records.ts";
+import { hold } from "../../../support/violation.ts";
+import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
+import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";
+import { groupKey, memberKey } from "./oracle.ts";
+import type { Intent } from "./rollout-invariants.ts";
+import { FATES, Terminal, type Verb } from "./terminal.ts";
+import type { World } from "./world.ts";
+
+const STEPS = [[100], [1, 100], [10, 50, 100]];
+/** Each harm shows in a status within this time, and so does a host that is gone. */
+export const BAKE_MS = 40_000;
+const GATES = { ...DEFAULT_GATES, lagMs: 5_000 };
+/** More keys than two transactions hold. Their hosts have no agent yet. */
+const SPARE_HOSTS = 270;
+/** A change at once takes about twenty calls. */
+const DOOM_MESSAGES_MAX = 50;
+
+export interface Wish {
+  readonly settings: readonly Setting[];
+  readonly pace?: Pace;
+  readonly fault?: Fault;
+}
+
+export const OPERATOR_EVENTS: Readonly<Record<string, WorldEvent>> = {
+  apply: (world) => perhapsDoomed(world, apply(world, { settings: someSettings(world) })),
+  "apply many keys": (world) => perhapsDoomed(world, apply(world, { settings: manySettings(world) })),
+  "apply in steps": (world) => {
+    const { dice } = world;
+    const settings = dice.chance(0.2) ? manySettings(world) : someSettings(world);
+    const pace = paceOf(dice.pick(STEPS), dice.pick([0, 3_000, 10_000]));
+    return perhapsDoomed(world, apply(world, { settings, pace }));
+  },
+  "apply a bad change in steps": (world) => {
+    const { dice } = world;
+    const fault = dice.pick(FAULTS);
+    const settings = [[groupKey(dice.pick([dice.pick(GROUPS), "all"])), badList(dice, fault)]] as const;
+    const terminal = apply(world, { settings, pace: paceOf(dice.pick(STEPS), BAKE_MS), fault });
+    return `(${fault}) ${perhapsDoomed(world, terminal)}`;
+  },
+};
+
+/** These make sense while a rollout stands. */
+export const STEERING_EVENTS: Readonly<Record<string, WorldEvent>> = {
+  pause: (world) =>
+    perhapsDoomed(
+      world,
+      command(world, "pause", (ports) => pauseRollout(ports).then(() => undefined)),
+    ),
+  resume: (world) => perhapsDoomed(world, resume(world)),
+  undo: (world) => perhapsDoomed(world, undo(world)),
+  "doom the terminals": (world) =>
+    [...world.terminals].map((one) => doom(world, one, world.dice.below(10))).join(),
+};
+
+export function paceOf(steps: readonly number[], bakeMs: number): Pace {
+  return { steps: [...steps], bakeMs, gates: GATES };
+}
+
+export function apply(world: World, { settings, pace, fault }: Wish): Terminal {
+  return command(world, "apply", async (ports) => {
+    await finishLeftovers(ports);
+    const fleet = await readFleetKeys(ports);
+    const changes = [...new Map(settings)]
+      .map(([key, after]) => ({ key, after, before: fleet.keys.get(key) }))
+      .filter(({ before, after }) => before?.value.toString() !== after);
+    if (changes.length === 0) return undefined;
+    const edits = changes.map(({ key, before, after }) => ({ key, before: before?.value.toString(), after }));
+    const intent: Intent = { edits, isStepped: pace !== undefined, fault, outcomes: new Set() };
+    world.intents.set(ports.user, intent);
+    try {
+      return await applyChanges(ports, { fleet, changes, pace, message: ports.user, overwrite: true });
+    } catch (error) {
+      const isUntrue =
+        errorCode(error) === "ECHANGED" && intent.outcomes.has("applied") && !world.hasLostStore;
+      hold("logctl tells how a change has ended", !isUntrue, () => `${ports.user} was applied, and refused`);
+      throw error;
+    }
+  });
+}
+
+export function resume(world: World): Terminal {
+  return command(world, "resume", resumeRollout);
+}
+
+export function undo(world: World): Terminal {
+  return command(world, "undo", (ports) => undoRollout(ports, ""));
+}
+
+function command(world: World, verb: Verb, act: (ports: Ports) => Promise<Ending | undefined>): Terminal {
+  const terminal = new Terminal(verb, world);
+  void terminal.run(async (ports) => {
+    const ending = await act(ports);
+    if (ending === undefined) return "done";
+    const { message, outcome, why = "" } = ending;
+    const isTrue = world.intents.get(message)?.outcomes.has(outcome) === true;
+    hold("logctl tells how a change has ended", isTrue, () => `${terminal.name}: ${message} is ${outcome}`);
+    return `${message} is ${outcome} ${why}`;
+  });
+  return terminal;
+}
+
+function perhapsDoomed(world: World, terminal: Terminal): string {
+  const { dice } = world;
+  return dice.chance(0.3) ? doom(world, terminal, dice.below(DOOM_MESSAGES_MAX)) : `as ${terminal.name}`;
+}
+
+function doom({ dice }: World, terminal: Terminal, messages: number): string {
+  terminal.doom(dice.pick(Object.keys(FATES) as (keyof typeof FATES)[]), messages);
+  return `as ${terminal.name}, which is doomed`;
+}
+
+function someSettings(world: World): readonly Setting[] {
+  const { dice } = world;
+  const ofAll: Setting = [groupKey("all"), goodList(dice, { mayTurnOff: true })];
+  return [...Array.from({ length: 1 + dice.below(5) }, () => anySetting(world)), ...dice.some([ofAll], 0.5)];
+}
+
+/** The keys of living hosts lie in different transactions. */
+function manySettings(world: World): readonly Setting[] {
+  const spare = Array.from(
+    { length: SPARE_HOSTS },
+    (_, number): Setting => [memberKey(`10.0.0.${number}x`), memberList(world.dice)],
+  );
+  return [...someSettings(world), ...spare, ...someSettings(world)];
+}

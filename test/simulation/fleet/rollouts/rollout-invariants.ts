@@ -1,0 +1,181 @@
+/** The invariants of what `logctl` writes. They look at each revision of the store, and know nothing of the engine's code. */
+import { hold } from "../../../support/violation.ts";
+import type { Commit } from "../store/history.ts";
+import { keyOf } from "../store/key-versions.ts";
+import { GateInvariants } from "./gate-invariants.ts";
+import type { Fault } from "./lists.ts";
+import { countingIn, type Keys, PREFIX, SWITCH_KEY, type Switch, switchIn } from "./oracle.ts";
+import { keysAt, settingsIn } from "./timeline.ts";
+import type { World } from "./world.ts";
+
+const ROOT = `/.logagent/rollouts${PREFIX}`;
+export const STATE_KEY = `${ROOT}/state`;
+const LOCK_KEY = `${ROOT}/lock`;
+const RECORDS = `${ROOT}/changes/`;
+/** The switch, the state and the lock. */
+const STEP_KEYS_MAX = 3;
+
+/** What an operator has asked for. Its message is the name of the terminal. */
+export interface Intent {
+  readonly edits: readonly {
+    readonly key: string;
+    readonly before: string | undefined;
+    readonly after: string | undefined;
+  }[];
+  readonly isStepped: boolean;
+  readonly fault: Fault | undefined;
+  /** A store that is restored may come to a second one. */
+  readonly outcomes: Set<string>;
+}
+
+/** One revision that a terminal has written. */
+interface Write {
+  readonly writer: string;
+  readonly commit: Commit;
+  readonly before: Keys;
+  readonly after: Keys;
+  readonly say: () => string;
+}
+
+interface State {
+  readonly change: { readonly message: string };
+  readonly phase: string;
+  readonly paused?: unknown;
+}
+
+export class RolloutInvariants {
+  readonly #world: World;
+  readonly #gates: GateInvariants;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#gates = new GateInvariants(world);
+  }
+
+  judge(commit: Commit): void {
+    const { writer = "", revision, events } = commit;
+    this.#gates.note(commit);
+    if (!/^[a-z]/.test(writer)) return;
+    const history = this.#world.store;
+    const [before, after] = [keysAt({ history, revision: revision - 1 }), keysAt({ history, revision })];
+    const say = () =>
+      `${writer} writes ${events.slice(0, 8).map(({ kv }) => kv.key)} at revision ${revision}`;
+    const write = { writer, commit, before, after, say };
+    const put = events.find(({ type, kv }) => type === "put" && keyOf(kv).startsWith(RECORDS));
+    const record: { message: string; outcome: string } | undefined = put && JSON.parse(`${put.kv.value}`);
+    const [was, is] = [stateIn(before), stateIn(after)];
+    const message = record?.message ?? (is ?? was)?.change.message;
+    const intent = this.#world.intents.get(message ?? "");
+    if (intent === undefined) {
+      hold("each write belongs to a change", settingsIn(commit).length === 0, say);
+      return;
+    }
+    const isDirect = record !== undefined && was?.change.message !== message;
+    if (isDirect) checkDirect(write, intent);
+    else this.#checkStaged(write, intent);
+    if (is?.phase === "sweeping") intent.outcomes.add("taken back");
+    if (record === undefined) return;
+    intent.outcomes.add(record.outcome);
+    this.#world.count(
+      `${intent.fault ? "bad" : "good"} change ${isDirect ? "in one transaction" : record.outcome}`,
+    );
+    if (!isDirect) this.#checkEnd(write, { intent, outcome: record.outcome });
+  }
+
+  #checkStaged(write: Write, intent: Intent): void {
+    const { before, after, commit } = write;
+    checkSteerer(write);
+    const isStep = switchIn(after) !== undefined && settingsIn(commit).includes(SWITCH_KEY);
+    if (isStep) checkStep(write, intent);
+    else checkNothingShows(write, intent);
+    const [was, is] = [stateIn(before), stateIn(after)];
+    const isLast = was?.phase === "stepping" && is?.phase === "settling";
+    if (intent.isStepped && (isStep || isLast)) {
+      hold("a paused rollout takes no step", was?.paused === undefined, write.say);
+      this.#gates.stepped(intent, { from: switchIn(before), to: isStep ? switchIn(after) : undefined });
+    }
+    if (was?.phase === "stepping" && is?.phase === "sweeping" && !write.writer.startsWith("undo"))
+      this.#gates.takenBack(intent);
+  }
+
+  #checkEnd({ before, say }: Write, { intent, outcome }: { intent: Intent; outcome: string }): void {
+    const { store } = this.#world;
+    const left = store
+      .below(`${PREFIX}/`)
+      .map(keyOf)
+      .filter((key) => key === SWITCH_KEY || key.endsWith(".next"));
+    hold(`a rollout that is ${outcome} leaves no trace`, left.length === 0, () => `${left.slice(0, 5)}`);
+    const percent = switchIn(before)?.percent;
+    hold("the history says what hosts run", (outcome === "applied") === (percent === 100), say);
+    if (outcome === "applied" && intent.fault !== undefined) this.#gates.isHarmed = true;
+  }
+}
+
+function checkDirect({ commit, before, after, say }: Write, { edits, isStepped }: Intent): void {
+  const isWhole = edits.every((edit) => after(edit.key) === edit.after);
+  hold(
+    "a change is all or nothing",
+    !isStepped && isWhole && settingsIn(commit).length === edits.length,
+    say,
+  );
+  const isInformed = edits.every((edit) => before(edit.key) === edit.before);
+  hold("a change overwrites only what its plan has seen", isInformed, say);
+}
+
+/** Only `undo` may take the lock from a terminal that holds it. Only `resume` ends a pause. */
+function checkSteerer({ writer, commit, before, after, say }: Write): void {
+  const holderIn = (keys: Keys) => JSON.parse(keys(LOCK_KEY) ?? "{}").user ?? writer;
+  const [was, is] = [stateIn(before), stateIn(after)];
+  const steers =
+    settingsIn(commit).length > 0 || was?.phase !== is?.phase || before(LOCK_KEY) !== after(LOCK_KEY);
+  const mayTake = holderIn(before) === writer || writer.startsWith("undo");
+  hold("one terminal steers at a time", !steers || (mayTake && holderIn(after) === writer), say);
+  hold("a rollout is not replaced", !was || !is || was.change.message === is.change.message, say);
+  const endsPause = was?.paused !== undefined && is?.paused === undefined && is?.phase !== "sweeping";
+  hold("a pause lasts until it is ended", !endsPause || writer.startsWith("resume"), say);
+}
+
+/** A value that somebody else has put meanwhile counts at once. All others of the change count together. */
+function checkStep({ commit, before, after, say }: Write, { edits }: Intent): void {
+  hold(
+    "a step is one small write",
+    settingsIn(commit).length === 1 && commit.events.length <= STEP_KEYS_MAX,
+    say,
+  );
+  const rollout = switchIn(after) as Switch;
+  hold("a step takes the change from no host", rollout.percent >= (switchIn(before)?.percent ?? 0), say);
+  const counting = countingIn(after, rollout.id);
+  const missing = edits.find(
+    (edit) => after(edit.key) === edit.before && (counting(edit.key)?.value ?? undefined) !== edit.after,
+  );
+  hold(
+    "a host never runs a part of a change",
+    missing === undefined,
+    () => `${say()}, without ${missing?.key}`,
+  );
+}
+
+/** Staging, settling and sweeping change nothing for any host. A taking back only ends the switch. */
+function checkNothingShows({ commit, before, after, say }: Write, { edits }: Intent): void {
+  const touched = settingsIn(commit).filter((key) => key !== SWITCH_KEY);
+  const isFinal = stateIn(before)?.phase === "settling";
+  const [was, is] = [switchIn(before), switchIn(after)];
+  hold(
+    "a rollout that may be taken back writes no plain key",
+    isFinal || touched.every((key) => key.endsWith(".next")),
+    say,
+  );
+  if (!isFinal && is === undefined) return;
+  hold("a rollout settles only when it counts for all", !isFinal || was?.percent === 100, say);
+  const [old, next] = [countingIn(before, was?.id), countingIn(after, is?.id)];
+  const keys = is === undefined ? [...touched, ...edits.map(({ key }) => key)] : touched;
+  const shown = keys
+    .map((key) => key.replace(/\.next$/, ""))
+    .find((key) => (old(key)?.value ?? null) !== (next(key)?.value ?? null));
+  hold("only a step changes what hosts run", shown === undefined, () => `${say()}: ${shown}`);
+}
+
+function stateIn(keys: Keys): State | undefined {
+  const text = keys(STATE_KEY);
+  return text === undefined ? undefined : JSON.parse(text);
+}

@@ -1,0 +1,34 @@
+import { listsOf, outcomeOf, readStatus } from "../../../../ctl/fleet/hosts.ts";
+import { hold } from "../../../support/violation.ts";
+import type { Host } from "./host.ts";
+import { listOf, PREFIX, REFUSED } from "./oracle.ts";
+import { keysAt } from "./timeline.ts";
+import type { World } from "./world.ts";
+
+/** Holds once all hosts reach the store, and have had their time. */
+export function checkSettled(world: World): void {
+  for (const host of world.hosts) checkHost(host, world);
+}
+
+function checkHost(host: Host, { now, store }: World): void {
+  const { ip, invariants } = host;
+  const kv = store.get(`${PREFIX}/${ip}/status`);
+  const status = kv && readStatus(kv);
+  hold("a living host shows its status", status !== undefined && !("unreadable" in status), () => ip);
+  const allowed = invariants.allowedAt(now);
+  const isRefusing = status.config.failed !== undefined;
+  const say = () =>
+    `${ip} runs [${invariants.running}] and tells ${JSON.stringify([status.config, status.flags])}, the keys say [${allowed.join(" | ")}]`;
+  hold(
+    "a host ends with the list that the keys say",
+    allowed.includes(isRefusing ? REFUSED : invariants.running),
+    say,
+  );
+  hold("a refusal leaves the last good list running", invariants.runsLastGood, say);
+  if (status.flags.includes("store-older-than-config")) return;
+  const said = listOf(host, keysAt(now));
+  hold("a host that keeps a lost list says so", said === (isRefusing ? REFUSED : invariants.running), say);
+  const outcome = outcomeOf({ ip, status }, listsOf({ ip, status }, { prefix: PREFIX, keys: store }));
+  const expected = isRefusing ? ["refused"] : ["applied", ...(said === "" ? ["none"] : [])];
+  hold("logctl sees what a host runs", expected.includes(outcome), () => `${outcome}: ${say()}`);
+}

@@ -1,0 +1,135 @@
+import type { Entry } from "../../../../conf/collect-config.ts";
+import { Violation } from "../../../support/violation.ts";
+import type { Host, Surroundings } from "./host.ts";
+import { lineOf } from "./oracle.ts";
+import { type Moment, type Reading, readingsAt } from "./timeline.ts";
+
+/** Between a read and its use lie a few calls, and each may be slow. */
+const READ_AGE_MS_MAX = 10_000;
+
+/** An agent has its last good config on the disk after this time. */
+const SAVE_MS_MAX = 4_000;
+
+/** A list that an agent has applied. */
+interface Applied {
+  readonly line: string;
+  /** Lists hide each other, so the same line can be made of different values. */
+  readonly readings: readonly Reading[];
+  readonly atMs: number;
+}
+
+const NOTHING: Applied = { line: "", readings: [{ line: "", kept: [] }], atMs: Number.NEGATIVE_INFINITY };
+
+interface Task {
+  readonly entry: Entry;
+  /** A list has come that has another entry for its path, or none. */
+  isOutdated: boolean;
+}
+
+/** The invariants of one host that hold at every moment. */
+export class TaskInvariants {
+  readonly #host: Host;
+  readonly #world: Surroundings;
+  readonly #tasks = new Map<string, Task>();
+  /** The oldest moment that its last list can be of. */
+  #moment = 0;
+  /** What its disk may hold, the oldest first. */
+  #saved: readonly Applied[] = [NOTHING];
+  /** By the agent that runs now. */
+  #applied: Applied | undefined;
+
+  constructor(host: Host, world: Surroundings) {
+    this.#host = host;
+    this.#world = world;
+  }
+
+  /** What its tasks run, in one line. */
+  get running(): string {
+    return lineOf([...this.#tasks.values()].map(({ entry }) => entry));
+  }
+
+  /** Whether its tasks are those of its last good config. */
+  get runsLastGood(): boolean {
+    return this.#remembered.some(({ line }) => line === this.running);
+  }
+
+  /** The lists that it may run at that moment. */
+  allowedAt(moment: Moment): readonly string[] {
+    return [...new Set(this.#readingsAt(moment).map(({ line }) => line))];
+  }
+
+  killed(): void {
+    this.#tasks.clear();
+    this.#applied = undefined;
+    this.#forgetOverwritten();
+  }
+
+  applied(entries: readonly Entry[]): void {
+    const line = lineOf(entries);
+    const fromDisk = this.#applied === undefined ? this.#saved.flatMap(({ readings }) => readings) : [];
+    const readings = [...fromDisk.filter((one) => one.line === line), ...this.#readingsOfLate(line)];
+    if (readings.length === 0) {
+      const said = this.allowedAt(this.#world.now).join(" | ");
+      this.#broken("a host runs the keys of one revision", `it applies [${line}], the keys say [${said}]`);
+    }
+    this.#applied = { line, readings: distinct(readings), atMs: this.#world.now.atMs };
+    this.#saved = [...this.#saved, this.#applied];
+    this.#forgetOverwritten();
+    for (const [path, task] of this.#tasks)
+      task.isOutdated ||= entries.find((entry) => entry.path === path)?.topic !== task.entry.topic;
+  }
+
+  starting(entry: Entry): void {
+    if (this.#tasks.has(entry.path)) this.#broken("a path has one task", entry.path);
+    this.#tasks.set(entry.path, { entry, isOutdated: false });
+  }
+
+  stopping({ path }: Entry): void {
+    if (!this.#tasks.get(path)?.isOutdated) this.#broken("an entry that does not differ runs on", path);
+  }
+
+  stopped({ path }: Entry): void {
+    this.#tasks.delete(path);
+  }
+
+  get #remembered(): readonly Applied[] {
+    return this.#applied === undefined ? this.#saved : [this.#applied];
+  }
+
+  #forgetOverwritten(): void {
+    const surelySaved = this.#saved.findLastIndex(({ atMs }) => atMs < this.#world.now.atMs - SAVE_MS_MAX);
+    this.#saved = this.#saved.slice(Math.max(0, surelySaved));
+  }
+
+  #readingsAt(moment: Moment): readonly Reading[] {
+    const readings = distinct(this.#remembered.flatMap((applied) => applied.readings));
+    return readings.flatMap(({ kept }) => readingsAt(moment, this.#host, kept));
+  }
+
+  /** A mix of two revisions is the list of no moment. Nor does a host go back in time. */
+  #readingsOfLate(line: string): readonly Reading[] {
+    const { moments, now } = this.#world;
+    const oldest = moments.findLastIndex(({ atMs }) => atMs < now.atMs - READ_AGE_MS_MAX);
+    const first = Math.max(this.#moment, oldest);
+    const fitting = moments
+      .slice(first)
+      .map((moment) => this.#readingsAt(moment).filter((one) => one.line === line));
+    this.#moment =
+      first +
+      Math.max(
+        0,
+        fitting.findIndex((readings) => readings.length > 0),
+      );
+    return fitting.flat();
+  }
+
+  /** The product's own code calls, and must not get the error. */
+  #broken(invariant: string, detail: string): void {
+    this.#world.failed(new Violation(invariant, `${this.#host.ip}: ${detail}`));
+  }
+}
+
+function distinct(readings: readonly Reading[]): readonly Reading[] {
+  if (readings.length < 2) return readings;
+  return [...new Map(readings.map((one) => [JSON.stringify(one.kept), one])).values()];
+}

@@ -1,0 +1,101 @@
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import type { Ports } from "../../../../ctl/rollout/keys/ports.ts";
+import { ClientError } from "../../../../store/client/client-error.ts";
+import { StoreLink } from "../store/store-link.ts";
+import { PREFIX } from "./oracle.ts";
+import type { World } from "./world.ts";
+import { ProcessClock } from "./world-clock.ts";
+
+export type Verb = "apply" | "pause" | "resume" | "undo";
+
+/** What `logctl` may end with, and tell its user. Any other error is a bug. */
+const REFUSALS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
+const INTERRUPT = new Error("interrupted");
+/** Shorter than the lease of the lock, and much longer. */
+const FREEZES_MS = [2_000, 12_000, 60_000];
+
+export const FATES = {
+  killed: (terminal: Terminal) => terminal.kill(),
+  frozen: (terminal: Terminal) => terminal.freeze(),
+  interrupted: (terminal: Terminal) => terminal.interrupt(),
+};
+
+/** One run of `logctl`. Its name is that of its user, and begins with its verb. */
+export class Terminal {
+  readonly name: string;
+  readonly #world: World;
+  readonly #freezeMs: number;
+  readonly #clock: ProcessClock;
+  readonly #link: StoreLink;
+  readonly #interruption = new AbortController();
+  #doom: { readonly fate: keyof typeof FATES; messagesLeft: number } | undefined;
+
+  constructor(verb: Verb, world: World) {
+    this.name = `${verb}${world.scenario.length}`;
+    this.#world = world;
+    this.#freezeMs = world.dice.pick(FREEZES_MS);
+    this.#clock = new ProcessClock(world.clock);
+    this.#link = new StoreLink({
+      name: this.name,
+      reach: () => world.reachable,
+      delayMs: () => world.delayMs(),
+      losesAnswer: () => world.losesAnswer(),
+      onTravel: () => this.#travelled(),
+      clock: this.#clock,
+      random: world.random,
+    });
+  }
+
+  /** `command` resolves with words for the scenario. */
+  async run(command: (ports: Ports) => Promise<string>): Promise<void> {
+    const world = this.#world;
+    const report = (line: string) => world.tell(`${this.name}: ${line}`);
+    const { signal } = this.#interruption;
+    const ports = { client: this.#link, prefix: PREFIX, user: this.name, clock: this.#clock, report, signal };
+    world.terminals.add(this);
+    this.checkLink();
+    try {
+      report(await command({ ...ports, random: world.random }));
+    } catch (error) {
+      report(`fails: ${errorMessage(error)}`);
+      if (REFUSALS.includes(errorCode(error) ?? "")) world.count(`refused with ${errorCode(error)}`);
+      else if (error !== INTERRUPT && !(error instanceof ClientError && error.retryable)) world.failed(error);
+    }
+    world.terminals.delete(this);
+  }
+
+  /** It strikes when that many requests and answers have been sent: before the store has acted on a call, or right after it. */
+  doom(fate: keyof typeof FATES, messages: number): void {
+    this.#doom = { fate, messagesLeft: messages };
+  }
+
+  kill(): void {
+    this.#clock.freeze();
+    this.#world.terminals.delete(this);
+  }
+
+  freeze(): void {
+    this.#clock.freeze();
+    this.#world.after(this.#freezeMs, () => {
+      if (this.#world.terminals.has(this)) this.#clock.thaw();
+    });
+  }
+
+  /** As Ctrl-C. */
+  interrupt(): void {
+    this.#interruption.abort(INTERRUPT);
+  }
+
+  checkLink(): void {
+    this.#link.check();
+  }
+
+  #travelled(): void {
+    const doom = this.#doom;
+    if (doom === undefined || doom.messagesLeft-- > 0) return;
+    this.#doom = undefined;
+    this.#world.tell(`${this.name} is ${doom.fate}`);
+    this.#world.count(`terminal ${doom.fate}`);
+    FATES[doom.fate](this);
+  }
+}

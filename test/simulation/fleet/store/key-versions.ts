@@ -1,0 +1,61 @@
+import BTreeModule from "sorted-btree";
+import { keyRange } from "../../../../store/client/key-range.ts";
+import type { Bytes, KeyRange } from "../../../../store/client/operations.ts";
+import type { KeyValue, WatchEvent } from "../../../../store/client/types.ts";
+
+/** Keys as text of one character a byte, so that text compares as the bytes do. */
+export interface Span {
+  readonly from: string;
+  /** The first key behind it. Undefined: it is the one key. */
+  readonly to: string | undefined;
+}
+
+/** Behind every key. */
+const NO_END = "\u0100";
+
+export function spanOf({ key, ...range }: { readonly key: Bytes } & KeyRange): Span {
+  const bytes = keyRange(key, range);
+  const to = bytes.rangeEnd.toString("latin1");
+  return { from: bytes.key.toString("latin1"), to: to === "" ? undefined : to === "\0" ? NO_END : to };
+}
+
+export function isIn(key: string, { from, to }: Span): boolean {
+  return to === undefined ? key === from : key >= from && key < to;
+}
+
+export function keyOf({ key }: KeyValue): string {
+  return key.toString("latin1");
+}
+
+/** What each key has been, in the order of the keys. */
+export class KeyVersions {
+  /** The oldest change first. */
+  readonly #changes = new BTreeModule.default<string, WatchEvent[]>();
+
+  /** Without a revision: the newest. */
+  read({ from, to }: Span, revision = Number.POSITIVE_INFINITY): KeyValue[] {
+    const kvs: KeyValue[] = [];
+    this.#changes.forRange(from, to ?? from, to === undefined, (_, changes) => {
+      const change = changes.findLast(({ kv }) => kv.modRevision <= revision);
+      if (change?.type === "put") kvs.push(change.kv);
+    });
+    return kvs;
+  }
+
+  /** The last change of a key up to that revision. */
+  lastChange(key: string, revision: number): WatchEvent | undefined {
+    return this.#changes.get(key)?.findLast(({ kv }) => kv.modRevision <= revision);
+  }
+
+  add(change: WatchEvent): void {
+    const changes = this.#changes.get(keyOf(change.kv));
+    if (changes === undefined) this.#changes.set(keyOf(change.kv), [change]);
+    else changes.push(change);
+  }
+
+  copy(): KeyVersions {
+    const copy = new KeyVersions();
+    for (const [key, changes] of this.#changes.entries()) copy.#changes.set(key, [...changes]);
+    return copy;
+  }
+}

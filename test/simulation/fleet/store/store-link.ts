@@ -1,0 +1,195 @@
+import type { Clock } from "../../../../base/clock.ts";
+import type { Random } from "../../../../base/random.ts";
+import { Wakeable } from "../../../../base/wakeable.ts";
+import type { StoreClient } from "../../../../store/client/client.ts";
+import { ClientError } from "../../../../store/client/client-error.ts";
+import { isReadOnly } from "../../../../store/client/encode-operations.ts";
+import type { CallOptions, Operation } from "../../../../store/client/operations.ts";
+import type { OperationResult } from "../../../../store/client/results.ts";
+import type { Header, WatchItem, WatchOptions } from "../../../../store/client/types.ts";
+import type { History } from "./history.ts";
+import { WatchStream } from "./watch-stream.ts";
+
+const UNREACHABLE = new ClientError("Unreachable", "no endpoint answered", { detail: "", retryable: true });
+const NO_ANSWER = new ClientError("DeadlineExceeded", "no answer in time", { detail: "", retryable: false });
+
+type Store = Pick<
+  StoreClient,
+  | "get"
+  | "range"
+  | "put"
+  | "delete"
+  | "txn"
+  | "watch"
+  | "leaseGrant"
+  | "leaseKeepAlive"
+  | "leaseRevoke"
+  | "leaseTimeToLive"
+>;
+
+export interface LinkParts {
+  /** Stands in its commits. */
+  readonly name: string;
+  /** What answers at the store's address now. Undefined: nothing. */
+  readonly reach: () => History | undefined;
+  /** How long the next request, answer or event is under way. Other things happen in between. */
+  readonly delayMs: () => number;
+  /** A proxy keeps the streams open, and silent, when the store behind it is replaced. */
+  readonly hidesChange?: () => boolean;
+  /** Asked for each write that the store has done. */
+  readonly losesAnswer?: () => boolean;
+  /** Told when a request leaves, and when the store has acted on it. */
+  readonly onTravel?: () => void;
+  readonly onConnected?: () => void;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** A client of the simulated store. */
+export class StoreLink implements Store {
+  readonly #parts: LinkParts;
+  readonly #watches = new Set<Wakeable>();
+  #connection: { history: History | undefined } = { history: undefined };
+
+  constructor(parts: LinkParts) {
+    this.#parts = parts;
+  }
+
+  /** Breaks the streams if the store is away or is another one. */
+  check(): void {
+    const { reach, hidesChange, onConnected } = this.#parts;
+    const history = reach();
+    if (history === this.#connection.history) return;
+    if (history?.leases.size === 0 && this.#connection.history !== undefined && hidesChange?.()) {
+      this.#connection.history = history;
+      return;
+    }
+    this.#connection = { history };
+    for (const watch of this.#watches) watch.wake();
+    if (history !== undefined) onConnected?.();
+  }
+
+  readonly get: Store["get"] = (key, options) =>
+    this.#call(options, (store) => ({ kv: store.range(key, options).kvs[0] }));
+
+  readonly range: Store["range"] = (key, options) =>
+    this.#call(options, (store) => store.range(key, options));
+
+  readonly put: Store["put"] = (key, value, options) =>
+    this.#write({ kind: "put", key, value, ...options }, options);
+
+  readonly delete: Store["delete"] = (key, options) =>
+    this.#write({ kind: "delete", key, ...options }, options);
+
+  readonly txn: Store["txn"] = (transaction, { signal }) =>
+    this.#call({ signal, isWrite: !isReadOnly(transaction) }, (store) =>
+      store.txn(transaction, this.#parts.name),
+    );
+
+  readonly leaseGrant: Store["leaseGrant"] = (ttlSeconds, options) =>
+    this.#call(options, (store) => {
+      const id = options.id || this.#parts.random.uint64() >> 1n;
+      store.grant(id, ttlSeconds);
+      return { id, ttlSeconds };
+    });
+
+  readonly leaseKeepAlive: Store["leaseKeepAlive"] = (id, options) =>
+    this.#call(options, (store) => ({ id, ttlSeconds: store.renew(id) }));
+
+  readonly leaseRevoke: Store["leaseRevoke"] = (id, options) =>
+    this.#call(options, (store) => {
+      store.revoke(id);
+      return {};
+    });
+
+  readonly leaseTimeToLive: Store["leaseTimeToLive"] = (id, options) =>
+    this.#call(options, (store) => {
+      const { leftSeconds = -1, ttlSeconds = 0 } = store.leases.get(id) ?? {};
+      return { id, ttlSeconds: Math.floor(leftSeconds), grantedTtlSeconds: ttlSeconds, keys: [] };
+    });
+
+  /** As the real client, it waits for a store, and goes on from the next revision in whichever store answers then. */
+  async *watch(options: WatchOptions): AsyncIterable<WatchItem> {
+    const { signal } = options;
+    const direct = options.besides && !this.#parts.hidesChange?.() && { isDirect: true as const };
+    const watch = new Wakeable(this.#parts.clock);
+    this.#watches.add(watch);
+    try {
+      let startRevision = options.startRevision ?? 0;
+      for (let isFirst = true; isFirst || options.resumes !== false; isFirst = false) {
+        const history = await this.#connected(watch, signal);
+        const connection = this.#connection;
+        const { header, compactedTo } = history;
+        const isOlder = !isFirst && header.revision < startRevision - 1;
+        if (isOlder || (startRevision > 0 && startRevision < compactedTo))
+          return yield { kind: "compacted", compactRevision: compactedTo, header };
+        startRevision ||= header.revision + 1;
+        using stream = new WatchStream(history, { ...options, startRevision }, () => watch.wake());
+        if (isFirst) yield { kind: "created", revision: header.revision, header, ...direct };
+        while (connection === this.#connection) {
+          for (const item of await this.#next(stream, { watch, signal })) {
+            if (connection !== this.#connection) break;
+            if (item.kind === "events") startRevision = item.revision + 1;
+            yield item;
+          }
+        }
+      }
+    } finally {
+      this.#watches.delete(watch);
+    }
+  }
+
+  async #connected(watch: Wakeable, signal: AbortSignal): Promise<History> {
+    for (;;) {
+      signal.throwIfAborted();
+      if (this.#connection.history !== undefined) return this.#connection.history;
+      await watch.pause(Number.POSITIVE_INFINITY, signal);
+    }
+  }
+
+  async #next(
+    stream: WatchStream,
+    { watch, signal }: { readonly watch: Wakeable } & CallOptions,
+  ): Promise<readonly WatchItem[]> {
+    signal.throwIfAborted();
+    if (stream.isEmpty) {
+      await watch.pause(Number.POSITIVE_INFINITY, signal);
+      return [];
+    }
+    await this.#delay(signal);
+    return stream.take(this.#parts.random);
+  }
+
+  async #write<Kind extends "put" | "delete">(
+    operation: Operation & { readonly kind: Kind },
+    options: CallOptions,
+  ): Promise<Extract<OperationResult, { kind: Kind }>> {
+    const { header, responses } = await this.txn({ success: [operation] }, options);
+    return { ...responses[0], header } as Extract<OperationResult, { kind: Kind }>;
+  }
+
+  async #call<Answer>(
+    { signal, isWrite = false }: CallOptions & { readonly isWrite?: boolean },
+    act: (store: History) => Answer,
+  ): Promise<Answer & { header: Header }> {
+    const store = await this.#travel(signal);
+    if (store === undefined) throw UNREACHABLE;
+    const answer = { ...act(store), header: store.header };
+    const isBroken = store !== (await this.#travel(signal));
+    if (isWrite && (isBroken || this.#parts.losesAnswer?.())) throw NO_ANSWER;
+    if (isBroken) throw UNREACHABLE;
+    return answer;
+  }
+
+  async #travel(signal: AbortSignal): Promise<History | undefined> {
+    signal.throwIfAborted();
+    this.#parts.onTravel?.();
+    await this.#delay(signal);
+    return this.#parts.reach();
+  }
+
+  #delay(signal: AbortSignal): Promise<void> | undefined {
+    const ms = this.#parts.delayMs();
+    return ms === 0 ? undefined : this.#parts.clock.sleep(ms, { signal });
+  }
+}

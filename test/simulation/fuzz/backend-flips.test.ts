@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Random } from "../../../base/random.ts";
+import { temporaryFolder } from "../../support/process.ts";
+import { openBytes, PAGE_BYTES, writtenFile } from "../../system/crash/backend-fixture.ts";
+import { below, forSeeds } from "./seeds.ts";
+
+const { bytes, hashes } = await writtenFile(1, 30);
+const pageAt = (random: Random) => below(random, bytes.length / PAGE_BYTES) * PAGE_BYTES;
+
+/** Few bits of a file steer LMDB, so most places are chosen among those. */
+const PLACES: Readonly<Record<string, (random: Random) => number>> = {
+  anywhere: (random) => below(random, bytes.length),
+  "in a meta page": (random) => below(random, 2) * PAGE_BYTES + below(random, 168),
+  "at the beginning of a page": (random) => pageAt(random) + below(random, 40),
+  "at the end of a page": (random) => pageAt(random) + PAGE_BYTES - 1 - below(random, 200),
+};
+
+for (const [where, place] of Object.entries(PLACES)) {
+  test(`LmdbBackend.open() names a flipped bit ${where}, or the bit does no harm`, async (report) => {
+    const folder = temporaryFolder("flips");
+    await forSeeds({ count: 50, expected: ["named", "harmless"], report }, async (random) => {
+      const flipped = Buffer.from(bytes);
+      const at = place(random);
+      flipped.writeUInt8(bytes.readUInt8(at) ^ (1 << below(random, 8)), at);
+      const hash = await openBytes(flipped, folder);
+      if (hash === undefined) return "named";
+      if (hash === hashes.at(-1)) return "harmless";
+      // One bit makes the last commit look older than the one before. The log brings it back, or the start names the gap.
+      assert.deepEqual([hash, at % PAGE_BYTES], [hashes.at(-2), 152]);
+      return "one commit behind";
+    });
+  });
+}
+
+test("LmdbBackend.open() names a file that is cut off, or has lost a page to zeros (etcd#18096, bbolt#446)", async (report) => {
+  const folder = temporaryFolder("holes");
+  await forSeeds({ count: 30, expected: ["named"], report }, async (random, seed) => {
+    const at = pageAt(random);
+    const damaged =
+      seed % 2 === 0 ? bytes.subarray(0, at + 1) : Buffer.from(bytes).fill(0, at, at + PAGE_BYTES);
+    const hash = await openBytes(damaged, folder);
+    if (hash === undefined) return "named";
+    assert.equal(hash, hashes.at(-1));
+    return "harmless";
+  });
+});

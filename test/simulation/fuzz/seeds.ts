@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { type Random, seededRandom } from "../../../base/random.ts";
+
+/** `FUZZ_TIMES=100` makes each run so many times as long. `FUZZ_SEED=17` runs that seed alone. */
+const TIMES = Number(process.env.FUZZ_TIMES ?? 1);
+const ONLY = process.env.FUZZ_SEED === undefined ? undefined : Number(process.env.FUZZ_SEED);
+
+export interface Seeds<Outcome extends string> {
+  readonly count: number;
+  /** Each must come at least once. Otherwise the cases do not reach what they are made for. */
+  readonly expected: readonly Outcome[];
+  readonly report: { diagnostic(message: string): void };
+}
+
+/** Plays one case for each seed from 1 on, and reports how often each outcome came. A failure names its seed. */
+export async function forSeeds<Outcome extends string>(
+  { count, expected, report }: Seeds<NoInfer<Outcome>>,
+  play: (random: Random, seed: number) => Outcome | Promise<Outcome>,
+): Promise<void> {
+  const outcomes = new Map<Outcome, number>();
+  for (let seed = ONLY ?? 1; seed <= (ONLY ?? count * TIMES); seed += 1) {
+    try {
+      const outcome = await play(seededRandom(seed), seed);
+      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+    } catch (cause) {
+      throw new Error(`FUZZ_SEED=${seed} fails: ${cause}`, { cause });
+    }
+  }
+  report.diagnostic(Array.from(outcomes, ([outcome, times]) => `${outcome}: ${times}`).join(", "));
+  if (ONLY === undefined)
+    for (const outcome of expected) assert.ok(outcomes.has(outcome), `no case is ${outcome}`);
+}
+
+export function below(random: Random, limit: number): number {
+  return Math.floor(random.next() * limit);
+}
+
+export function pick<Item>(random: Random, items: readonly Item[]): Item {
+  return items[below(random, items.length)] as Item;
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { seedsFrom } from "../../support/seeds-from.ts";
+import { Violation } from "../../support/violation.ts";
+import { outsideOfMicrotasks } from "./drain.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { type Plan, planOf } from "./plan.ts";
+import { runSeed } from "./run-seed.ts";
+import type { Mutation } from "./watchers.ts";
+
+/** A bug that is not found in so many lives would not be found by any run that somebody waits for. */
+const SEEDS_MAX = 1000;
+/** The search begins at the seed that found the bug last, which saves time. If that finds it no more, all others are tried. */
+const FIRST_SEEDS = new Map<Mutation, number>([
+  [MUTATIONS.earlierTermCommitted, 29],
+  [MUTATIONS.walCutTooFar, 11],
+  [MUTATIONS.flushWithinEntry, 21],
+  [MUTATIONS.appliedIndexTooEarly, 21],
+]);
+
+/** What comes of half an entry. */
+const HALVES = [
+  "equal state",
+  "watch atomic",
+  "watch complete",
+  "linearizable",
+  "history",
+  "no reason to end",
+];
+
+suite("the simulator finds", () => {
+  test("a vote that is not persisted", async () => {
+    const invariants = [
+      "one leader by term",
+      "log matching",
+      "state machine safety",
+      "equal state",
+      "watch atomic",
+    ];
+    await assertFound(MUTATIONS.voteNotPersisted, invariants, ({ theme }) => theme === "elections");
+  });
+
+  test("a commit of an earlier term's entry by counting replicas (Raft §5.4.2)", () =>
+    assertFound(
+      MUTATIONS.earlierTermCommitted,
+      ["leader completeness", "state machine safety"],
+      ({ theme }) => theme === "elections",
+    ));
+
+  test("a read that is served without a quorum", () =>
+    assertFound(
+      MUTATIONS.readWithoutQuorum,
+      ["linearizable"],
+      ({ load, members, theme }) => theme === "any" && load.writeRate === 0.6 && members === 3,
+    ));
+
+  test("an event that is sent twice", () => assertFound(MUTATIONS.eventSentTwice, ["watch once"]));
+
+  test("a WAL that is cut above the flushed index", () =>
+    assertFound(MUTATIONS.walCutTooFar, ["no reason to end"]));
+
+  test("a flush in the middle of an entry", () => assertFound(MUTATIONS.flushWithinEntry, HALVES));
+
+  test("an applied index that is durable with half of its entry", () =>
+    assertFound(MUTATIONS.appliedIndexTooEarly, HALVES));
+});
+
+async function assertFound(
+  mutation: Mutation,
+  invariants: readonly string[],
+  isOfUse: (plan: Plan) => boolean = () => true,
+): Promise<void> {
+  for (const seed of seedsFrom(FIRST_SEEDS.get(mutation) ?? 1, SEEDS_MAX)) {
+    if (!isOfUse(planOf(seed))) continue;
+    const { violation } = await outsideOfMicrotasks(() => runSeed(seed, { mutation }));
+    if (violation === undefined) continue;
+    assert.ok(
+      violation instanceof Violation && invariants.includes(violation.invariant),
+      `seed ${seed}: ${violation}`,
+    );
+    return;
+  }
+  assert.fail(`${SEEDS_MAX} seeds found nothing`);
+}

@@ -1,0 +1,285 @@
+import { hold } from "../../../support/violation.ts";
+import { Coordinator, type CoordinatorParts, refusal, type Verdict } from "./coordinator.ts";
+import { type Answer, ERRORS, type ErrorName, type MessageName, type Request } from "./messages.ts";
+import { Partition } from "./partition.ts";
+import { type RecordBatch, readBatch, writeBatch } from "./record-batch.ts";
+import type { Release } from "./releases.ts";
+
+export const NODES = [0, 1];
+/** The port of node 0. */
+export const FIRST_PORT = 9092;
+/** No topic takes a value that begins with this byte. */
+export const POISON = "!";
+const EARLIEST = -2;
+
+export interface Topic {
+  readonly partitions: readonly Partition[];
+  readonly cleanupPolicy: string;
+  batchBytesMax: number;
+  /** Producers have no right to write to it. */
+  isForbidden: boolean;
+}
+
+/** Where a request has arrived. */
+export interface Via {
+  readonly node: number;
+  /** The name by which this client reaches the cluster. */
+  readonly host: string;
+  readonly version: number;
+}
+
+export interface ClusterParts extends Omit<CoordinatorParts, "transactionVersion"> {
+  readonly release: Release;
+  /** An error that passes, if this request is to get one. */
+  hiccup<Name extends ErrorName>(among: readonly Name[]): Name | undefined;
+  fetchBatchesMax(): number;
+}
+
+type Handlers = { [Name in MessageName]: (request: Request<Name>, via: Via) => Answer<Name> };
+
+/** The brokers of one cluster. Each request is handled in one moment. */
+export class Cluster implements Handlers {
+  readonly topics = new Map<string, Topic>();
+  readonly coordinator: Coordinator;
+  readonly release: Release;
+  coordinatorNode = 0;
+  readonly #parts: ClusterParts;
+
+  constructor(parts: ClusterParts) {
+    this.#parts = parts;
+    this.release = parts.release;
+    this.coordinator = new Coordinator({ ...parts, transactionVersion: parts.release.transactionVersion });
+  }
+
+  get partitions(): readonly Partition[] {
+    return [...this.topics.values()].flatMap(({ partitions }) => partitions);
+  }
+
+  create(topic: string, { partitions = 1, cleanupPolicy = "delete", batchBytesMax = 1_048_588 }): void {
+    const make = (_: unknown, index: number) =>
+      new Partition({ topic, index, leader: (index + this.topics.size) % NODES.length }, this.release);
+    this.topics.set(topic, {
+      partitions: Array.from({ length: partitions }, make),
+      cleanupPolicy,
+      batchBytesMax,
+      isForbidden: false,
+    });
+  }
+
+  Metadata({ topics }: Request<"Metadata">, { host }: Via): Answer<"Metadata"> {
+    return {
+      nodes: NODES.map((id) => ({ id, host, port: FIRST_PORT + id })),
+      topics: topics.map(({ name }) => ({
+        name,
+        error: this.topics.has(name) ? ERRORS.NONE : ERRORS.UNKNOWN_TOPIC_OR_PARTITION,
+        partitions: (this.topics.get(name)?.partitions ?? []).map(
+          ({ index, leader, leaderEpoch, lacksReplicas }) => ({
+            index,
+            leader,
+            leaderEpoch,
+            replicas: NODES,
+            inSync: lacksReplicas ? [leader] : NODES,
+          }),
+        ),
+      })),
+    };
+  }
+
+  DescribeConfigs({ topics }: Request<"DescribeConfigs">): Answer<"DescribeConfigs"> {
+    const describe = ({ kind, name, keys }: (typeof topics)[number]) => {
+      const topic = this.topics.get(name);
+      if (topic === undefined) return { kind, name, error: ERRORS.UNKNOWN_TOPIC_OR_PARTITION, configs: [] };
+      const configs = [
+        { name: "cleanup.policy", value: topic.cleanupPolicy },
+        { name: "max.message.bytes", value: `${topic.batchBytesMax}` },
+        { name: "min.insync.replicas", value: `${NODES.length}` },
+      ];
+      return { kind, name, error: ERRORS.NONE, configs: configs.filter((one) => keys.includes(one.name)) };
+    };
+    return { topics: topics.map(describe) };
+  }
+
+  CreateTopics({ topics }: Request<"CreateTopics">): Answer<"CreateTopics"> {
+    const create = ({ name, partitions, configs }: (typeof topics)[number]) => {
+      if (this.topics.has(name)) return { name, error: ERRORS.TOPIC_ALREADY_EXISTS };
+      const cleanupPolicy = configs.find((one) => one.name === "cleanup.policy")?.value ?? "delete";
+      this.create(name, { partitions: Math.max(1, partitions), cleanupPolicy });
+      return { name, error: ERRORS.NONE };
+    };
+    return { topics: topics.map(create) };
+  }
+
+  FindCoordinator(_request: Request<"FindCoordinator">, { host }: Via): Answer<"FindCoordinator"> {
+    const error = this.#parts.hiccup(["COORDINATOR_NOT_AVAILABLE"]);
+    if (error !== undefined) return { error: ERRORS[error], id: -1, host: "", port: -1 };
+    return { error: ERRORS.NONE, id: this.coordinatorNode, host, port: FIRST_PORT + this.coordinatorNode };
+  }
+
+  InitProducerId({ id, timeoutMs, ...held }: Request<"InitProducerId">, via: Via): Answer<"InitProducerId"> {
+    const verdict = this.#coordinate(via, () =>
+      this.coordinator.init(id, timeoutMs, held.producerId < 0 ? undefined : held),
+    );
+    return { ...verdict, error: codeOf(verdict.error, { knowsFenced: via.version >= 4 }) };
+  }
+
+  AddPartitionsToTxn(
+    { id, topics, ...from }: Request<"AddPartitionsToTxn">,
+    via: Via,
+  ): Answer<"AddPartitionsToTxn"> {
+    const wanted = topics.flatMap(({ name, partitions }) =>
+      partitions.map((index) => this.#writable(name, index)),
+    );
+    const found = wanted.filter((one) => one instanceof Partition);
+    const { error } =
+      found.length < wanted.length
+        ? refusal("OPERATION_NOT_ATTEMPTED")
+        : this.#coordinate(via, () => refusal(this.coordinator.add(id, from, found)));
+    const answer = (name: string, index: number) => {
+      const own = this.#writable(name, index);
+      return {
+        index,
+        error: codeOf(own instanceof Partition ? error : own, { knowsFenced: via.version >= 2 }),
+      };
+    };
+    return {
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map((index) => answer(name, index)),
+      })),
+    };
+  }
+
+  EndTxn({ id, isCommit, ...from }: Request<"EndTxn">, via: Via): Answer<"EndTxn"> {
+    const end = via.version >= 5 ? "endAndBump" : "end";
+    const verdict = this.#coordinate(via, () => this.coordinator[end](id, from, isCommit === 1));
+    return { ...verdict, error: codeOf(verdict.error, { knowsFenced: via.version >= 2 }) };
+  }
+
+  Produce({ id, acks, topics }: Request<"Produce">, via: Via): Answer<"Produce"> {
+    hold("a transaction waits for all replicas", acks === -1, () => `acks ${acks}`);
+    const produce = (
+      name: string,
+      { index, records }: { readonly index: number; readonly records: Buffer },
+    ) => {
+      const batch = readBatch(records);
+      hold("each batch is in a transaction", batch.isTransactional && id !== "", () => `${name}/${index}`);
+      const error = this.#produce(this.#writable(name, index), { id, batch, bytes: records.length }, via);
+      const refused = error === "INVALID_RECORD" ? batch.records.filter(isPoison) : [];
+      return {
+        index,
+        error: ERRORS[error],
+        refused: refused.map(({ delta }) => ({ index: delta, reason: "poison" })),
+      };
+    };
+    return {
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map((one) => produce(name, one)),
+      })),
+    };
+  }
+
+  ListOffsets({ isolation, topics }: Request<"ListOffsets">, via: Via): Answer<"ListOffsets"> {
+    const list = (name: string, { index, time }: { readonly index: number; readonly time: number }) => {
+      const partition = this.#readable(name, index, via);
+      if (!(partition instanceof Partition)) return { index, error: ERRORS[partition], offset: -1 };
+      const end = isolation === 1 ? partition.stableEnd : partition.end;
+      return { index, error: ERRORS.NONE, offset: time === EARLIEST ? 0 : end };
+    };
+    return {
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map((one) => list(name, one)),
+      })),
+    };
+  }
+
+  Fetch({ isolation, topics }: Request<"Fetch">, via: Via): Answer<"Fetch"> {
+    const fetch = (name: string, { index, offset }: { readonly index: number; readonly offset: number }) => {
+      const partition = this.#readable(name, index, via);
+      const nothing = { index, end: -1, stableEnd: -1, aborted: [], records: Buffer.alloc(0) };
+      if (!(partition instanceof Partition)) return { ...nothing, error: ERRORS[partition] };
+      const { end, stableEnd } = partition;
+      if (offset < 0 || offset > end) return { ...nothing, error: ERRORS.OFFSET_OUT_OF_RANGE };
+      const batchesMax = this.#parts.fetchBatchesMax();
+      const { batches, aborted } = partition.read(offset, { isCommitted: isolation === 1, batchesMax });
+      const all = Buffer.concat(batches.map((one) => writeBatch(one.batch, one.offset)));
+      // A limit of bytes may cut through any batch but the first.
+      const records = batches.length === batchesMax && batchesMax > 1 ? all.subarray(0, -7) : all;
+      return { index, error: ERRORS.NONE, end, stableEnd, aborted, records };
+    };
+    return {
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map((one) => fetch(name, one)),
+      })),
+    };
+  }
+
+  /** A coordinator that can't confirm its own write says so, and the write may hold all the same. */
+  #coordinate({ node }: Via, act: () => Verdict): Verdict {
+    if (node !== this.coordinatorNode) return refusal("NOT_COORDINATOR");
+    const before = this.#parts.hiccup(["COORDINATOR_LOAD_IN_PROGRESS", "CONCURRENT_TRANSACTIONS"]);
+    if (before !== undefined) return refusal(before);
+    const verdict = act();
+    const after = this.#parts.hiccup(["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR"]);
+    return after === undefined ? verdict : refusal(after);
+  }
+
+  #produce(
+    partition: Partition | ErrorName,
+    { id, batch, bytes }: { readonly id: string; readonly batch: RecordBatch; readonly bytes: number },
+    via: Via,
+  ): ErrorName {
+    if (!(partition instanceof Partition)) return partition;
+    if (partition.leader !== via.node) return "NOT_LEADER_OR_FOLLOWER";
+    const admission = this.#admit(id, batch, partition, via);
+    if (admission !== "NONE") return admission;
+    if (partition.lacksReplicas) return "NOT_ENOUGH_REPLICAS";
+    if (bytes > (this.topics.get(partition.topic)?.batchBytesMax ?? 0)) return "MESSAGE_TOO_LARGE";
+    if (batch.records.some(isPoison)) return via.version >= 8 ? "INVALID_RECORD" : "CORRUPT_MESSAGE";
+    const error =
+      this.#parts.hiccup(["NOT_ENOUGH_REPLICAS", "NOT_LEADER_OR_FOLLOWER"]) ?? partition.append(batch);
+    if (error !== "NONE") return error;
+    return (
+      this.#parts.hiccup([
+        "REQUEST_TIMED_OUT",
+        "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
+        "NOT_LEADER_OR_FOLLOWER",
+      ]) ?? "NONE"
+    );
+  }
+
+  /** KIP-890. From Produce 12 on the leader adds its partition to the transaction; before that it only asks. */
+  #admit(id: string, batch: RecordBatch, partition: Partition, { version }: Via): ErrorName {
+    if (!this.release.verifies || partition.hasOpen(batch)) return "NONE";
+    const error =
+      version >= 12
+        ? this.coordinator.add(id, batch, [partition])
+        : this.coordinator.verify(id, batch, partition);
+    if (error === "PRODUCER_FENCED") return "INVALID_PRODUCER_EPOCH";
+    if (error === "CONCURRENT_TRANSACTIONS" && version < 12) return "NOT_ENOUGH_REPLICAS";
+    return error === "TRANSACTION_ABORTABLE" && version < 11 ? "INVALID_TXN_STATE" : error;
+  }
+
+  #writable(name: string, index: number): Partition | ErrorName {
+    const topic = this.topics.get(name);
+    if (topic?.isForbidden === true) return "TOPIC_AUTHORIZATION_FAILED";
+    return topic?.partitions[index] ?? "UNKNOWN_TOPIC_OR_PARTITION";
+  }
+
+  #readable(name: string, index: number, { node }: Via): Partition | ErrorName {
+    const partition = this.topics.get(name)?.partitions[index];
+    if (partition === undefined) return "UNKNOWN_TOPIC_OR_PARTITION";
+    return partition.leader === node ? partition : "NOT_LEADER_OR_FOLLOWER";
+  }
+}
+
+function isPoison({ value }: RecordBatch["records"][number]): boolean {
+  return value?.[0] === POISON.charCodeAt(0);
+}
+
+/** Requests from before KIP-588 get the older name for a fenced producer. */
+function codeOf(error: ErrorName, { knowsFenced }: { readonly knowsFenced: boolean }): number {
+  return ERRORS[error === "PRODUCER_FENCED" && !knowsFenced ? "INVALID_PRODUCER_EPOCH" : error];
+}

@@ -1,0 +1,101 @@
+import { hold } from "../../../support/violation.ts";
+import type { Cluster, Via } from "./cluster.ts";
+import type { Field, Layout } from "./fields.ts";
+import { int8, int16, int32, PLAIN, skipTags, string, struct, structs, writeVarint } from "./fields.ts";
+import { ERRORS, MESSAGES, type MessageName } from "./messages.ts";
+import type { Release } from "./releases.ts";
+
+const API_VERSIONS = { key: 18, flexibleFrom: 3 };
+const NAMES = new Map(
+  Object.entries(MESSAGES).map(([name, { key }]) => [key as number, name as MessageName]),
+);
+const HEADER = struct({ size: int32, key: int16, version: int16, id: int32, client: string });
+const RANGES = structs({ key: int16, min: int16, max: int16 });
+const FINALIZED = structs({ name: string, max: int16, min: int16 });
+
+export interface Served {
+  readonly frame: Buffer;
+  /** A Fetch that finds nothing waits so long before it answers. */
+  readonly waitMs: number;
+  /** For the scenario of a sequence. */
+  tell(): string;
+}
+
+export function nameOf(frame: Buffer): MessageName | "ApiVersions" {
+  return NAMES.get(frame.readInt16BE(4)) ?? "ApiVersions";
+}
+
+/** Handles the frame of a request. */
+export function serve(cluster: Cluster, bytes: Buffer, place: Omit<Via, "version">): Served {
+  const head = { ...PLAIN, bytes, at: 0 };
+  const { key, version, id } = HEADER.read(head);
+  const to: number[] = [0, 0, 0, 0];
+  int32.write(to, id, PLAIN);
+  if (key === API_VERSIONS.key) {
+    writeVersions(to, cluster.release, version);
+    return { frame: framed(to), waitMs: 0, tell: () => "ApiVersions" };
+  }
+  const name = NAMES.get(key);
+  const isOffered = name !== undefined && version <= cluster.release.versions[name];
+  hold("a request is one that the broker offers", isOffered, () => `key ${key}, version ${version}`);
+  const message: { flexibleFrom: number; request: Field<unknown>; answer: Field<unknown> } = MESSAGES[name];
+  const from = { ...head, version, isFlexible: version >= message.flexibleFrom };
+  skipTags(from);
+  const request = message.request.read(from);
+  hold(
+    "a request is well formed",
+    from.at === bytes.length,
+    () => `${name} ${version}: ${bytes.toString("hex")}`,
+  );
+  const answer = cluster[name](request as never, { ...place, version });
+  if (from.isFlexible) to.push(0);
+  message.answer.write(to, answer, from);
+  const isEmpty = name === "Fetch" && told(answer).includes('"records":0');
+  return {
+    frame: framed(to),
+    waitMs: isEmpty ? (request as { waitMs: number }).waitMs : 0,
+    tell: () => `${name} ${told(request)} -> ${told(answer)}`,
+  };
+}
+
+/** The header of this answer is never flexible. A version that is too new gets an error in version 0 (KIP-511). */
+function writeVersions(to: number[], release: Release, asked: number): void {
+  const isKnown = asked <= release.versions.ApiVersions;
+  const layout = { version: isKnown ? asked : 0, isFlexible: isKnown && asked >= API_VERSIONS.flexibleFrom };
+  const all = Object.entries({ ...MESSAGES, ApiVersions: API_VERSIONS });
+  const ranges = all.map(([name, { key }]) => ({ key, min: 0, max: release.versions[name as MessageName] }));
+  int16.write(to, isKnown ? ERRORS.NONE : ERRORS.UNSUPPORTED_VERSION, layout);
+  RANGES.write(to, isKnown ? ranges : ranges.slice(-1), layout);
+  if (layout.version >= 1) int32.write(to, 0, layout);
+  if (layout.isFlexible) writeFeatures(to, release, layout);
+}
+
+/** Tag 1 has the epoch of the finalized features, and tag 2 has those (KIP-584). */
+function writeFeatures(to: number[], { transactionVersion: level }: Release, layout: Layout): void {
+  const features: number[] = [];
+  FINALIZED.write(
+    features,
+    level === 0 ? [] : [{ name: "transaction.version", max: level, min: level }],
+    layout,
+  );
+  to.push(2, 1, 8, 0, 0, 0, 0, 0, 0, 0, 1);
+  int8.write(to, 2, layout);
+  writeVarint(to, features.length);
+  to.push(...features);
+}
+
+function framed(bytes: readonly number[]): Buffer {
+  const frame = Buffer.from(bytes);
+  frame.writeInt32BE(frame.length - 4);
+  return frame;
+}
+
+/** Errors have their names, and bytes only their number. */
+function told(message: unknown): string {
+  return JSON.stringify(message, function (this: Record<string, unknown>, key, value) {
+    const raw = this[key];
+    if (key.startsWith("_")) return undefined;
+    if (key === "error") return Object.entries(ERRORS).find(([, code]) => code === value)?.[0];
+    return Buffer.isBuffer(raw) ? raw.length : value;
+  });
+}

@@ -1,0 +1,149 @@
+import type { TestContext } from "node:test";
+import { FETCH, LIST_OFFSETS } from "../../../logagent/outputs/kafka/protocol/fetch.ts";
+import { KafkaProducer } from "../../../logagent/outputs/kafka/transactions/kafka-producer.ts";
+import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { ProducerEpoch } from "../../../logagent/outputs/kafka/transactions/producer-epoch.ts";
+import { Committer } from "../../../logagent/outputs/transactions/committer.ts";
+import { SessionProducers } from "../../../logagent/outputs/transactions/session-producers.ts";
+import { TopicParcels } from "../../../logagent/outputs/transactions/topic-parcels.ts";
+import { Transaction } from "../../../logagent/outputs/transactions/transaction.ts";
+
+type Mock = TestContext["mock"];
+
+export interface Fault {
+  /** The search begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
+  readonly seed: number;
+  switchOn(mock: Mock): void;
+}
+
+/** Deliberate bugs, by name. Each replaces a method of the agent for the time of one test. */
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  "lines that are committed without their position": {
+    seed: 1,
+    switchOn: (mock) => mock.method(Transaction.prototype, "positions", () => []),
+  },
+  "an abort that commits": {
+    seed: 2,
+    switchOn: (mock) => mock.method(ProducerEpoch.prototype, "abort", ProducerEpoch.prototype.commit),
+  },
+  "lines that are acknowledged while their commit is on its way": {
+    seed: 1,
+    switchOn(mock) {
+      const { commit } = KafkaProducer.prototype;
+      mock.method(
+        KafkaProducer.prototype,
+        "commit",
+        async function (this: KafkaProducer, ...args: Parameters<typeof commit>) {
+          commit.apply(this, args).catch(() => undefined);
+        },
+      );
+    },
+  },
+  "an unanswered commit that counts as aborted": {
+    seed: 463,
+    switchOn: (mock) => misjudge(mock, "committed", "aborted"),
+  },
+  "an aborted transaction that counts as committed": {
+    seed: 7,
+    switchOn: (mock) => misjudge(mock, "aborted", "committed"),
+  },
+  "a zombie that takes its successor for a timeout": {
+    seed: 13,
+    switchOn(mock) {
+      const { recover } = SessionProducers.prototype;
+      const { read } = KafkaTransactionLog.prototype;
+      let reader: KafkaTransactionLog | undefined;
+      mock.method(
+        KafkaTransactionLog.prototype,
+        "read",
+        async function (this: KafkaTransactionLog, ...args: Parameters<typeof read>) {
+          const found = await read.apply(this, args);
+          reader = this;
+          return found;
+        },
+      );
+      mock.method(
+        SessionProducers.prototype,
+        "recover",
+        async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
+          const verdict = await recover.apply(this, args);
+          if (verdict.kind !== "superseded") return verdict;
+          const producer = await reader
+            ?.fence({ signal: new AbortController().signal })
+            .catch(() => undefined);
+          if (producer === undefined) return verdict;
+          Object.defineProperty(this, "producer", { value: producer, configurable: true });
+          return { kind: "aborted" };
+        },
+      );
+    },
+  },
+  "an epoch that goes on while an EndTxn is astray": {
+    seed: 99,
+    switchOn(mock) {
+      const { commit } = ProducerEpoch.prototype;
+      mock.method(
+        ProducerEpoch.prototype,
+        "commit",
+        async function (this: ProducerEpoch, signal: AbortSignal) {
+          await commit.call(this, signal);
+          this.hasStrayEnd = false;
+        },
+      );
+    },
+  },
+  "a plain abort while a batch is astray": {
+    seed: 84,
+    switchOn: (mock) =>
+      mock.method(
+        ProducerEpoch.prototype,
+        "abortByFencing",
+        function (this: ProducerEpoch, _: unknown, signal: AbortSignal) {
+          return this.abort(signal);
+        },
+      ),
+  },
+  "a reader that takes aborted positions": {
+    seed: 7,
+    switchOn(mock) {
+      const { read } = FETCH;
+      mock.method(FETCH, "read", (...args: Parameters<typeof read>) => ({ ...read(...args), aborted: [] }));
+    },
+  },
+  "a reader that ends at the last stable offset": {
+    seed: 2,
+    switchOn(mock) {
+      const { write } = LIST_OFFSETS;
+      mock.method(LIST_OFFSETS, "write", (...[writer, ...rest]: Parameters<typeof write>) => {
+        const int8 = writer.int8.bind(writer);
+        // The one byte of this request is its isolation level.
+        write(Object.assign(writer, { int8: () => int8(1) }), ...rest);
+      });
+    },
+  },
+  "a task whose lines are committed after its end": {
+    seed: 14,
+    switchOn: (mock) => mock.method(Committer.prototype, "letGo", () => undefined),
+  },
+  "a stuck topic that stays in every transaction": {
+    seed: 4,
+    switchOn(mock) {
+      mock.getter(TopicParcels.prototype, "trialAtMs", () => undefined);
+      mock.getter(TopicParcels.prototype, "isCandidate", function (this: TopicParcels) {
+        return this.parcels.length > 0;
+      });
+    },
+  },
+};
+
+function misjudge(mock: Mock, truth: "committed" | "aborted", verdict: "committed" | "aborted"): void {
+  const { recover } = SessionProducers.prototype;
+  mock.method(
+    SessionProducers.prototype,
+    "recover",
+    async function (this: SessionProducers, ...args: Parameters<typeof recover>) {
+      const found = await recover.apply(this, args);
+      return found.kind === truth ? { kind: verdict } : found;
+    },
+  );
+}

@@ -1,0 +1,115 @@
+import { hold } from "../../support/violation.ts";
+import type { Committed } from "./broker/coordinator.ts";
+import type { Partition } from "./broker/partition.ts";
+import type { LogRecord } from "./broker/record-batch.ts";
+import type { Line, LogFile } from "./log-file.ts";
+
+export const POSITIONS_TOPIC = "positions";
+
+/** The key of a position changes once, as a real one does when the first bytes of its file grow. */
+export function positionKey({ identity, name }: LogFile, to: number): string {
+  return `${identity}/${name}:${to < 100 ? "young" : "grown"}`;
+}
+
+/** All that is committed, and the invariants about it. It hears of each commit at the moment of the coordinator's decision. */
+export class Commits {
+  /** The last committed value of each key. */
+  readonly positions = new Map<string, string>();
+  readonly #files: readonly LogFile[];
+  readonly #lines = new Set<Line>();
+  /** By partition and file: the number of the last line. */
+  readonly #lastNumbers = new Map<string, number>();
+
+  constructor(files: readonly LogFile[]) {
+    this.#files = files;
+  }
+
+  get lines(): number {
+    return this.#lines.size;
+  }
+
+  positionOf(file: LogFile): number {
+    const found = [0, Number.POSITIVE_INFINITY].flatMap(
+      (to) => this.positions.get(positionKey(file, to)) ?? [],
+    );
+    hold("a file has one position", found.length <= 1, () => `${file.name}: ${found.join(" and ")}`);
+    return Number(found[0] ?? 0);
+  }
+
+  committed(parts: readonly Committed[]): void {
+    const before = this.#files.map((file) => this.positionOf(file));
+    for (const { partition, records } of parts) {
+      for (const record of records) {
+        if (partition.topic === POSITIONS_TOPIC) this.#enterPosition(record);
+        else this.#enterLine(partition, record);
+      }
+    }
+    for (const [index, file] of this.#files.entries()) {
+      const to = this.positionOf(file);
+      hold(
+        "a position never goes back",
+        to >= (before[index] ?? 0),
+        () => `${file.name}: ${before[index]}, then ${to}`,
+      );
+      const wrong = file.lines.find(
+        (line) => this.#lines.has(line) !== (line.kind === "plain" && line.to <= to),
+      );
+      hold(
+        "a position says exactly what is committed",
+        wrong === undefined,
+        () => `${file.name} is at ${to}, and line ${wrong?.number} ends at ${wrong?.to}`,
+      );
+    }
+  }
+
+  /** A reader with read_committed goes by the markers in the log, and by nothing that the coordinator knows. */
+  checkReader(partitions: readonly Partition[]): void {
+    const seen: Line[] = [];
+    for (const partition of partitions) {
+      hold(
+        "no transaction hangs",
+        partition.stableEnd === partition.end,
+        () => `${partition} from ${partition.stableEnd}`,
+      );
+      if (partition.topic !== POSITIONS_TOPIC)
+        seen.push(...readCommitted(partition).map((one) => this.#lineOf(one)));
+    }
+    const owed = this.#files.flatMap(({ lines }) => lines.filter(({ kind }) => kind === "plain"));
+    const isExact = seen.length === owed.length && new Set(seen).isSupersetOf(new Set(owed));
+    hold("a reader sees each line once", isExact, () => `${seen.length} of ${owed.length}`);
+  }
+
+  #enterPosition({ key, value }: LogRecord): void {
+    if (value === undefined) this.positions.delete(`${key}`);
+    else this.positions.set(`${key}`, `${value}`);
+  }
+
+  #enterLine(partition: Partition, record: LogRecord): void {
+    const line = this.#lineOf(record);
+    const { file, number } = line;
+    hold("a line goes to its topic", partition.topic === file.topic, () => `${line.text} in ${partition}`);
+    hold("a reader sees each line once", !this.#lines.has(line), () => `${line.text} again in ${partition}`);
+    const lane = `${partition} ${file.name}`;
+    const last = this.#lastNumbers.get(lane) ?? -1;
+    hold("a reader sees lines in order", number > last, () => `${line.text} after ${last} in ${partition}`);
+    this.#lastNumbers.set(lane, number);
+    this.#lines.add(line);
+  }
+
+  #lineOf({ value }: LogRecord): Line {
+    const text = `${value}`;
+    const [name, number] = text.split(" ");
+    const line = this.#files.find((file) => file.name === name)?.lines[Number(number)];
+    hold("what is committed was in a file", line?.text === text, () => text);
+    return line;
+  }
+}
+
+function readCommitted({ log }: Partition): readonly LogRecord[] {
+  const isCommitNext = new Map<number, boolean>();
+  const batches = log.toReversed().filter(({ batch: { isControl, producerId, records } }) => {
+    if (isControl) isCommitNext.set(producerId, records[0]?.key?.readInt16BE(2) === 1);
+    return !isControl && isCommitNext.get(producerId) === true;
+  });
+  return batches.toReversed().flatMap(({ batch }) => batch.records);
+}

@@ -1,0 +1,48 @@
+import { pino } from "pino";
+import { seededRandom } from "../../../base/random.ts";
+import { FairBytes } from "../../../logagent/outputs/fair-bytes.ts";
+import type { KafkaOptions } from "../../../logagent/outputs/kafka/topic-facts.ts";
+import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import type { TransactionalSink } from "../../../logagent/outputs/transactional-port.ts";
+import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
+import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
+import { FIRST_PORT } from "./broker/cluster.ts";
+import { POSITIONS_TOPIC } from "./invariants.ts";
+import type { Client } from "./network.ts";
+import type { World } from "./world.ts";
+
+const SILENT = pino({ enabled: false });
+/** Compression would run in the thread pool, and a seed has to replay. */
+const DEFAULTS = sinkOptions({ compression: "none", createTopics: false });
+
+/** The real sink over the real Kafka client. Its limits are small, so that a few lines reach them. */
+export function openModelSink(
+  world: World,
+  { host, time, identity }: Client & { readonly identity: string },
+): TransactionalSink {
+  const { dice, scenario } = world;
+  const write = (line: string) => scenario?.push(`    ${host} ${line.trim()}`);
+  const logger = scenario === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
+  const deps = { clock: time, random: seededRandom(dice.below(2 ** 32)), logger };
+  const kafka: KafkaOptions = {
+    ...DEFAULTS,
+    brokers: [`${host}:${FIRST_PORT}`],
+    requestTimeoutMs: dice.pick([1_000, 4_000]),
+  };
+  const options = {
+    id: `logagent-${identity}`,
+    positionsTopic: POSITIONS_TOPIC,
+    timeoutMs: dice.pick([2_000, 15_000]),
+  };
+  return new TransactionSink({
+    identity,
+    log: new KafkaTransactionLog(kafka, options, deps),
+    limits: {
+      lingerMs: dice.pick([0, 40, 200]),
+      bytes: dice.pick([2_000, 8_000, 1_000_000]),
+      timeoutMs: options.timeoutMs,
+    },
+    deps,
+    bytes: new FairBytes(dice.pick([64 * 1024, 64 * 1024 * 1024])),
+  });
+}

@@ -1,0 +1,74 @@
+import { parseArgs } from "node:util";
+import { perCpuSecond, readTotal, writeTotal } from "../../support/running-total.ts";
+import { report, runSequence } from "./run-sequence.ts";
+
+/**
+ * Lives through random sequences, and keeps the running total in a file, where the next run goes on.
+ *
+ *   npm run transactions -- --sequences 100000     until the total is 100,000 sequences
+ *   npm run transactions -- --seed 17              the one sequence, with its scenario
+ */
+const { values } = parseArgs({
+  options: {
+    sequences: { type: "string", default: "2000" },
+    seed: { type: "string" },
+    /** Of wall time, after which it stops; 0: no limit. */
+    minutes: { type: "string", default: "0" },
+    total: { type: "string", default: ".cache/transactions/total.json" },
+    /** Stop at so many that found something. */
+    failures: { type: "string", default: "10" },
+  },
+});
+
+/** Sequences between two notes of the total. */
+const NOTE_EVERY = 500;
+
+process.exitCode = await (values.seed === undefined ? runMany() : runOne(Number(values.seed)));
+
+async function runOne(seed: number): Promise<number> {
+  const outcome = await runSequence(seed, { keepsScenario: true });
+  console.log(
+    outcome.violation === undefined ? [...outcome.scenario, "no violation"].join("\n") : report(outcome),
+  );
+  return outcome.violation === undefined ? 0 : 1;
+}
+
+async function runMany(): Promise<number> {
+  const endMs =
+    values.minutes === "0" ? Number.POSITIVE_INFINITY : Date.now() + Number(values.minutes) * 60_000;
+  const nothing = {
+    nextSeed: 1,
+    sequences: 0,
+    cpuSeconds: 0,
+    failed: [] as number[],
+    counts: {} as Record<string, number>,
+  };
+  const total = readTotal(values.total, nothing);
+  const failedBefore = total.failed.length;
+  const goesOn = () =>
+    total.sequences < Number(values.sequences) &&
+    Date.now() < endMs &&
+    total.failed.length - failedBefore < Number(values.failures);
+  console.log(
+    `${total.sequences} sequences so far, going on with seed ${total.nextSeed}, to ${values.sequences}`,
+  );
+  while (goesOn()) {
+    const before = process.cpuUsage();
+    for (let done = 0; done < NOTE_EVERY && goesOn(); done += 1) {
+      const outcome = await runSequence(total.nextSeed++);
+      total.sequences += 1;
+      for (const [what, count] of outcome.counts) total.counts[what] = (total.counts[what] ?? 0) + count;
+      if (outcome.violation === undefined) continue;
+      total.failed.push(outcome.seed);
+      console.log(report(outcome));
+    }
+    const { user, system } = process.cpuUsage(before);
+    total.cpuSeconds += (user + system) / 1e6;
+    writeTotal(values.total, total);
+    const { sequences, cpuSeconds, counts, failed } = total;
+    console.log(
+      `${sequences} sequences, ${counts.commit} commits, ${counts.abort} aborts, ${counts.line} lines, ${perCpuSecond(sequences, cpuSeconds)} sequences a CPU second, ${failed.length} failed`,
+    );
+  }
+  return total.failed.length === failedBefore ? 0 : 1;
+}

@@ -1,0 +1,144 @@
+import { hold } from "../../support/violation.ts";
+import { Agents } from "./agents.ts";
+import { EVENTS, type EventName, SPELL_MAX_MS } from "./events.ts";
+import type { LogFile } from "./log-file.ts";
+import { replaceSockets } from "./network.ts";
+import { addStranger } from "./stranger.ts";
+import { atRest } from "./timeline.ts";
+import { CALM, TOPICS, World } from "./world.ts";
+
+const EVENTS_MIN = 10;
+const EVENTS_MAX = 60;
+const GAPS_MS = [2, 20, 60, 200, 1_000];
+/** Once the faults have ended, all back-offs and timeouts together take less. */
+const RECOVERY_MAX_MS = 180_000;
+const LOOK_MS = 500;
+/** Longer than any transaction may stay open. */
+const IDLE_MS = 30_000;
+
+export interface Outcome {
+  readonly seed: number;
+  readonly violation: unknown;
+  /** Empty unless it was asked for. */
+  readonly scenario: readonly string[];
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+/** Lives through the sequence of a seed, one at a time in a process. The violation is in the answer. */
+export async function runSequence(seed: number, { keepsScenario = false } = {}): Promise<Outcome> {
+  const world = new World(seed, { keepsScenario });
+  const agents = new Agents(world);
+  addStranger(world, seed);
+  const restoreSockets = replaceSockets(world, (host) => agents.all.find((agent) => agent.host === host));
+  try {
+    await liveThroughFaults(world, agents);
+    await recover(world, agents);
+  } catch (error) {
+    world.violation ??= error;
+  }
+  const { violation, scenario = [], counts } = world;
+  const outcome = {
+    seed,
+    violation,
+    scenario: [...scenario],
+    counts: new Map(counts).set("line", world.commits.lines),
+  };
+  for (const agent of agents.living) agent.kill();
+  // What still waits for a turn must not meet the real sockets.
+  await atRest();
+  restoreSockets();
+  return outcome;
+}
+
+/** The scenario of a sequence, what it has broken, and the command that lives it again. */
+export function report({ seed, violation, scenario }: Outcome): string {
+  const what = violation instanceof Error ? (violation.stack ?? violation.message) : String(violation);
+  return [...scenario, what, `again: npm run transactions -- --seed ${seed}`].join("\n");
+}
+
+async function liveThroughFaults(world: World, agents: Agents): Promise<void> {
+  const { dice } = world;
+  const names = Object.keys(EVENTS) as EventName[];
+  const chosen = names.filter((name) => name === "lines are written" || dice.chance(0.6));
+  const tickets = chosen.flatMap((name) => Array.from({ length: 10 * EVENTS[name].weight }, () => name));
+  world.weather = { mishaps: dice.pick([0, 0.01, 0.04, 0.1]), hiccups: dice.pick([0, 0.01, 0.05]) };
+  // A topic that is missing is stuck until the end.
+  for (const topic of TOPICS) if (dice.chance(0.93)) world.createTopic(topic);
+  for (const identity of identitiesOf(world)) agents.start(identity);
+  for (let left = EVENTS_MIN + dice.below(EVENTS_MAX - EVENTS_MIN); left > 0; left -= 1) {
+    const name = dice.pick(tickets);
+    world.note(name);
+    EVENTS[name].act(world, agents);
+    agents.ship();
+    await pass(world, dice.below(dice.pick(GAPS_MS)));
+  }
+}
+
+/** The faults end: first all but the stuck topics. One process of each identity stays, which may be the zombie. */
+async function recover(world: World, agents: Agents): Promise<void> {
+  const { dice, cluster, files } = world;
+  world.note("faults end");
+  world.weather = CALM;
+  for (const arrive of world.heldRequests.splice(0)) arrive();
+  await pass(world, SPELL_MAX_MS);
+  for (const identity of identitiesOf(world)) {
+    const survivor = dice.pick(agents.of(identity));
+    for (const agent of agents.of(identity)) if (agent !== survivor) agent.kill();
+  }
+  for (const file of files) file.append("plain", 0);
+  const flowing = files.filter(({ topic }) => cluster.topics.get(topic)?.isForbidden === false);
+  if (flowing.length < files.length) {
+    await requireShipped(world, agents, { files: flowing, invariant: "a stuck topic stops no other" });
+    world.note("stuck topics are mended");
+    for (const topic of TOPICS) world.createTopic(topic);
+    for (const topic of cluster.topics.values()) topic.isForbidden = false;
+  }
+  await requireShipped(world, agents, { files, invariant: "all is shipped once faults end" });
+  await pass(world, IDLE_MS);
+  await requireIdle(world, agents);
+  world.commits.checkReader(cluster.partitions);
+}
+
+async function requireShipped(
+  world: World,
+  agents: Agents,
+  { files, invariant }: { readonly files: readonly LogFile[]; readonly invariant: string },
+): Promise<void> {
+  const isShipped = (file: LogFile) =>
+    agents.living.some(({ shippers }) =>
+      shippers.some((one) => one.file === file && one.offset === file.size),
+    );
+  agents.ship();
+  for (let waitedMs = 0; waitedMs < RECOVERY_MAX_MS && !files.every(isShipped); waitedMs += LOOK_MS) {
+    for (const agent of agents.living) if (agent.isSuperseded) agent.open();
+    await pass(world, LOOK_MS);
+  }
+  const behind = files.filter((file) => !isShipped(file)).map(({ name, topic }) => `${name} of ${topic}`);
+  hold(
+    invariant,
+    behind.length === 0,
+    () => `${behind.join(", ")}; ${JSON.stringify(agents.living.map(({ sink }) => sink.state))}`,
+  );
+}
+
+async function requireIdle(world: World, agents: Agents): Promise<void> {
+  const written = () => world.cluster.partitions.reduce((sum, { end }) => sum + end, 0);
+  const before = written();
+  await pass(world, IDLE_MS);
+  hold("an idle agent writes nothing", written() === before, () => `${written() - before} records`);
+  for (const { host, sink } of agents.living)
+    hold(
+      "an idle agent holds no line",
+      sink.inFlightBytes === 0,
+      () => `${host}: ${sink.inFlightBytes} bytes`,
+    );
+}
+
+async function pass(world: World, ms: number): Promise<void> {
+  await world.timeline.advance(ms, () => world.violation !== undefined);
+  if (world.violation !== undefined) throw world.violation;
+}
+
+function identitiesOf({ files }: World): ReadonlySet<string> {
+  return new Set(files.map(({ identity }) => identity));
+}

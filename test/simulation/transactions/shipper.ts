@@ -1,0 +1,142 @@
+import type {
+  PositionedFile,
+  PositionWrite,
+  StagedChanges,
+  TransactionalSink,
+} from "../../../logagent/outputs/transactional-port.ts";
+import { hold } from "../../support/violation.ts";
+import { positionKey } from "./invariants.ts";
+import type { LogFile } from "./log-file.ts";
+import type { World } from "./world.ts";
+
+const LINES_OF_A_DELIVERY_MAX = 8;
+
+/** One task for one file, within one session. It is the least source that the sink's port allows. */
+export class Shipper implements PositionedFile, StagedChanges {
+  readonly id: string;
+  readonly ip: string;
+  readonly path: string;
+  readonly file: LogFile;
+  /** All before it is settled. */
+  offset: number;
+  readonly #world: World;
+  readonly #sink: TransactionalSink;
+  readonly #ending = new AbortController();
+  /** Where each range ends that is settled beyond `offset`, by its start. */
+  readonly #settled = new Map<number, number>();
+  #sentTo: number;
+  #isShipping = false;
+  #isCutOff = false;
+  /** The offset in the last answer to `writes()`. */
+  #staged = 0;
+
+  constructor(
+    world: World,
+    {
+      sink,
+      file,
+      offset,
+    }: { readonly sink: TransactionalSink; readonly file: LogFile; readonly offset: number },
+  ) {
+    this.#world = world;
+    this.#sink = sink;
+    this.file = file;
+    this.id = file.name;
+    this.ip = file.identity;
+    this.path = `/logs/${file.name}`;
+    this.offset = offset;
+    this.#sentTo = offset;
+  }
+
+  /** Delivers what is new in its file. */
+  async ship(): Promise<void> {
+    const { file } = this;
+    const { signal } = this.#ending;
+    if (this.#isShipping) return;
+    this.#isShipping = true;
+    try {
+      while (this.#sentTo < file.size && !signal.aborted) {
+        const spans = file.spans(this.#sentTo, 1 + this.#world.dice.below(LINES_OF_A_DELIVERY_MAX));
+        this.#sentTo = spans.to;
+        this.#world.note("delivery", () => `${file.name} ${spans.from} to ${spans.to}`);
+        const readAtMs = Date.UTC(2030, 0, 1);
+        await this.#sink.deliver(
+          { topic: file.topic, file: this, spans, readAtMs, headers: false },
+          { signal },
+        );
+        // The bytes are the reader's again.
+        spans.bytes.fill("?");
+      }
+    } catch (error) {
+      if (!signal.aborted) this.#world.violation ??= error;
+    }
+    this.#isShipping = false;
+  }
+
+  /** `isCutOff`: its session is lost, so it must hear of nothing more. */
+  end({ isCutOff }: { readonly isCutOff: boolean }): void {
+    this.#isCutOff = isCutOff;
+    this.#ending.abort(new Error("the task has ended"));
+  }
+
+  positionAt(to: number): readonly PositionWrite[] {
+    const [before, key] = [positionKey(this.file, this.offset), positionKey(this.file, to)];
+    const put = { key: Buffer.from(key), value: Buffer.from(`${to}`) };
+    return before === key ? [put] : [put, { key: Buffer.from(before), value: undefined }];
+  }
+
+  /** A record that has changed without a line is written again as it stands. */
+  writes(): readonly PositionWrite[] {
+    if (this.#ending.signal.aborted) return [];
+    this.#staged = this.#world.timeline.nowMs;
+    return [
+      ...this.positionAt(this.offset),
+      { key: Buffer.from(this.#noteKey), value: Buffer.from(`${this.#staged}`) },
+    ];
+  }
+
+  committed(): void {
+    if (this.#ending.signal.aborted) return;
+    const found = Number(this.#world.commits.positions.get(this.#noteKey) ?? -1);
+    this.#world.watch(() =>
+      hold(
+        "a staged change is confirmed after its commit",
+        found >= this.#staged,
+        () => `${this.id} of ${this.#staged}`,
+      ),
+    );
+  }
+
+  acked(from: number, to: number, lines: number): void {
+    this.#settle({ from, to, lines }, ["plain"]);
+  }
+
+  rejected(from: number, to: number, lines: number): void {
+    this.#world.note("line set aside");
+    this.#settle({ from, to, lines }, ["poison", "huge"]);
+  }
+
+  get #noteKey(): string {
+    return `${this.ip}/note of ${this.id}`;
+  }
+
+  #settle(
+    { from, to, lines }: { readonly from: number; readonly to: number; readonly lines: number },
+    kinds: readonly string[],
+  ): void {
+    const world = this.#world;
+    const told = () => `${this.id} ${from} to ${to}, ${lines} lines`;
+    world.note("settled", told);
+    world.watch(() => {
+      hold("a lost session settles nothing", !this.#isCutOff, told);
+      hold("a line is settled after its commit", to <= world.commits.positionOf(this.file), told);
+      hold("a line is settled once", from >= this.offset && !this.#settled.has(from), told);
+      const records = this.file.linesIn(from, to).filter(({ kind }) => kind !== "filtered");
+      const isTrue = records.length === lines && records.every(({ kind }) => kinds.includes(kind));
+      hold("a line is settled as what became of it", isTrue, told);
+    });
+    if (to > from) this.#settled.set(from, to);
+    for (let next = this.#settled.get(this.offset); next !== undefined; next = this.#settled.get(this.offset))
+      this.offset = next;
+  }
+}

@@ -1,0 +1,130 @@
+import type {
+  Session,
+  SessionLoss,
+  TransactionalSink,
+} from "../../../logagent/outputs/transactional-port.ts";
+import { hold } from "../../support/violation.ts";
+import { positionKey } from "./invariants.ts";
+import type { LogFile } from "./log-file.ts";
+import { openModelSink } from "./open-model-sink.ts";
+import { Shipper } from "./shipper.ts";
+import { ProcessTime } from "./timeline.ts";
+import type { World } from "./world.ts";
+
+/** One process: the real transactional sink and Kafka client, and a task for each file. It has no data folder. */
+export class SimAgent {
+  readonly host: string;
+  readonly identity: string;
+  readonly time: ProcessTime;
+  readonly sink: TransactionalSink;
+  /** Empty outside a session. */
+  shippers: Shipper[] = [];
+  /** It has given way to another run, and waits to be told that this one is gone. */
+  isSuperseded = false;
+  /** Another process of its identity has lived during its life. */
+  hasHadRival = false;
+  readonly #world: World;
+  readonly #ending = new AbortController();
+
+  constructor(world: World, { host, identity }: Pick<SimAgent, "host" | "identity">) {
+    this.#world = world;
+    this.host = host;
+    this.identity = identity;
+    this.time = new ProcessTime(world.timeline);
+    this.sink = openModelSink(world, this);
+  }
+
+  get isAlive(): boolean {
+    return !this.#ending.signal.aborted;
+  }
+
+  get isAwake(): boolean {
+    return this.isAlive && !this.time.isFrozen;
+  }
+
+  open(): void {
+    const { signal } = this.#ending;
+    this.isSuperseded = false;
+    this.#live(signal).catch((error) => {
+      if (!signal.aborted) this.#world.violation ??= error;
+    });
+  }
+
+  ship(): void {
+    if (this.isAwake) for (const shipper of this.shippers) void shipper.ship();
+  }
+
+  /** A task ends, and its successor goes on from what is settled. */
+  replace(shipper: Shipper): void {
+    const { file } = shipper;
+    shipper.end({ isCutOff: false });
+    this.sink.letGo({ topics: [file.topic], files: [shipper] });
+    this.shippers = this.shippers.map((one) =>
+      one === shipper ? this.#shipperOf(file, shipper.offset) : one,
+    );
+    this.ship();
+  }
+
+  /** As SIGKILL. What it has sent still arrives. */
+  kill(): void {
+    this.time.freeze();
+    this.#endTasks({ isCutOff: false });
+    this.#ending.abort(new Error("the process has ended"));
+  }
+
+  /** It closes its sink in the middle of whatever that does. */
+  stop(): void {
+    this.#endTasks({ isCutOff: false });
+    this.#ending.abort(new Error("the process has ended"));
+    this.sink.close().catch((error) => {
+      this.#world.violation ??= error;
+    });
+  }
+
+  async #live(signal: AbortSignal): Promise<void> {
+    let loss: SessionLoss;
+    do {
+      const session = await this.sink.open({ signal });
+      if (signal.aborted) return;
+      this.#begin(session);
+      loss = await session.lost;
+      this.#world.note(`session ${loss.kind}`, () => `${this.host} ${loss.reason}`);
+      this.#endTasks({ isCutOff: true });
+    } while (loss.kind === "in-doubt" && !signal.aborted);
+    this.isSuperseded = true;
+    hold("only a rival supersedes", this.hasHadRival || signal.aborted, () => `${this.host}: ${loss.reason}`);
+  }
+
+  #begin({ positions }: Session): void {
+    const { files, commits } = this.#world;
+    const found = new Map(positions.map(({ key, value }) => [`${key}`, Number(`${value}`)]));
+    const told = () => `${this.host} ${JSON.stringify([...found])}`;
+    this.#world.note("session", told);
+    hold(
+      "a session has only the keys of its identity",
+      found.keys().every((key) => key.startsWith(`${this.identity}/`)),
+      told,
+    );
+    this.shippers = files
+      .filter(({ identity }) => identity === this.identity)
+      .map((file) => {
+        const offsets = [0, Number.POSITIVE_INFINITY].flatMap((to) => found.get(positionKey(file, to)) ?? []);
+        const [offset = 0] = offsets;
+        // A rival may have committed more since the reading. Then this session is fenced already.
+        const isCurrent = this.hasHadRival
+          ? offset <= commits.positionOf(file)
+          : offset === commits.positionOf(file);
+        hold("a session begins at the committed positions", isCurrent && offsets.length <= 1, told);
+        return this.#shipperOf(file, offset);
+      });
+    this.ship();
+  }
+
+  #shipperOf(file: LogFile, offset: number): Shipper {
+    return new Shipper(this.#world, { sink: this.sink, file, offset });
+  }
+
+  #endTasks(how: { readonly isCutOff: boolean }): void {
+    for (const shipper of this.shippers.splice(0)) shipper.end(how);
+  }
+}

@@ -1,0 +1,107 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Clock } from "../../../base/clock.ts";
+import { hold } from "../../support/violation.ts";
+import { EventHeap, type HeapEvent } from "../raft/event-heap.ts";
+
+const TURNS_MAX = 1_000;
+
+interface Event extends HeapEvent {
+  act: (() => void) | undefined;
+}
+
+/** Virtual time. It moves on only when nobody waits for a turn of the event loop. */
+export class Timeline {
+  nowMs = 0;
+  readonly #events = new EventHeap<Event>();
+  #sequence = 0;
+
+  /** Returns the function that calls it off. */
+  after(ms: number, act: () => void): () => void {
+    const event: Event = { atMs: this.nowMs + Math.max(0, Math.ceil(ms)), sequence: this.#sequence++, act };
+    this.#events.push(event);
+    return () => {
+      event.act = undefined;
+    };
+  }
+
+  /** Lets `ms` pass, or less if `isDone` says so at some moment. Rejects with what an event throws. */
+  async advance(ms: number, isDone: () => boolean = () => false): Promise<void> {
+    const endMs = this.nowMs + ms;
+    await atRest();
+    for (
+      let next = this.#events.peek();
+      next !== undefined && next.atMs <= endMs;
+      next = this.#events.peek()
+    ) {
+      if (isDone()) return;
+      this.#events.pop();
+      if (next.act === undefined) continue;
+      this.nowMs = next.atMs;
+      next.act();
+      await atRest();
+    }
+    if (!isDone()) this.nowMs = endMs;
+  }
+}
+
+/** What one process has of the world. While it is frozen, nothing reaches it and nothing leaves it. */
+export class ProcessTime implements Clock {
+  readonly #timeline: Timeline;
+  #held: (() => void)[] | undefined;
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline;
+  }
+
+  get isFrozen(): boolean {
+    return this.#held !== undefined;
+  }
+
+  monotonicMs(): number {
+    return this.#timeline.nowMs;
+  }
+
+  wallMs(): number {
+    return Date.UTC(2030, 0, 1) + this.#timeline.nowMs;
+  }
+
+  sleep(ms: number, options?: { readonly signal?: AbortSignal | undefined }): Promise<void> {
+    const signal = options?.signal;
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted) return reject(signal.reason);
+      const callOff = this.#timeline.after(Math.max(1, ms), () => {
+        signal?.removeEventListener("abort", onAbort);
+        this.whenAwake(resolve);
+      });
+      const onAbort = () => {
+        callOff();
+        reject(signal?.reason);
+      };
+      signal?.addEventListener("abort", onAbort, { once: true });
+    });
+  }
+
+  whenAwake(act: () => void): void {
+    if (this.#held === undefined) act();
+    else this.#held.push(act);
+  }
+
+  freeze(): void {
+    this.#held ??= [];
+  }
+
+  thaw(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const act of held) act();
+  }
+}
+
+/** Resolves when nobody waits for a turn of the event loop. */
+export async function atRest(): Promise<void> {
+  let turns = 0;
+  do {
+    hold("the agent comes to rest", turns++ < TURNS_MAX, () => `${turns} turns in one moment`);
+    await nextTurn();
+  } while (process.getActiveResourcesInfo().includes("Immediate"));
+}

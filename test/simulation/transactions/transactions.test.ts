@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { seedsFrom } from "../../support/seeds-from.ts";
+import { Violation } from "../../support/violation.ts";
+import { RELEASES } from "./broker/releases.ts";
+import { FAULTS } from "./faults.ts";
+import { type Outcome, report, runSequence } from "./run-sequence.ts";
+
+const SEQUENCES = 60;
+/** A bug that is not found in so many sequences would not be found by any run that somebody waits for. */
+const SEEDS_MAX = 3000;
+/** The sequences are worth something only if each of these happens in them. */
+const NEEDED = [
+  ...RELEASES.map(({ name }) => `Kafka ${name}`),
+  "commit",
+  "timed out",
+  "aborted for a new epoch",
+  "session superseded",
+  "line set aside",
+  "stuck topics are mended",
+  "request late",
+  "request repeated",
+  "answer lost",
+];
+
+suite("the transactional sink against a model of the brokers", () => {
+  test(`keeps its invariants in ${SEQUENCES} sequences`, async () => {
+    const seen = new Set<string>();
+    for (const seed of seedsFrom(1, SEQUENCES))
+      for (const what of (await lawful(seed)).counts.keys()) seen.add(what);
+    assert.deepEqual(
+      NEEDED.filter((what) => !seen.has(what)),
+      [],
+    );
+  });
+
+  test("lives the same sequence again from the same seed", async () => {
+    const [one, again] = [
+      await runSequence(7, { keepsScenario: true }),
+      await runSequence(7, { keepsScenario: true }),
+    ];
+    assert.deepEqual(again, one);
+    assert.deepEqual((await runSequence(7)).counts, one.counts);
+  });
+});
+
+suite("the simulation of transactions finds", () => {
+  for (const [name, fault] of Object.entries(FAULTS)) {
+    test(name, async (t) => {
+      fault.switchOn(t.mock);
+      const found = await firstViolation(fault.seed);
+      t.mock.reset();
+      assert.ok(found?.violation instanceof Violation, `seed ${found?.seed}: ${found?.violation}`);
+      await lawful(found.seed);
+      t.diagnostic(`seed ${found.seed}: ${found.violation.invariant}`);
+    });
+  }
+});
+
+async function lawful(seed: number): Promise<Outcome> {
+  const outcome = await runSequence(seed);
+  if (outcome.violation !== undefined) assert.fail(report(await runSequence(seed, { keepsScenario: true })));
+  return outcome;
+}
+
+async function firstViolation(firstSeed: number): Promise<Outcome | undefined> {
+  for (const seed of seedsFrom(firstSeed, SEEDS_MAX)) {
+    const outcome = await runSequence(seed);
+    if (outcome.violation !== undefined) return outcome;
+  }
+  return undefined;
+}

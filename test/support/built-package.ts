@@ -1,0 +1,53 @@
+import { symlinkSync } from "node:fs";
+import path from "node:path";
+import { packageVersion } from "../../base/version.ts";
+import { bundleCommand } from "../../scripts/package/bundle.ts";
+import { type PackedFile, writeFiles } from "../../scripts/package/packed-file.ts";
+import { nativesOf, programFiles } from "../../scripts/package/program-files.ts";
+import {
+  ARCHES,
+  type CommandName,
+  PROGRAM_NAMES,
+  PROGRAMS,
+  type ProgramName,
+  SOURCES,
+} from "../../scripts/package/programs.ts";
+import { temporaryFolder } from "./process.ts";
+
+const root = path.resolve(import.meta.dirname, "../..");
+
+/**
+ * Makes a folder with usr/bin and usr/lib of both packages, and downloads nothing: Node and the native parts are those of this clone,
+ * which has the same versions. A test that starts Node itself finds a bin.js for each command, where a clone has it.
+ * On a kind of machine that there are no packages for, this is the clone.
+ */
+export async function builtPackage(): Promise<string> {
+  const arch = ARCHES.find((one) => one === process.arch);
+  if (process.platform !== "linux" || arch === undefined) return root;
+  const folder = temporaryFolder("package");
+  for (const name of PROGRAM_NAMES) {
+    const { commands } = PROGRAMS[name];
+    const bundles = await Promise.all(
+      commands.map((command) => bundleCommand(command, { source: root, version: packageVersion() })),
+    );
+    const natives = await nativesOf(bundles, arch, (library) => path.join(root, "node_modules", library));
+    const files = programFiles(name, bundles, { node: process.execPath, natives, isMovable: true });
+    const node = `/usr/lib/${name}/node`;
+    writeFiles(
+      [...files.filter((file) => file.path !== node), ...commands.map((command) => binScript(name, command))],
+      folder,
+    );
+    symlinkSync(process.execPath, path.join(folder, node));
+  }
+  // Whatever a package.json further up says, the bin.js are CommonJS, as the launcher is.
+  writeFiles([{ path: "package.json", content: '{ "type": "commonjs" }\n', mode: 0o644 }], folder);
+  return folder;
+}
+
+function binScript(name: ProgramName, command: CommandName): PackedFile {
+  return {
+    path: `${SOURCES[command]}/bin.js`,
+    content: `#!/usr/bin/env node\nprocess.argv.splice(2, 0, "${command}");\nrequire("../usr/lib/${name}/launch.cjs");\n`,
+    mode: 0o755,
+  };
+}

@@ -1,0 +1,150 @@
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { isFolderLocked } from "../../../base/folder-lock.ts";
+import { nodeDisk } from "../../../base/node-disk.ts";
+import { checkWritten } from "../../simulation/file-input/written-accounts.ts";
+import { inNamespace, must } from "../../support/namespace.ts";
+import { eventually, startProcess } from "../../support/process.ts";
+import { LifeFixture, PATIENCE } from "./life-fixture.ts";
+
+const STORE_HOST = "10.9.0.1";
+const AUTO = { ip: "auto" };
+
+interface Host {
+  readonly within: readonly string[];
+  address(verb: "add" | "del", address: string): void;
+}
+
+/** A network namespace with a card on the store's bridge, and no address yet. */
+async function newHost(fixture: LifeFixture): Promise<Host> {
+  const { pid } = fixture.owned.use(
+    await startProcess("unshare", ["--net", "sh", "-c", "echo up; exec sleep 300"], { readyLine: "up" }),
+  );
+  const enter = ["-t", `${pid}`, "-n"];
+  must("ip", "link", "add", `h${pid}`, "type", "veth", "peer", "name", "eth0", "netns", `${pid}`);
+  must("ip", "link", "set", `h${pid}`, "master", "br0", "up");
+  for (const card of ["lo", "eth0"]) must("nsenter", ...enter, "ip", "link", "set", card, "up");
+  return {
+    within: ["nsenter", ...enter],
+    address: (verb, address) => must("nsenter", ...enter, "ip", "addr", verb, `${address}/24`, "dev", "eth0"),
+  };
+}
+
+/** A command under which the machine has this id. */
+function withMachineId(id: string): readonly string[] {
+  return [
+    "unshare",
+    "--mount",
+    "sh",
+    "-c",
+    `mount -t tmpfs none /etc && echo ${id} > /etc/machine-id && exec "$@"`,
+    "sh",
+  ];
+}
+
+function records(fixture: LifeFixture, topic: string, count: number): Promise<{ ip: string; id: string }[]> {
+  return eventually(() => {
+    const all = fixture.lines(topic).map((line) => JSON.parse(line) as { ip: string; pos: string });
+    assert.equal(all.length, count);
+    return all.map(({ ip, pos }) => ({ ip, id: pos.split(":")[0] ?? "" }));
+  }, PATIENCE);
+}
+
+inNamespace(import.meta.filename, () => {
+  must("ip", "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge");
+  must("ip", "addr", "add", `${STORE_HOST}/24`, "dev", "br0");
+  must("ip", "link", "set", "br0", "up");
+
+  suite("who am I?", { concurrency: 3 }, () => {
+    test("a running agent gets a new address: it goes on, says so, and follows the new config with its file ids", async () => {
+      await using fixture = await LifeFixture.open(STORE_HOST);
+      const host = await newHost(fixture);
+      host.address("add", "10.9.0.7");
+      await fixture.put("10.9.0.7", { topic: "t", format: "json" });
+      fixture.write("1");
+      const agent = await fixture.startAgent({ ...host, config: AUTO });
+      assert.match(await agent.waitForLine("agent started", PATIENCE), /"ip":"10.9.0.7"/);
+      const [first] = await records(fixture, "t", 1);
+      host.address("del", "10.9.0.7");
+      host.address("add", "10.9.0.8");
+      await fixture.shows(
+        /^10.9.0.7 alive applied: .*is now 10.9.0.8.*\n10.9.0.8 alive none: .*goes on as 10.9.0.7/,
+      );
+
+      await fixture.put("10.9.0.8", { topic: "t", format: "json" });
+      await fixture.shows(/^10.9.0.7 absent.*\n10.9.0.8 alive applied: $/);
+      fixture.write("2");
+      assert.deepEqual(await records(fixture, "t", 2), [first, { ...first, ip: "10.9.0.8" }]);
+    });
+
+    for (const [at, kept] of [undefined, "0.0.0.0"].entries()) {
+      test(`an agent without a network waits for its address; its folder has kept ${kept ?? "nothing"}`, async () => {
+        await using fixture = await LifeFixture.open(STORE_HOST);
+        const host = await newHost(fixture);
+        mkdirSync(fixture.path("data"));
+        if (kept) writeFileSync(fixture.path("data/identity.json"), JSON.stringify({ version: 1, ip: kept }));
+        await fixture.put(`10.9.0.2${at}`, { topic: "t" });
+        fixture.write("1");
+        const agent = await fixture.startAgent({ ...host, config: AUTO });
+        await agent.waitForLine("Cannot find this machine's address", PATIENCE);
+        host.address("add", `10.9.0.2${at}`);
+        await fixture.arrives("t", ["1"]);
+        await fixture.shows(/^10.9.0.2. alive applied: $/);
+      });
+    }
+
+    test("a store on the loopback gives no identity, until somebody puts a config under 127.0.0.1", async () => {
+      await using fixture = await LifeFixture.open();
+      // A bridge counts as an interface only while it has a card.
+      await newHost(fixture);
+      await fixture.startAgent({ config: AUTO });
+      await fixture.shows(/^10.9.0.1 alive none: $/);
+      fixture.write("1");
+      await fixture.put("127.0.0.1", { topic: "t" });
+      await fixture.arrives("t", ["1"]);
+      await fixture.shows(/^127.0.0.1 alive applied: It goes by 127.0.0.1/);
+    });
+
+    test("a clone reads on at the same offset under a new file id, and its accounts add up", async () => {
+      await using fixture = await LifeFixture.open();
+      await fixture.put("web", { topic: "a", format: "json" });
+      await fixture.put("clone", { topic: "b", format: "json" });
+      fixture.write("1");
+      const first = await fixture.startAgent({ within: withMachineId("aa") });
+      await records(fixture, "a", 1);
+      await first.stop();
+      cpSync(fixture.path("data"), fixture.path("cloned"), { recursive: true });
+      fixture.write("2");
+      await fixture.startAgent({ within: withMachineId("aa") });
+      const clone = await fixture.startAgent({
+        within: withMachineId("bb"),
+        config: { ip: "clone", dataDir: fixture.path("cloned") },
+      });
+      const [[before, after], [cloned]] = [await records(fixture, "a", 2), await records(fixture, "b", 1)];
+      assert.equal(after?.id, before?.id);
+      assert.notEqual(cloned?.id, before?.id);
+      await fixture.shows(
+        /^clone alive applied: Its data folder comes from another machine.*\nweb alive applied: $/,
+      );
+      await clone.stop();
+      await checkWritten(nodeDisk, fixture.path("cloned/checkpoints"));
+    });
+
+    test("a second container is refused the data folder, and gets it when the first is killed", async () => {
+      await using fixture = await LifeFixture.open();
+      const within = ["unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
+      const first = await fixture.startAgent({ within });
+      await first.waitForLine("agent started", PATIENCE);
+      assert.equal(await isFolderLocked(fixture.path("data")), true);
+      const second = await fixture.startAgent({ within });
+      assert.match(
+        await second.waitForLine(/agent started|is using it/, PATIENCE),
+        /a process in another container is using it/,
+      );
+      assert.equal((await second.exited).code, 1);
+      await first.kill();
+      await (await fixture.startAgent({ within })).waitForLine("agent started", PATIENCE);
+    });
+  });
+});

@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { appendFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { before, suite, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { statFile } from "../../../base/file-stats.ts";
+import { temporaryFolder } from "../../support/process.ts";
+
+const MODULE = pathToFileURL(path.join(import.meta.dirname, "../../../base/file-stats.ts")).href;
+
+/** Prints the birth that node:fs gives for a file, and those that the functions give by its path and when it is open. */
+const PROGRAM = `
+  import { openSync, statSync } from "node:fs";
+  import { statFile, statOpenFile } from ${JSON.stringify(MODULE)};
+  const file = process.argv[1];
+  const births = [statSync(file, { bigint: true }), statFile(file), statOpenFile(openSync(file))];
+  console.log(births.map(({ birthtimeNs }) => String(birthtimeNs)).join(" "));
+`;
+
+suite("births where the kernel refuses statx", () => {
+  const folder = temporaryFolder("file-stats");
+  const launcher = path.join(folder, "no-statx");
+  const file = path.join(folder, "app.log");
+  const births = () => {
+    const node = [process.execPath, "--input-type=module", "-e", PROGRAM, file];
+    return execFileSync(launcher, node, { encoding: "utf8" }).trim().split(" ");
+  };
+
+  before(() => {
+    execFileSync("cc", [
+      "-Wall",
+      "-Werror",
+      "-o",
+      launcher,
+      path.join(import.meta.dirname, "../../unit/base/no-statx.c"),
+    ]);
+    writeFileSync(file, "1\n");
+  });
+
+  test("are none, though Node.js gives change times for them", () => {
+    const [before] = births();
+    appendFileSync(file, "2\n");
+    const [after, byPath, ofOpenFile] = births();
+    assert.notEqual(after, before);
+    assert.deepEqual([byPath, ofOpenFile], ["0", "0"]);
+  });
+
+  test("are kept elsewhere, also of a file that was not touched since its birth", () => {
+    const young = path.join(folder, "young.log");
+    writeFileSync(young, "");
+    const { birthtimeNs, ctimeNs } = statFile(young) ?? assert.fail("it was just written");
+    assert.equal(birthtimeNs, ctimeNs);
+    assert.notEqual(birthtimeNs, 0n);
+  });
+});

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createServer } from "node:tls";
+import { listenOn } from "../../../base/listen.ts";
+import {
+  ASK_AGAIN_MS,
+  ASK_SILENT_AGAIN_MS,
+  ShownCertificates,
+} from "../../../console/server/store/shown-certificates.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+import { freePort } from "../../support/process.ts";
+import { Authority } from "../../unit/store/tls/tls-fixture.ts";
+
+const files = (await Authority.make()).contents("members/m1");
+
+test("ShownCertificates.at() names a certificate once for its addresses, also where clients need one too", async () => {
+  const options = { ...files, requestCert: true };
+  await using first = createServer(options);
+  await using second = createServer(options);
+  const ports = await Promise.all(
+    [first, second].map((one) => listenOn(one, { host: "127.0.0.1", port: 0 })),
+  );
+  const urls = [...ports, await freePort()].map((port) => `https://127.0.0.1:${port}`);
+  const [own, authority, ...more] = await new ShownCertificates(new ManualClock()).at(
+    urls,
+    new AbortController().signal,
+  );
+  assert.deepEqual([own?.name, own?.urls, more], ["CN=logstore-member", urls.slice(0, 2), []]);
+  assert.ok(authority !== undefined && authority.toMs > Date.now());
+});
+
+test("ShownCertificates.at() keeps what an address has shown when a look times out, and asks a silent one sooner", async () => {
+  await using server = createServer(files);
+  const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
+  const clock = new ManualClock();
+  const shown = new ShownCertificates(clock);
+  const { signal } = new AbortController();
+  assert.deepEqual(await shown.at(urls, AbortSignal.abort()), []);
+  assert.deepEqual(await shown.at(urls, signal), []);
+  clock.advance(ASK_SILENT_AGAIN_MS);
+  const known = await shown.at(urls, signal);
+  assert.equal(known[0]?.name, "CN=logstore-member");
+  clock.advance(ASK_AGAIN_MS);
+  assert.deepEqual(await shown.at(urls, AbortSignal.abort()), known);
+  assert.deepEqual(await shown.at([], signal), []);
+});

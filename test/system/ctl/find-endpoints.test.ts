@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { after, before, suite, test } from "node:test";
+import { startLogstore } from "../../compat/etcd/logstore.ts";
+import { Certificates } from "../../support/certificates.ts";
+import { type DnsServer, startDnsServer } from "../../support/dns-server.ts";
+import { freePort, runBin, temporaryFolder } from "../../support/process.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
+
+suite("logctl --discovery-srv", () => {
+  let names: DnsServer;
+  let store: AsyncDisposable;
+  let [plain, secure, away, cacert] = ["", "", "", ""];
+
+  before(async () => {
+    const [plainPort, securePort] = [await freePort(), await freePort()];
+    [plain, secure] = [`http://127.0.0.1:${plainPort}`, `https://127.0.0.1:${securePort}`];
+    away = `127.0.0.1:${await freePort()}`;
+    const folder = temporaryFolder("discovery");
+    const certificates = new Certificates(folder);
+    const { cert, key } = certificates.sign("server");
+    cacert = `--cacert=${certificates.ca.cert}`;
+    const args = [`--listen-client-urls=${plain},${secure}`, `--cert-file=${cert}`, `--key-file=${key}`];
+    store = await startLogstore({ folder, port: plainPort, args });
+    names = await startDnsServer({
+      "_etcd-client-ssl._tcp.example.test": [{ host: "127.0.0.1", port: securePort }],
+      "_etcd-client._tcp.example.test": [{ host: "127.0.0.1", port: plainPort }],
+      "_etcd-client-blue._tcp.example.test": [{ host: "127.0.0.1", port: plainPort }],
+    });
+    dns.setServers([names.address]);
+  });
+  after(() => Promise.all([store[Symbol.asyncDispose](), names.close()]));
+
+  /** The endpoints that are healthy. */
+  async function healthy(flags: readonly string[], endpoint = away) {
+    const { code, stdout, stderr } = await logctl(["endpoint", "health", "--command-timeout=60s", ...flags], {
+      endpoint,
+    });
+    return { code, endpoints: stdout.toString().match(/^\S+/gm) ?? [], stderr };
+  }
+
+  test("the records win over --endpoints, also for `endpoint` (etcd issue 17886)", async () => {
+    assert.deepEqual(await healthy(["-d", "example.test", cacert]), {
+      code: 0,
+      endpoints: [secure, plain],
+      stderr: "",
+    });
+  });
+
+  test("a process takes the domain and the name from its variables", async () => {
+    const env = { ...names.env, ETCDCTL_DISCOVERY_SRV: "example.test", ETCDCTL_DISCOVERY_SRV_NAME: "blue" };
+    const result = await runBin("logctl", ["put", "a", "1", `--endpoints=${away}`], { env });
+    assert.deepEqual(result, { code: 0, stdout: "OK\n", stderr: "" });
+  });
+
+  test("--insecure-discovery=false takes only records with TLS, and --endpoints where there is none", async () => {
+    const flags = ["--discovery-srv=example.test", "--insecure-discovery=false", cacert];
+    const stderr = `ignoring discovered insecure endpoint "${plain}"\n`;
+    assert.deepEqual(await healthy(flags), { code: 0, endpoints: [secure], stderr });
+    const named = secure.replace("https://", "");
+    assert.deepEqual(await healthy([...flags, "--discovery-srv-name=blue"], named), {
+      code: 0,
+      endpoints: [named],
+      stderr,
+    });
+  });
+
+  test("a domain without records is a failure that names what was asked for", async () => {
+    const { code, stderr } = await healthy(["-d", "other.test"], plain);
+    assert.equal(code, 1);
+    assert.match(
+      stderr,
+      /^Error: dns lookup errors: .*_etcd-client-ssl\._tcp\.other\.test and .*_etcd-client\._tcp\.other\.test\n$/,
+    );
+  });
+});

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { command } from "../../../logagent/cli/doctor/checks/words.ts";
+import { Practice } from "../../e2e/doctor/practice.ts";
+import { startLogstore } from "../../support/harness.ts";
+import { inNamespace, must } from "../../support/namespace.ts";
+
+inNamespace(import.meta.filename, () => {
+  test("logagent doctor goes by the running agent's capabilities, mounts, limits and variables, and not by root's", async () => {
+    await using store = await startLogstore();
+    const practice = new Practice(store.endpoint);
+    const [closed, covered] = [practice.log("closed.log", 0o000), practice.log("covered/app.log")];
+    for (let number = 0; number < 60; number += 1) practice.log(`many/${number}.log`);
+    const paths = [closed, covered, `${practice.logs}/many/*.log`];
+    await practice.put(paths.map((one) => ({ path: one, topic: "app" })));
+    practice.configure({ ip: "overridden" });
+    const cover = `${command("mount", "-t", "tmpfs", "none", path.dirname(covered))} && exec "$@"`;
+    await using _agent = await practice.startAgent(
+      [
+        ...["unshare", "--mount", "sh", "-c", cover, "sh"],
+        ...["prlimit", "--nofile=100"],
+        ...["setpriv", "--bounding-set=-dac_override,-dac_read_search"],
+      ],
+      { LOGAGENT_IP: "web1" },
+    );
+    // This limit is the user namespace's own.
+    writeFileSync("/proc/sys/user/max_inotify_watches", "1");
+    const report = await practice.doctor();
+    report.has("agent", "ok", /checked as user root .* from process \d+, with its mounts/);
+    report.has("config", "ok", /variables? from process/);
+    report.has(
+      "sources",
+      "failed",
+      /closed.log: user root may not read it: it has owner root:root and mode 0000/,
+    );
+    report.has("sources", "warning", /covered\/app.log: no file matches/);
+    report.has("open-files", "warning", /matches 60 files, and the agent holds 50 open.* may open 100/);
+    const [raise] = report.has("inotify", "warning", /1 of 1 watches left, and the agent needs 3/).commands;
+    assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
+    await practice.sh([`${raise}`]);
+    (await practice.doctor()).all("ok", "inotify");
+  });
+
+  test("logagent doctor finds a data folder without inodes, and one that is read-only", async () => {
+    const practice = new Practice("http://127.0.0.1:1");
+    mkdirSync(practice.dataDir);
+    must("mount", "-t", "tmpfs", "-o", "size=200m,nr_inodes=4,ro", "none", practice.dataDir);
+    try {
+      const report = await practice.doctor();
+      report.has("data", "failed", /read-only mount/);
+      await practice.sh(report.has("disk", "failed", /200 MiB and 3 inodes/).commands);
+      report.has("store", "failed", /ECONNREFUSED/);
+    } finally {
+      must("umount", practice.dataDir);
+    }
+  });
+});

@@ -1,0 +1,184 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { pino } from "pino";
+import { type Clock, systemClock } from "../../../base/clock.ts";
+import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { readTailRow, TAIL_LIMITS, type TailItem } from "../../../conf/fleet/tail-question.ts";
+import { LineSampler } from "../../../logagent/control/queries/line-sampler.ts";
+import { answerTail, TAILS_MAX } from "../../../logagent/control/queries/live-tail.ts";
+import { tailTarget } from "../../../logagent/control/queries/tail-target.ts";
+import { Taps } from "../../../logagent/control/queries/taps.ts";
+import type { Delivery, Sink } from "../../../logagent/outputs/port.ts";
+import { PATIENT } from "../../e2e/console/harness/harness.ts";
+import { Certificates } from "../../support/certificates.ts";
+import { eventually, temporaryFolder } from "../../support/process.ts";
+import { serve } from "../../unit/console/host/fixture.ts";
+
+const path = "/a.log";
+
+function deliveryOf(lines: readonly string[]): Delivery {
+  let end = 0;
+  const ends = Uint32Array.from(lines, (line) => (end += Buffer.byteLength(line)));
+  const spans = {
+    bytes: Buffer.from(lines.join("")),
+    count: lines.length,
+    starts: Uint32Array.of(0, ...ends),
+    ends,
+  };
+  return { spans, file: { path, entry: path }, readAtMs: 7 } as Delivery;
+}
+
+const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => String(from + at));
+const brief = (items: readonly TailItem[]) =>
+  items.map((item) => ("text" in item ? item.text : item.skipped));
+
+suite("LineSampler", () => {
+  test("takes 100 lines a second, the last ones of a delivery, and says where it has skipped how many", () => {
+    const sampler = new LineSampler();
+    sampler.offer(deliveryOf(numbers(0, 60)), 0);
+    sampler.offer(deliveryOf(numbers(60, 200)), 10);
+    assert.deepEqual(brief(sampler.fetch()), [...numbers(0, 60), 100, ...numbers(160, 200)]);
+    sampler.offer(deliveryOf(numbers(200, 205)), 999);
+    sampler.offer(deliveryOf(["next"]), 1000);
+    assert.deepEqual(brief(sampler.fetch()), [5, "next"]);
+  });
+
+  test("cuts a long line between two characters, and takes a bounded number of bytes", () => {
+    const sampler = new LineSampler();
+    sampler.offer(deliveryOf(Array(100).fill("€".repeat(3000))), 0);
+    const [skipped, ...lines] = sampler.fetch();
+    assert.deepEqual(
+      [skipped, lines.length],
+      [{ skipped: 84 }, TAIL_LIMITS.bytesPerSecond / TAIL_LIMITS.lineBytes],
+    );
+    assert.deepEqual(lines[0], { atMs: 7, source: path, text: "€".repeat(2730), moreBytes: 810 });
+  });
+
+  test("holds no more while nobody fetches", () => {
+    const sampler = new LineSampler();
+    for (let second = 0; second < 50; second++) sampler.offer(deliveryOf(numbers(0, 100)), second * 1000);
+    assert.deepEqual(brief(sampler.fetch()), [...numbers(0, 100), 4900]);
+  });
+});
+
+test("tailTarget() allows only the hosts of the agent's own file, and no plain text beside a store with TLS", () => {
+  const cases = [
+    ["http://Store.example:2379", "http://store.example:2382", "http://store.example:2382/agents/lines/1f"],
+    ["store.example:2379", "https://u:p@store.example/ops/?a#b", "https://store.example/ops/agents/lines/1f"],
+    ["https://store.example:2379", "https://console.example", "https://console.example/agents/lines/1f"],
+    ["unix:///run/store", "http://[::1]:2382", "http://[::1]:2382/agents/lines/1f"],
+    ["http://localhost:2379", "http://127.0.0.1:2382", "http://127.0.0.1:2382/agents/lines/1f"],
+    ["http://store.example:2379", "http://127.0.0.1:2382", "address"],
+    ["http://store.example:2379", "http://store.example@other.example", "address"],
+    ["http://store.example:2379", "ftp://store.example", "address"],
+    ["http://store.example:2379", "no address", "address"],
+    ["https://store.example:2379", "http://store.example:2382", "plain"],
+  ] as const;
+  for (const [endpoint, url, expected] of cases) {
+    const config = agentConfigSchema.parse({
+      store: { endpoints: [endpoint] },
+      liveTail: { hosts: ["console.example"] },
+    });
+    const target = tailTarget({ path, url, id: "1f" }, config);
+    assert.equal(target instanceof URL ? target.href : target.why, expected, url);
+  }
+});
+
+suite("answerTail()", () => {
+  function look(url: string, { store = {}, clock = systemClock, taps = new Taps() } = {}) {
+    const deps = {
+      config: agentConfigSchema.parse({ store }),
+      log: pino({ level: "silent" }),
+      hasTask: () => true,
+    };
+    const answer = answerTail({ path, url, id: "1f" }, { ...deps, taps, clock });
+    const gone = new AbortController();
+    return {
+      taps,
+      gone,
+      ended: Promise.resolve(typeof answer === "string" ? answer : answer.afterwards(gone.signal)),
+    };
+  }
+
+  test("follows no redirect", async () => {
+    const asked: unknown[] = [];
+    using server = await serve((request, response) => {
+      asked.push(request.url);
+      response.writeHead(307, { location: "/elsewhere" }).end();
+    });
+    const { ended, taps } = look(server.url);
+    assert.match(String(await ended), /unreachable.*status 307/);
+    assert.deepEqual([asked, taps.size], [["/agents/lines/1f"], 0]);
+  });
+
+  test("refuses a look too many", async () => {
+    const taps = new Taps();
+    for (let count = 0; count < TAILS_MAX; count++) taps.add(path, () => undefined);
+    using server = await serve(() => assert.fail("it has called"));
+    assert.match(String(await look(server.url, { taps }).ended), /"busy"/);
+  });
+
+  test("trusts a console by the store's authority alone", async () => {
+    const [ours, other] = [1, 2].map(() => new Certificates(temporaryFolder("authority"))) as [
+      Certificates,
+      Certificates,
+    ];
+    const { cert, key } = ours.sign("console");
+    await using server = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (_, response) =>
+      response.end(),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const trusting = ({ ca }: Certificates) => ({ store: { endpoints: [url], tls: { ca: ca.cert } } });
+    assert.match(String(await look(url, trusting(other)).ended), /unreachable.*certificate/);
+    assert.equal(await look(url, trusting(ours)).ended, undefined);
+  });
+
+  test("holds up no delivery for a console that stops reading, and tells it later what was skipped", async () => {
+    const called = Promise.withResolvers<IncomingMessage>();
+    using server = await serve((request, response) => {
+      response.flushHeaders();
+      called.resolve(request);
+    });
+    let nowMs = 0;
+    const clock: Clock = { ...systemClock, monotonicMs: () => nowMs, sleep: () => nextTurn() };
+    const { taps, gone, ended } = look(server.url, { clock });
+    const request = await called.promise;
+    // Each delivery is within the limits, and is 64 kB. All of them are far more than the kernel holds for a connection.
+    const [delivery, deliveries] = [deliveryOf(Array(8).fill("x".repeat(8000))), 1000];
+    let shipped = 0;
+    const deliver: Sink["deliver"] = async ({ spans }) => {
+      shipped += spans.count;
+    };
+    const sink = taps.before({ deliver } as Sink);
+    for (let count = 0; count < deliveries; count++) {
+      await sink.deliver(delivery, gone);
+      await nextTurn();
+      // The time stands still until the agent has had the console's answer.
+      if (count > 100) nowMs += 1000;
+    }
+    assert.equal(shipped, 8 * deliveries);
+    let body = "";
+    request
+      .setEncoding("utf8")
+      .on("data", (text) => (body += text))
+      .on("error", () => undefined);
+    await eventually(() => {
+      const items = body.split("\n").flatMap((row) => readTailRow(Buffer.from(row)) ?? []);
+      const shown = items.filter((item) => "text" in item).length;
+      assert.equal(
+        items.reduce((sum, item) => sum + ("skipped" in item ? item.skipped : 1), 0),
+        shipped,
+      );
+      assert.ok(shown < shipped / 2, `${shown} lines were kept`);
+    }, PATIENT);
+    gone.abort();
+    assert.deepEqual([await ended, taps.size], [undefined, 0]);
+  });
+});

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type NotifierOptions, SystemdNotifier } from "../../../../base/systemd/notifier.ts";
+import { openNotifier, watchdogMsOf } from "../../../../base/systemd/open-notifier.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+import { recordedLog } from "../../../support/recorded-log.ts";
+
+function harness(options: Partial<NotifierOptions> = {}) {
+  const clock = new ManualClock();
+  const { log, lines } = recordedLog();
+  const systemd = { got: [] as string[], isBusy: false };
+  const send = (message: string) => {
+    if (systemd.isBusy) throw new Error("Resource temporarily unavailable");
+    systemd.got.push(message);
+  };
+  const proveAlive = () => Promise.resolve();
+  const notifier = new SystemdNotifier({
+    send,
+    watchdogMs: 4_000,
+    proveAlive,
+    clock,
+    logger: log,
+    ...options,
+  });
+  /** Returns what systemd has got since the last call. */
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) {
+      clock.advance(1_000);
+      await nextTurn();
+    }
+    return systemd.got.splice(0);
+  };
+  return { notifier, systemd, lines, pass };
+}
+
+suite("SystemdNotifier", () => {
+  test("says ready once, a status when it changes, and four signs of life within the limit", async () => {
+    const { notifier, pass } = harness();
+    let status = "one";
+    assert.deepEqual(await pass(9), []);
+    notifier.ready(() => status);
+    assert.deepEqual(await pass(4), ["READY=1\nSTATUS=one", ...Array(4).fill("WATCHDOG=1")]);
+    status = "two";
+    notifier.ready(() => status);
+    assert.deepEqual(await pass(1), ["STATUS=two", "WATCHDOG=1"]);
+  });
+
+  test("gives no sign of life if nobody watches, and still keeps the status fresh", async () => {
+    const { notifier, pass } = harness({ watchdogMs: undefined });
+    let status = "one";
+    notifier.ready(() => status);
+    assert.deepEqual(await pass(100), ["READY=1\nSTATUS=one"]);
+    status = "two";
+    assert.deepEqual(await pass(15), ["STATUS=two"]);
+  });
+
+  test("is silent while the proof of life is missing", async () => {
+    const proof = Promise.withResolvers<void>();
+    const { notifier, pass } = harness({ proveAlive: () => proof.promise });
+    notifier.ready(() => "up");
+    assert.deepEqual(await pass(20), ["READY=1\nSTATUS=up"]);
+    proof.resolve();
+    assert.deepEqual(await pass(1), ["WATCHDOG=1"]);
+  });
+
+  test("stays alive while it stops, is never ready again, and ends when it is disposed", async () => {
+    const { notifier, pass } = harness();
+    notifier.ready(() => "up");
+    await pass(0);
+    notifier.stopping();
+    notifier.ready(() => "up");
+    assert.deepEqual(await pass(1), ["STOPPING=1\nSTATUS=stopping", "WATCHDOG=1"]);
+    notifier[Symbol.dispose]();
+    assert.deepEqual(await pass(9), []);
+  });
+
+  test("says again what systemd did not take, and logs that once", async () => {
+    const { notifier, systemd, lines, pass } = harness();
+    systemd.isBusy = true;
+    notifier.ready(() => "up");
+    await pass(3);
+    systemd.isBusy = false;
+    assert.deepEqual(await pass(1), ["READY=1\nSTATUS=up\nWATCHDOG=1"]);
+    assert.deepEqual(
+      lines.map(({ msg }) => msg),
+      ["failed to notify systemd"],
+    );
+  });
+
+  test("keeps a status to one short line", async () => {
+    const { notifier, pass } = harness();
+    notifier.ready(() => `a\nSTOPPING=1\u001b${"€".repeat(5_000)}`);
+    const [message = ""] = await pass(0);
+    assert.match(message, /^READY=1\nSTATUS=a STOPPING=1 €+$/);
+    assert.ok(Buffer.byteLength(message) < 4_096);
+  });
+});
+
+test("watchdogMsOf() takes only a limit that is meant for this process", () => {
+  assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000", WATCHDOG_PID: "7" }, 7), 60_000);
+  assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000" }, 7), 60_000);
+  assert.equal(watchdogMsOf({ WATCHDOG_USEC: "60000000", WATCHDOG_PID: "8" }, 7), undefined);
+  for (const WATCHDOG_USEC of [undefined, "", "0", "-1", "soon"])
+    assert.equal(watchdogMsOf({ WATCHDOG_USEC }, 7), undefined);
+});
+
+test("openNotifier() leaves none of systemd's variables for child processes", async () => {
+  const env = { NOTIFY_SOCKET: "/nowhere", WATCHDOG_USEC: "1", WATCHDOG_PID: "1", PATH: "/bin" };
+  using _notifier = await openNotifier(env, recordedLog().log);
+  assert.deepEqual(env, { PATH: "/bin" });
+});

@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { count, lineOf, verdictOf } from "../../../bench/faults/harness/count.ts";
+import { FAULTS } from "../../../bench/faults/harness/faults.ts";
+import { differences, type Outcome, verdictTable, withTable } from "../../../bench/faults/harness/table.ts";
+
+const read = (file: string) => readFileSync(path.join(import.meta.dirname, "../../..", file), "utf8");
+const recorded: readonly Outcome[] = JSON.parse(read("bench/faults/result.json"));
+
+suite("the no-loss table", () => {
+  test("is the same in the README as in the recorded result", () => {
+    assert.equal(withTable(read("README.md"), verdictTable(recorded)), read("README.md"));
+  });
+
+  test("has each fault for each shipper that a clone gets by itself", () => {
+    const shippers = ["logagent, exactly once", "logagent", "rsyslog", "syslog-ng"];
+    assert.deepEqual(
+      recorded.map(({ fault, shipper }) => [fault, shipper]),
+      FAULTS.flatMap(({ title }) => shippers.map((shipper) => [title, shipper])),
+    );
+  });
+
+  test("differences() names another verdict, and not another count", () => {
+    const then = { ...count(["a"], [lineOf(0, "a")]), fault: "f", shipper: "s", crashes: 0, peakMiB: 1 };
+    assert.deepEqual(differences([{ ...then, twice: 2 }], [{ ...then, twice: 1 }]), []);
+    assert.deepEqual(differences([{ ...then, twice: 2 }], [then]), [
+      'f: s has "repeats", and the record has "once".',
+    ]);
+  });
+});
+
+suite("count()", () => {
+  const files = ["a", "a", "b", "a"];
+  const lines = (...numbers: number[]) => numbers.map((number) => lineOf(number, files[number] ?? "c"));
+  const clean = { written: 4, missing: 0, twice: 0, outOfOrder: 0, torn: 0, goesOn: true };
+  const half = lineOf(1, "a").slice(0, 20);
+  const cases = [
+    ["takes lines of different files in any order", lines(2, 0, 1, 3), {}, "once"],
+    ["finds a line behind a later one of its file", lines(1, 0, 2, 3), { outOfOrder: 1 }, "reorders"],
+    ["does not take a repeat for disorder", lines(0, 1, 0, 1, 2, 3), { twice: 2 }, "repeats"],
+    ["does not let a repeat make up for a gap", lines(0, 0, 2, 3), { missing: 1, twice: 1 }, "**loses**"],
+    [
+      "does not take half a line for the line",
+      [half, ...lines(0, 2, 3)],
+      { missing: 1, torn: 1 },
+      "**loses**",
+    ],
+    ["finds records that nobody wrote", ["", ...lines(0, 1, 2, 3, 4)], { torn: 2 }, "tears"],
+    ["tells a shipper that has stopped", lines(0, 1), { missing: 2, goesOn: false }, "**stalls**"],
+  ] as const;
+  for (const [name, records, found, verdict] of cases) {
+    test(name, () => {
+      const counts = count(files, records);
+      assert.deepEqual(counts, { ...clean, ...found });
+      assert.equal(verdictOf(counts), verdict);
+    });
+  }
+});

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { GROUPS_MAX, parseGroupNames } from "../../../../conf/fleet/group-names.ts";
+
+const namesOf = (text: string) => parseGroupNames(Buffer.from(text));
+
+suite("parseGroupNames()", () => {
+  test("reads names as people write them, in their order", () => {
+    for (const text of [
+      '["web","eu-1"]',
+      ' [ "web", "eu-1" ]\n',
+      "web,eu-1",
+      "web, eu-1,",
+      "\ufeffweb\r\neu-1\r\n",
+    ])
+      assert.deepEqual(namesOf(text), ["web", "eu-1"], text);
+  });
+
+  test("takes an empty value for no groups", () => {
+    for (const text of ["", "\n", "[]"]) assert.deepEqual(namesOf(text), []);
+  });
+
+  test("refuses what is no name, and shows it", () => {
+    for (const [text, message] of [
+      ["web/eu", /one is "web\/eu", expected a name/],
+      ["..", /one is "\.\."/],
+      ['["web", 7]', /one is 7/],
+      ['[""]', /one is ""/],
+      ["x".repeat(64), /up to 63/],
+      ["[web, eu]", /not JSON at line 1, column 2/],
+    ] as const)
+      assert.throws(() => namesOf(text), { code: "EBADCONFIG", message });
+  });
+
+  test("refuses more groups than one transaction reads", () => {
+    const names = Array.from({ length: GROUPS_MAX }, (_, index) => `g${index}`);
+    assert.deepEqual(namesOf(names.join()), names);
+    assert.throws(() => namesOf(`${names},more`), /there are 33, expected at most 32/);
+  });
+});

@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { mergeLists } from "../../../../conf/fleet/merge-lists.ts";
+import { ENTRIES_MAX, parseCollectConfig, parseLists } from "../../../../conf/parse-collect-config.ts";
+
+/** By group, in the order in which they count. `own` is the host's list. */
+type Lists = Readonly<Record<string, readonly unknown[]>>;
+
+const on = (path: string, topic = "t") => ({ path, topic });
+const off = (path: string) => ({ path, off: true });
+const written = (lists: Lists) =>
+  Object.entries(lists).map(([name, entries]) => ({ group: name === "own" ? undefined : name, entries }));
+const merged = (lists: Lists, variables = {}) =>
+  mergeLists(written(lists), new Map(Object.entries(variables)));
+const running = (lists: Lists, variables = {}) =>
+  merged(lists, variables).entries.map((entry) => entry.written);
+const parsed = (lists: Lists) =>
+  parseLists(
+    written(lists).map(({ group, entries }) => ({ group, value: Buffer.from(JSON.stringify(entries)) })),
+  );
+
+suite("mergeLists()", () => {
+  test("takes each path whole from the first list that has it", () => {
+    const lists = {
+      own: [on("/a", "own")],
+      web: [on("/b", "web"), { ...on("/a", "web"), from: "end" }],
+      all: [on("/a", "all"), on("/b", "all"), on("/c", "all")],
+    };
+    assert.deepEqual(running(lists), [on("/a", "own"), on("/b", "web"), on("/c", "all")]);
+    assert.deepEqual(
+      merged(lists).hidden.map(({ entry, by }) => [entry.group, entry.number, by.group]),
+      [
+        ["web", 2, undefined],
+        ["all", 1, undefined],
+        ["all", 2, "web"],
+      ],
+    );
+  });
+
+  test("lets `off` hide the path in later lists, and not in earlier ones", () => {
+    assert.deepEqual(running({ own: [off("/a")], web: [on("/a")], all: [on("/a"), on("/b")] }), [on("/b")]);
+    assert.deepEqual(running({ own: [on("/a")], web: [off("/a")] }), [on("/a")]);
+  });
+
+  test("runs an entry with `off: false`, without that field", () => {
+    assert.deepEqual(running({ own: [{ ...on("/a"), off: false }] }), [on("/a")]);
+  });
+
+  test("compares paths with the values of their variables, which are no patterns", () => {
+    const lists = { own: [off("/prod/a"), off("/*/b")], web: [on("/${env}/a"), on("/${star}/b")] };
+    assert.deepEqual(running(lists, { env: "prod", star: "*" }), [on("/${star}/b")]);
+  });
+
+  test("names both groups that disagree on a path, the one that counts first", () => {
+    assert.deepEqual(merged({ web: [on("/a", "1")], eu: [on("/a", "2")], us: [off("/a")] }).conflicts, [
+      { path: "/a", groups: ["web", "eu"] },
+      { path: "/a", groups: ["web", "us"] },
+    ]);
+  });
+
+  test("sees no conflict where groups agree, or somebody means to differ", () => {
+    for (const lists of [
+      { web: [on("/a")], eu: [{ topic: "t", off: false, path: "/a" }] },
+      { web: [off("/a")], all: [on("/a")] },
+      { own: [on("/a")], web: [on("/a", "1")], eu: [on("/a", "2")] },
+    ])
+      assert.deepEqual(merged(lists).conflicts, []);
+  });
+});
+
+suite("parseLists()", () => {
+  const refuses = (lists: Lists, message: RegExp) =>
+    assert.throws(() => parsed(lists), { code: "EBADCONFIG", message });
+
+  test("gives of the own list alone what parseCollectConfig() gives", () => {
+    const own = [on("/a"), { ...on("/b"), off: true }, on("/c")];
+    const { entries } = parseCollectConfig(Buffer.from(JSON.stringify(own)));
+    assert.deepEqual(
+      entries.map(({ path }) => path),
+      ["/a", "/c"],
+    );
+    assert.deepEqual(parsed({ own }).entries, entries);
+  });
+
+  test("names each mistake by its group, and by its number in that group's list", () => {
+    refuses(
+      { own: [{ path: "/a" }], web: [off("/x"), { ...on("/b"), form: "end" }] },
+      /: entry 1 \("\/a"\): .*"topic".*; group web, entry 2 \("\/b"\): .*"form"/,
+    );
+  });
+
+  test("names the group whose value is no list", () => {
+    for (const value of ["", "[", "{}"])
+      assert.throws(() => parseLists([{ group: "web", value: Buffer.from(value) }]), /config: group web: /);
+  });
+
+  test("lets a host turn off an entry of a group that it would refuse", () => {
+    assert.deepEqual(parsed({ own: [off("/a")], web: [{ ...on("/a"), newField: 1 }] }).entries, []);
+  });
+
+  test("refuses a path that stands twice in one list, also if one of the two is off", () => {
+    refuses({ web: [on("/a"), on("/a")] }, /group web, entry 2 .*the same path is in entry 1/);
+    refuses({ own: [off("/a"), on("/a")] }, /entry 2 .*the same path is in entry 1/);
+  });
+
+  test("refuses an `off` that is not true or false, or has no path", () => {
+    for (const entry of [{ ...on("/a"), off: "true" }, { path: "/a", off: null }, { off: true }])
+      refuses({ own: [entry] }, /field "off" has to be true or false, beside a "path"/);
+  });
+
+  test("warns of an own `off` that turns nothing off", () => {
+    const web = [on("/*.log")];
+    assert.match(parsed({ own: [off("/a.log")], web }).warnings.join(), /^entry 1 .*turns nothing off/);
+    for (const lists of [
+      { own: [off("/*.log")], web },
+      { own: [{ ...on("/a"), off: true }] },
+      { eu: [off("/a")], web },
+    ])
+      assert.deepEqual(parsed(lists).warnings, []);
+  });
+
+  test("counts the entries of all lists against the limit", () => {
+    const web = Array.from({ length: ENTRIES_MAX }, (_, index) => on(`/${index}`));
+    refuses({ own: [on("/a")], web }, /10001 entries, expected at most 10000/);
+  });
+});

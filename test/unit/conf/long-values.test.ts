@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { parseGoDuration } from "../../../conf/go-duration.ts";
+import { readNumber } from "../../../conf/spelled-number.ts";
+import { withoutLineEnd } from "../../../conf/variable-text.ts";
+
+/** With a time that grows with the square of it, each of these takes minutes. */
+const LENGTH = 500_000;
+
+suite("A value as long as a config file may be is read at once", () => {
+  test("parseGoDuration() and readNumber(): digits that are no number", () => {
+    const text = `${"1".repeat(LENGTH)}x`;
+    assert.equal(parseGoDuration(text), undefined);
+    assert.equal(readNumber(text), undefined);
+    assert.equal(readNumber(text, "ms"), undefined);
+  });
+
+  test("withoutLineEnd(): empty lines within a text", () => {
+    const text = `a${"\n".repeat(LENGTH)}b`;
+    assert.equal(withoutLineEnd(`${text}\r\n`), text);
+  });
+});

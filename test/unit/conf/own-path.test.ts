@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { parseAgentConfig } from "../../../conf/load.ts";
+
+suite("withAbsolutePaths()", () => {
+  const text = `
+dataDir: ./data
+allow: [logs/**, /var/log/**]
+sink: {type: file, path: ../out, tls: {ca: ca.pem}}
+store: {tls: {cert: pem/cert.pem, key: /etc/key.pem}}
+`;
+
+  test("counts relative paths from the folder of the config file", () => {
+    const { config } = parseAgentConfig({ path: "/srv/agent/agent.yaml", text }, {});
+    assert.equal(config.dataDir, "/srv/agent/data");
+    assert.deepEqual(config.allow, ["/srv/agent/logs/**", "/var/log/**"]);
+    assert.equal(config.sink.path, "/srv/out");
+    assert.deepEqual(config.sink.tls, { enabled: false, ca: "/srv/agent/ca.pem" });
+    assert.deepEqual(config.store.tls, { cert: "/srv/agent/pem/cert.pem", key: "/etc/key.pem" });
+  });
+
+  test("takes the folder of the config file as it is called, also where that looks like a pattern", () => {
+    const { config, warnings } = parseAgentConfig({ path: "/srv/App [1] {a,b}/agent.yaml", text }, {});
+    assert.deepEqual(config.allow, ["/srv/App \\[1] \\{a,b}/logs/**", "/var/log/**"]);
+    assert.equal(config.dataDir, "/srv/App [1] {a,b}/data");
+    assert.deepEqual(warnings, []);
+  });
+});

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { parseAgentConfig } from "../../../conf/load.ts";
+
+const parse = (text: string, env: Record<string, string> = {}) =>
+  parseAgentConfig({ path: "/srv/agent.yaml", text }, env);
+
+suite("parseAgentConfig() and what people type:", () => {
+  test("an identity that means auto, or that nobody filled in, is warned of", () => {
+    const store = "store: {endpoints: ['http://s:2379']}";
+    for (const ip of ["automatic", "eth0", "ens160", "default", "undefined", "changeme", "None"]) {
+      assert.match(parse(`ip: ${ip}\n${store}`).warnings.join(), /a name that every server has/, ip);
+    }
+    for (const ip of ["web1", "ens", "7", "10.1", "anna", "hostname2"]) {
+      assert.deepEqual(parse(`ip: ${ip}\n${store}`).warnings, [], ip);
+    }
+  });
+
+  test("a list in a variable may have lines, dashes and brackets", () => {
+    for (const written of [
+      "/a/**,/b/**",
+      "/a/**\n/b/**\n",
+      "- /a/**\n- /b/**",
+      "[/a/**, /b/**]",
+      "[ '/a/**', \"/b/**\" ]",
+    ]) {
+      assert.deepEqual(parse("", { LOGAGENT_ALLOW: written }).config.allow, ["/a/**", "/b/**"], written);
+    }
+    assert.deepEqual(parse("", { LOGAGENT_ALLOW: "/a/[xy],/[ab]" }).config.allow, ["/a/[xy]", "/[ab]"]);
+  });
+
+  test("a list without commas is one pattern, and said to be", () => {
+    for (const allow of ["/a/** /b/**", "/a/**;/b/**", "/a/**:/b/**"]) {
+      assert.match(
+        parse("", { LOGAGENT_ALLOW: allow }).warnings.join(),
+        /^Option allow has .* looks like several/,
+      );
+    }
+    assert.match(parse("allow:\n- /a/**\n  - /b/**\n").warnings.join(), /looks like several/);
+  });
+
+  test("variables that became one, for want of a comma, are warned of", () => {
+    const { config, warnings } = parse("", { LOGAGENT_VARIABLES: "env=prod;region=eu" });
+    assert.deepEqual(config.variables, { env: "prod;region=eu" });
+    assert.deepEqual(warnings, [
+      "Variable env has another name=value in its value: several are separated by commas",
+    ]);
+    assert.deepEqual(parse("", { LOGAGENT_VARIABLES: "a=b c, d=e=f" }).warnings, []);
+  });
+
+  test("a variable of a shell is text here", () => {
+    assert.match(
+      parse("dataDir: $HOME/logagent\n").warnings.join(),
+      /^Option dataDir is .*"\$HOME" in the path is plain text/,
+    );
+    assert.match(
+      parse("allow: ['/srv/$".concat("{ip}/**']\n")).warnings.join(),
+      /only a collect config has variables/,
+    );
+  });
+});

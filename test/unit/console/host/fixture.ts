@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { pino } from "pino";
+import { systemClock } from "../../../../base/clock.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import type { Topic, Visit } from "../../../../console/server/http/part.ts";
+import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
+import type { StoreClient } from "../../../../store/client/client.ts";
+import { PATIENT } from "../../../e2e/console/harness/harness.ts";
+import { eventually } from "../../../support/process.ts";
+
+export const PREFIX = "/logagent";
+
+export async function serve(listener: RequestListener): Promise<{ readonly url: string } & Disposable> {
+  const server = createServer(listener).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
+
+/** A topic that is pulled as a page's stream pulls it, without a server. */
+export class Viewer<Message> implements AsyncDisposable {
+  readonly messages: Message[] = [];
+  /** What the topic has thrown. */
+  failure: unknown;
+  readonly #closing = new AbortController();
+  readonly #ended: Promise<void>;
+  #fleet: Promise<LiveKeys> | undefined;
+
+  constructor(topic: Topic, as: Pick<Visit, "client" | "advertisedUrl">, id: string, query = {}) {
+    const messages = topic(this.#visit(as), { path: [id], query: new URLSearchParams(query) });
+    this.#ended = this.#pull(messages as AsyncIterable<Message>);
+  }
+
+  /** Resolves when `check` passes for the last message. */
+  until(check: (last: Message) => void): Promise<void> {
+    return eventually(() => {
+      const last = this.messages.at(-1);
+      assert.ok(last !== undefined && this.failure === undefined, String(this.failure));
+      check(last);
+    }, PATIENT);
+  }
+
+  fails(message: RegExp): Promise<void> {
+    return eventually(() => assert.match(String(this.failure), message), PATIENT);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort(new Error("the page has gone"));
+    await this.#ended;
+  }
+
+  #visit({ client, advertisedUrl }: { readonly client: StoreClient; readonly advertisedUrl: string }): Visit {
+    const store = { client, prefix: PREFIX, signal: this.#closing.signal };
+    const fleet = () => (this.#fleet ??= LiveKeys.open(store));
+    const world = { clock: systemClock, random: systemRandom, log: pino({ level: "silent" }) };
+    const storeAway: Visit["storeAway"] = () => undefined;
+    return { ...store, ...world, advertisedUrl, fleet, storeAway } as Visit;
+  }
+
+  async #pull(messages: AsyncIterable<Message>): Promise<void> {
+    try {
+      for await (const message of messages) this.messages.push(message);
+    } catch (error) {
+      this.failure = error;
+    }
+  }
+}

@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  FORGET_AFTER_MS,
+  FREE_TRIES,
+  LoginBrake,
+  REMEMBERED_MAX,
+  WAIT_ANYWHERE,
+} from "../../../../console/server/http/login-brake.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+const ANN = { address: "10.0.0.1", name: "ann" };
+const [wrong, right] = [async () => undefined, async () => true];
+
+test("LoginBrake.try() doubles the wait after the free tries, also for those that come at once", async () => {
+  const clock = new ManualClock();
+  const brake = new LoginBrake(clock);
+  const tries = await Promise.allSettled(Array.from({ length: 20 }, () => brake.try(ANN, wrong)));
+  assert.equal(tries.filter(({ status }) => status === "fulfilled").length, FREE_TRIES.name);
+  await assert.rejects(brake.try(ANN, right), /in 1 s/);
+  clock.advance(1_000);
+  await brake.try(ANN, wrong);
+  await assert.rejects(brake.try(ANN, right), /in 2 s/);
+  assert.ok(await brake.try({ ...ANN, address: "10.0.0.2" }, right));
+  clock.advance(FORGET_AFTER_MS);
+  await brake.try(ANN, wrong);
+  assert.ok(await brake.try(ANN, right));
+});
+
+test("LoginBrake.try() slows an address that tries many names, although it knows one password", async () => {
+  const brake = new LoginBrake(new ManualClock());
+  for (let index = 0; index < FREE_TRIES.address; index++) {
+    await brake.try(ANN, right);
+    await brake.try({ ...ANN, name: `user${index}` }, wrong);
+  }
+  await assert.rejects(brake.try({ ...ANN, name: "next" }, wrong), { code: "busy" });
+});
+
+test("LoginBrake.try() does not count a try that the store has not answered", async () => {
+  const brake = new LoginBrake(new ManualClock());
+  for (let index = 0; index < 2 * FREE_TRIES.address; index++)
+    await assert.rejects(
+      brake.try(ANN, () => Promise.reject(new Error("away"))),
+      /away/,
+    );
+});
+
+test("LoginBrake.try() slows the guesses at a name from ever new addresses, and still lets the real person in", async () => {
+  const clock = new ManualClock();
+  const brake = new LoginBrake(clock);
+  let addresses = 0;
+  const fromNewAddress = () => ({ ...ANN, address: `10.1.0.${addresses++}` });
+  await brake.try(ANN, right);
+  for (let count = 0; count < FREE_TRIES.anywhere; count++) await brake.try(fromNewAddress(), wrong);
+  for (let count = 0; count < 10; count++) {
+    await assert.rejects(brake.try(fromNewAddress(), wrong), { code: "busy" });
+    assert.ok(await brake.try(ANN, right));
+    clock.advance(WAIT_ANYWHERE.maxMs);
+    await brake.try(fromNewAddress(), wrong);
+  }
+  clock.advance(WAIT_ANYWHERE.maxMs);
+  assert.ok(await brake.try(fromNewAddress(), right));
+});
+
+test("LoginBrake.try() forgets no count for the tries that it refuses", async () => {
+  const brake = new LoginBrake(new ManualClock());
+  for (let count = 0; count < FREE_TRIES.name; count++) await brake.try(ANN, wrong);
+  for (let count = 0; count < FREE_TRIES.address + REMEMBERED_MAX; count++)
+    await brake.try({ address: "10.0.0.2", name: `user${count}` }, wrong).catch(() => undefined);
+  await assert.rejects(brake.try(ANN, right), { code: "busy" });
+});
+
+test("LoginBrake.try() counts a try that was given up as wrong", async () => {
+  const brake = new LoginBrake(new ManualClock());
+  const gone = () => Promise.reject(new Error("gone"));
+  for (let count = 0; count < FREE_TRIES.name; count++)
+    await assert.rejects(brake.try({ ...ANN, signal: AbortSignal.abort() }, gone), /gone/);
+  await assert.rejects(brake.try(ANN, right), { code: "busy" });
+});

@@ -1,0 +1,59 @@
+import { once } from "node:events";
+import { pino } from "pino";
+import { z } from "zod";
+import { type ConsoleOptions, startConsole } from "../../../../console/server/console.ts";
+import { action, type Part } from "../../../../console/server/http/part.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+import { eventually } from "../../../support/process.ts";
+import { PATIENT } from "./caller.ts";
+
+const PAGE = { digest: "abc", sources: [], files: { "index.html": "<!doctype html>", "page.js": "1;" } };
+
+/** Shows who has come, and what the store lets that person see and do. */
+const PART: Part = {
+  topics: {
+    async *keys({ fleet, user, signal }, { path, query }) {
+      yield { user, path, query: query.toString(), keys: [...(await fleet()).current.keys.keys()] };
+      await once(signal, "abort");
+    },
+  },
+  actions: {
+    put: action(z.strictObject({ key: z.string() }), async (visit, { key }) => {
+      await visit.client.put(key, "", visit);
+      return { user: visit.user };
+    }),
+  },
+};
+
+/** A console in this process, with a small page and a clock that the test moves. */
+export async function serve(
+  endpoint: string,
+  {
+    store,
+    parts = [],
+    ...more
+  }: Partial<Omit<ConsoleOptions, "store">> & { readonly store?: Partial<ConsoleOptions["store"]> } = {},
+) {
+  const clock = new ManualClock();
+  const running = await startConsole({
+    ...{ clock, prefix: "/logagent", page: PAGE, parts: [PART, ...parts], log: pino({ level: "silent" }) },
+    listen: [{ host: "127.0.0.1", port: 0, isSecure: false }],
+    store: { endpoints: [endpoint], ...store },
+    ...more,
+  });
+  /** Lets the console's time pass until the assertion holds. */
+  const inTime = (assertion: () => unknown) =>
+    eventually(() => {
+      clock.advance(1_000);
+      return assertion();
+    }, PATIENT);
+  return {
+    url: running.url,
+    clock,
+    inTime,
+    [Symbol.asyncDispose]: async () => {
+      using _ticking = setInterval(() => clock.advance(20), 1);
+      await running[Symbol.asyncDispose]();
+    },
+  };
+}

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { STATUS_AGE_MAX_MS } from "../../../conf/agent-status.ts";
+import { checkText, failingAgents } from "../../../ctl/agents/check.ts";
+import { fleetReport } from "../../../ctl/agents/report.ts";
+import type { KeyValue } from "../../../store/client/types.ts";
+import { freePort } from "../../support/process.ts";
+import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
+import { logctl } from "./run-logctl.ts";
+
+const WELL = [
+  keyValue("/logagent/well/collect_config", "[]", 7),
+  keyValue("/logagent/well/status", statusOf(), 8),
+];
+const check = (kvs: readonly KeyValue[]) => {
+  const agents = fleetReport("/logagent", kvs, NOW_MS);
+  return { failing: failingAgents(agents).map(({ id }) => id), text: checkText(agents) };
+};
+
+suite("logctl agents --check", () => {
+  test("says in one line that all is well, whatever else agents complain of", () => {
+    const flags = ["checkpoints-not-written", "topic-waiting:t"];
+    const complaining = keyValue("/logagent/b/status", statusOf({ flags }), 9);
+    const { failing, text } = check([...WELL, complaining]);
+    assert.deepEqual(failing, []);
+    assert.equal(text, "OK: 2 agents, none is dead or has refused its config\n");
+  });
+
+  test("names an agent with a config and no status, and what to do", () => {
+    const { failing, text } = check([...WELL, keyValue("/logagent/gone/collect_config", "[]", 9)]);
+    assert.deepEqual(failing, ["gone"]);
+    const [summary, line, ...rest] = text.split("\n");
+    assert.equal(summary, "FAILED: 1 of 2 agents dead, or with a refused config");
+    assert.match(line ?? "", /^gone: no living agent: .*\(start it .*delete its keys .*\)$/);
+    assert.deepEqual(rest, [""]);
+  });
+
+  test("names an agent that refused its config, on one line", () => {
+    const failed = { revision: 9, reason: "not\nJSON" };
+    const refused = keyValue("/logagent/a/status", statusOf({ config: { applied: 7, failed } }), 10);
+    assert.match(check([refused]).text, /^a: revision 9 refused: not JSON \(correct the config .*\)\n$/);
+  });
+
+  test("takes an agent for dead whose figures are older than they may be, under a lease or not", () => {
+    const aged = (ageMs: number) =>
+      check([keyValue("/logagent/a/status", statusOf({ asOf: new Date(NOW_MS - ageMs).toISOString() }), 10)]);
+    assert.deepEqual(aged(STATUS_AGE_MAX_MS).failing, []);
+    assert.match(
+      aged(STATUS_AGE_MAX_MS + 1_000).text,
+      /^a: its figures are 11m1s old, expected 11m0s at most/,
+    );
+  });
+
+  test("says on stdout that the store does not answer, for monitoring shows nothing else", async () => {
+    const endpoint = `127.0.0.1:${await freePort()}`;
+    const { code, stdout, stderr } = await logctl(["agents", "--check"], { endpoint });
+    assert.deepEqual([code, stderr], [1, ""]);
+    assert.match(stdout.toString(), /^FAILED: .*no endpoint answered.*\n$/);
+    const json = await logctl(["agents", "--check", "-w", "json"], { endpoint });
+    assert.deepEqual([json.code, json.stdout.toString()], [1, ""]);
+    assert.match(json.stderr, /^Error: /);
+  });
+
+  test("does not pass what it cannot read", () => {
+    assert.deepEqual(check([keyValue("/logagent/a/status", "{", 10)]).failing, ["a"]);
+  });
+});

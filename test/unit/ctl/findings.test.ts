@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { AgentStatus, StatusLoss, StatusTask } from "../../../conf/agent-status.ts";
+import { agentRows } from "../../../ctl/agents/agent-rows.ts";
+import { statusFindings } from "../../../ctl/agents/findings.ts";
+import { fleetReport } from "../../../ctl/agents/report.ts";
+import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
+
+const task = (more: Partial<StatusTask>): StatusTask => ({
+  path: "/a.log",
+  topic: "t",
+  state: "running",
+  bytesBehind: 0,
+  problems: [],
+  ...more,
+});
+const loss = (more: Partial<StatusLoss>): StatusLoss => ({
+  path: "/a.log",
+  from: 3,
+  to: 10,
+  reason: "rewritten in place",
+  at: "2026-01-02T03:00:00.000Z",
+  ...more,
+});
+
+const said = (status: Partial<AgentStatus>) =>
+  statusFindings(statusOf(status)).map(({ severity, problem }) => `${severity} ${problem}`);
+
+/** The last cell of the agent's row, as a pipe gets it. */
+function problemsCell(status: AgentStatus): string | undefined {
+  const agents = fleetReport("/logagent", [keyValue("/logagent/a/status", status, 20)], NOW_MS);
+  return agentRows(agents, { isTerminal: false }).rows[0]?.at(-1);
+}
+
+suite("statusFindings()", () => {
+  test("names no byte of a loss of messages", () => {
+    const lost = loss({
+      path: "journal:all",
+      from: 0,
+      to: "unknown",
+      reason: "up to 7 entries were vacuumed",
+    });
+    assert.match(
+      said({ losses: [lost] }).join(),
+      /^error lost from journal:all: up to 7 entries were vacuumed, noticed /,
+    );
+  });
+
+  test("names a task once whose topics all have the same problem", () => {
+    const worst = [task({ problems: ["Cannot log in", "Cannot log in"] })];
+    assert.deepEqual(said({ worst }), ["error /a.log: Cannot log in"]);
+  });
+
+  test("puts the worst first", () => {
+    const findings = said({
+      config: { applied: 7, failed: { revision: 9, reason: "not JSON" }, warnings: ['entry 1 ("/a"): odd'] },
+      flags: ["topic-one-replica:t", "checkpoints-not-written"],
+      worst: [
+        task({ problems: ["Cannot open /a.log: permission denied"] }),
+        task({ path: "/typo.log", state: "waiting for file" }),
+      ],
+    });
+    assert.deepEqual(findings, [
+      "critical revision 9 refused: not JSON",
+      "error checkpoints-not-written",
+      "error Cannot open /a.log: permission denied",
+      'warning revision 7: entry 1 ("/a"): odd',
+      "warning /typo.log: waiting for file",
+      "note topic-one-replica:t",
+    ]);
+  });
+
+  test("says once what many tasks say, and not again by a flag", () => {
+    const waiting = ["/a", "/b", "/c", "/d"].map((name) =>
+      task({ path: name, state: "waiting", problems: ["Cannot connect: ECONNREFUSED"] }),
+    );
+    assert.deepEqual(said({ flags: ["topic-waiting:t"], worst: waiting }), [
+      "error /a, /b and 2 more: Cannot connect: ECONNREFUSED",
+    ]);
+    assert.deepEqual(said({ flags: ["topic-waiting:t"] }), ["error topic-waiting:t"]);
+  });
+
+  test("tells bytes that are gone for a day, before what a copytruncate may have taken along", () => {
+    const perhaps = loss({ to: "unknown", reason: "truncated below what was read" });
+    const known = loss({ path: "/b.log" });
+    const [worst = ""] = said({ losses: [perhaps, known] });
+    assert.match(worst, /^error lost 7 bytes of \/b\.log/);
+    assert.match(said({ losses: [perhaps] })[0] ?? "", /^note lost what/);
+    assert.match(said({ losses: [loss({ at: "2025-12-31T00:00:00.000Z" })] })[0] ?? "", /^note lost 7 bytes/);
+  });
+});
+
+suite("PROBLEMS of logctl agents", () => {
+  test("has what a person has to act on, and no note on replicas or copytruncate", () => {
+    const notes = {
+      flags: ["topic-one-replica:t", "topic-min-insync-1:t", "memory-limits-reading"],
+      losses: [loss({ to: "unknown", reason: "truncated below what was read" })],
+    };
+    assert.equal(problemsCell(statusOf(notes)), "");
+    const failed = { revision: 9, reason: "not\nJSON" };
+    const worst = [task({ problems: ["Cannot open /a.log: permission denied"] })];
+    assert.equal(
+      problemsCell(statusOf({ ...notes, config: { applied: 7, failed }, worst })),
+      "revision 9 refused: not JSON; Cannot open /a.log: permission denied",
+    );
+  });
+
+  test("leaves out what would move a terminal's cursor", () => {
+    const worst = [task({ path: "/\u001b[2J.log", problems: ["Cannot open"] })];
+    assert.equal(problemsCell(statusOf({ worst })), "/ [2J.log: Cannot open");
+  });
+});

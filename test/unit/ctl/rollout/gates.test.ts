@@ -1,0 +1,315 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import {
+  DEFAULT_GATES,
+  failedGates,
+  type Trend,
+  toleratedTrouble,
+  trendWith,
+} from "../../../../ctl/rollout/gates/gates.ts";
+import {
+  type Move,
+  nextMove,
+  RETURN_MS,
+  type Situation,
+  type Subject,
+} from "../../../../ctl/rollout/gates/next-move.ts";
+import { statusOf } from "../fleet-keys.ts";
+
+const MB = 1_000_000;
+
+/** A minute after the status of {@link statusOf}, which is a minute after its start. */
+function later(totals: Partial<AgentStatus["totals"]> = {}, more: Partial<AgentStatus> = {}): AgentStatus {
+  return statusOf({ asOf: "2026-01-02T03:06:05.000Z", totals: { ...statusOf().totals, ...totals }, ...more });
+}
+
+function earlier(totals: Partial<AgentStatus["totals"]>): AgentStatus {
+  return statusOf({ totals: { ...statusOf().totals, ...totals } });
+}
+
+/** Reached, and well. */
+function host(more: Partial<Subject> = {}): Subject {
+  const figures = { before: statusOf(), isBeforeKnown: true, now: later(), trend: undefined };
+  return {
+    ip: "a",
+    kind: "entries",
+    place: 0.5,
+    isReached: true,
+    outcome: "applied",
+    waitedMs: 0,
+    ...figures,
+    ...more,
+  };
+}
+
+function other(more: Partial<Subject> = {}): Subject {
+  return host({ ip: "b", place: 70, isReached: false, outcome: undefined, ...more });
+}
+
+function many(count: number, one: Subject): Subject[] {
+  return Array.from({ length: count }, (_, index) => ({ ...one, ip: `${one.ip}${index}` }));
+}
+
+function trendOf(backlogs: readonly number[]): Partial<Subject> {
+  const statuses = backlogs.map((bytesBehind, index) =>
+    later({ bytesBehind }, { asOf: `2026-01-02T03:06:1${index}Z` }),
+  );
+  return { now: statuses.at(-1), trend: statuses.reduce<Trend | undefined>(trendWith, undefined) };
+}
+
+const refusing = (reason: string, mistakesDigest?: string) =>
+  later({}, { config: { applied: 7, failed: { revision: 9, reason, mistakesDigest } } });
+const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
+const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
+const SILENT = { flags: ["silent-since-change"] };
+const NOT_LISTENING = {
+  worst: [
+    {
+      path: "syslog:tcp://0.0.0.0:514",
+      topic: "t",
+      state: "running",
+      bytesBehind: 0,
+      problems: ["Cannot listen on tcp://0.0.0.0:514: the port is in use"],
+    },
+  ],
+} satisfies Partial<AgentStatus>;
+const GONE = { now: undefined, outcome: undefined };
+
+const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
+  ["a host that is well", [host()], []],
+  [
+    "an old refusal of an entry that has got another number",
+    [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
+    [],
+  ],
+  [
+    "the same mistakes in other words",
+    [host({ outcome: "refused", before: refusing("x", "d1"), now: refusing("y", "d1") })],
+    [],
+  ],
+  [
+    "other mistakes whose clipped reason is the same",
+    [host({ outcome: "refused", before: refusing("x…", "d1"), now: refusing("x…", "d2") })],
+    ["refused"],
+  ],
+  [
+    "one refusal among many",
+    [host({ outcome: "refused", now: refusing("x") }), ...many(500, host())],
+    ["refused"],
+  ],
+  [
+    "a refusal that was there before",
+    [host({ outcome: "refused", before: refusing("x"), now: refusing("x") })],
+    [],
+  ],
+  [
+    "another refusal than before",
+    [host({ outcome: "refused", before: refusing("x"), now: refusing("y") })],
+    ["refused"],
+  ],
+  ["a host that takes its time", [host({ outcome: "waiting", waitedMs: 59_000 })], []],
+  ["a host that takes too long", [host({ outcome: "waiting", waitedMs: 60_000 })], ["late"]],
+  ["a host that ships nothing any more", [host({ now: later({}, SILENT) }), other()], ["sink"]],
+  ["a silence of an earlier change", [host({ outcome: "waiting", now: later({}, SILENT) })], []],
+  [
+    "a silence while the sink is away for all",
+    [
+      host({ now: later({ oldestUnackedAgeMs: 40_000 }, SILENT) }),
+      other({ now: later({ oldestUnackedAgeMs: 40_000 }) }),
+    ],
+    [],
+  ],
+  ["a port that stays closed", [host({ now: later({}, NOT_LISTENING), ranMs: 20_000 })], ["sink"]],
+  ["a port that may be about to open", [host({ now: later({}, NOT_LISTENING), ranMs: 5_000 })], []],
+  [
+    "a port that was closed before",
+    [host({ before: statusOf(NOT_LISTENING), now: later({}, NOT_LISTENING), ranMs: 20_000 })],
+    [],
+  ],
+  ["a death", [host(GONE), other()], ["dead"]],
+  ["a restart", [host({ now: later({}, { instance: { id: "a2", host: "web-1", pid: 78 } }) })], ["dead"]],
+  ["one death in a hundred", [host(GONE), ...many(99, host())], []],
+  ["two deaths in a hundred", [...many(2, host(GONE)), ...many(98, host())], ["dead"]],
+  ["a death that is not reached", [host(), other(GONE)], []],
+  ["deaths everywhere", [host(GONE), ...many(6, other(GONE)), ...many(4, other())], []],
+  ["a topic that waits", [host({ now: WAITING }), other({ now: WAITING }), ...many(9, other())], ["sink"]],
+  ["a topic that waited before", [host({ before: statusOf({ flags: WAITING.flags }), now: WAITING })], []],
+  ["a topic that waits everywhere", [host({ now: WAITING }), ...many(9, other({ now: WAITING }))], []],
+  ["a few sink errors", [host({ now: later({ sinkErrors: 3 }) })], []],
+  ["many sink errors", [host({ now: later({ sinkErrors: 4 }) })], ["sink"]],
+  [
+    "sink errors at their old pace",
+    [host({ before: earlier({ sinkErrors: 20 }), now: later({ sinkErrors: 45 }) })],
+    [],
+  ],
+  [
+    "trouble at the pace of a status that may be from after the step",
+    [
+      host({
+        isBeforeKnown: false,
+        before: earlier({ sinkErrors: 20, bytesLost: 20, oldestUnackedAgeMs: 40_000 }),
+        now: later({ sinkErrors: 45, bytesLost: 45, oldestUnackedAgeMs: 100_000 }),
+      }),
+    ],
+    ["lost", "sink", "lag"],
+  ],
+  ["lost bytes", [host({ now: later({ bytesLost: 1 }) })], ["lost"]],
+  [
+    "bytes that were lost before",
+    [host({ before: earlier({ bytesLost: 9 }), now: later({ bytesLost: 9 }) })],
+    [],
+  ],
+  [
+    "a loss that a stopped task hides in the total",
+    [host({ before: earlier({ bytesLost: 9 }), now: later({}, { losses: [LOSS] }) })],
+    ["lost"],
+  ],
+  ["a line that waits", [host({ now: later({ oldestUnackedAgeMs: 31_000 }) })], ["lag"]],
+  ["a backlog that grows", [host(trendOf([0, MB, 2 * MB, 3 * MB]))], ["lag"]],
+  [
+    "a backlog that was there",
+    [host({ ...trendOf([0, MB, 2 * MB, 3 * MB]), before: earlier({ bytesBehind: 9 * MB }) })],
+    [],
+  ],
+  ["the backlog of a new entry", [host(trendOf([0, 900 * MB, 800 * MB, 700 * MB]))], []],
+  ["a new entry that finds its files by and by", [host(trendOf([0, 500 * MB, 900 * MB, 800 * MB]))], []],
+  ["a small backlog that wavers", [host(trendOf([0, 10, 200, 3_000, 4_000]))], []],
+];
+
+for (const [name, hosts, expected] of CASES) {
+  test(`failedGates() of ${name}: ${expected.join() || "none"}`, () => {
+    assert.deepEqual(
+      failedGates(hosts, DEFAULT_GATES).map(({ gate }) => gate),
+      expected,
+    );
+  });
+}
+
+test("failedGates() names the hosts, and takes limits in hosts", () => {
+  const hosts = [...many(7, host(GONE)), host()];
+  const why = "7 of 8 reached hosts died or restarted: a0, a1, a2, a3, a4 and 2 more. a0: its status is gone";
+  assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 6 } }), [{ gate: "dead", why }]);
+  assert.deepEqual(failedGates(hosts, { ...DEFAULT_GATES, dead: { hosts: 7 } }), []);
+});
+
+test("toleratedTrouble() tells what passes, and why", () => {
+  assert.deepEqual(toleratedTrouble([host(GONE), ...many(99, host())], DEFAULT_GATES), [
+    "within the limit: 1 of 100 reached hosts died or restarted: a. a: its status is gone",
+  ]);
+  assert.match(
+    toleratedTrouble([host(GONE), other(GONE)], DEFAULT_GATES).join(),
+    /^as on hosts that are not reached/,
+  );
+  assert.deepEqual(toleratedTrouble([host(GONE), other()], DEFAULT_GATES), []);
+});
+
+const BAKE_MS = 120_000;
+const atStep = (step: number, percent: number) => ({ reaches: [{ step, percent, revision: 1, at: "" }] });
+
+/** Looks at these moments in a row, in the first of three steps. Returns the last move. */
+function moveAfter(
+  looks: readonly (readonly [number, readonly Subject[]])[],
+  more: Partial<Situation> = {},
+): Move | undefined {
+  const pace = { steps: [1, 50, 100], bakeMs: BAKE_MS, gates: DEFAULT_GATES };
+  let move: Move | undefined;
+  for (const [nowMs, hosts] of looks) {
+    assert.equal(move?.kind ?? "wait", "wait");
+    const timers = move?.kind === "wait" ? move.timers : (more.timers ?? {});
+    move = nextMove({ state: atStep(0, 1), pace, hosts, nowMs, ...more, timers });
+  }
+  return move;
+}
+
+test("nextMove() raises a step to the first living host whose entries change", () => {
+  const unfit = [
+    other({ place: 2, ...GONE }),
+    other({ place: 3, kind: "text" }),
+    other({ place: 4, kind: "at the end" }),
+  ];
+  const state = { reaches: [] };
+  const move = moveAfter([[0, [...unfit, other({ place: 30 }), other({ place: 30.000001 })]]], { state });
+  assert.ok(move?.kind === "step" && move.percent > 30 && move.percent < 30.000001);
+  assert.deepEqual(moveAfter([[0, [other({ place: 0.2 })]]], { state }), {
+    kind: "step",
+    step: 0,
+    percent: 1,
+  });
+  assert.equal(moveAfter([[0, unfit]], { state })?.kind, "wait");
+});
+
+test("nextMove() never lowers the percentage", () => {
+  const looks = [
+    [0, [host()]],
+    [BAKE_MS, [host()]],
+  ] as const;
+  assert.deepEqual(moveAfter(looks, { state: atStep(0, 80) }), { kind: "step", step: 1, percent: 80 });
+});
+
+test("nextMove() begins the bake when the reached hosts have applied, and bakes the last step too", () => {
+  const looks = [
+    [0, [host(), host({ outcome: "waiting" })]],
+    [50_000, [host(), host()]],
+    [BAKE_MS + 49_000, [host(), host()]],
+  ] as const;
+  const whole = [...looks, [BAKE_MS + 50_000, [host(), host()]]] as const;
+  assert.deepEqual(moveAfter(whole), { kind: "step", step: 1, percent: 50 });
+  assert.deepEqual(moveAfter(whole, { state: atStep(2, 100) }), { kind: "finish" });
+});
+
+test("nextMove() takes another host when the only one cannot tell", () => {
+  const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
+  assert.partialDeepStrictEqual(moveAfter([[0, [stuck, other()]]]), { kind: "step", step: 0 });
+});
+
+test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
+  const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
+  const why = "no host can try the change, because each refuses its config already. a: x";
+  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "take back", why });
+});
+
+test("nextMove() takes a refusal back at once, also in a pause", () => {
+  const state = { ...atStep(0, 1), paused: { user: "bob", at: "" } };
+  assert.equal(
+    moveAfter(
+      [
+        [0, [host()]],
+        [BAKE_MS, [host()]],
+      ],
+      { state },
+    )?.kind,
+    "wait",
+  );
+  assert.equal(
+    moveAfter([[0, [host({ outcome: "refused", now: refusing("x") })]]], { state })?.kind,
+    "take back",
+  );
+});
+
+test("nextMove() gives the other hosts time to tell of the same trouble, and takes no step meanwhile", () => {
+  const alone = [host({ now: WAITING }), other()];
+  const looks = [
+    [0, [host(), other()]],
+    [BAKE_MS - 1, alone],
+    [BAKE_MS + 10_000, alone],
+  ] as const;
+  assert.equal(moveAfter([...looks, [BAKE_MS + 20_000, alone]])?.kind, "take back");
+  assert.equal(
+    moveAfter([...looks, [BAKE_MS + 20_000, [host({ now: WAITING }), other({ now: WAITING })]]])?.kind,
+    "step",
+  );
+});
+
+test("nextMove() takes no fleet for dead while it may come back to a store that was away", () => {
+  const more = { timers: { outageAtMs: 0 } };
+  const looks = [
+    [0, [host(GONE)]],
+    [RETURN_MS - 1, [host(GONE)]],
+  ] as const;
+  assert.partialDeepStrictEqual(moveAfter([...looks, [RETURN_MS, [host()]]], more), { leftMs: BAKE_MS });
+  assert.equal(
+    moveAfter([...looks, [RETURN_MS, [host(GONE)]], [RETURN_MS + 20_000, [host(GONE)]]], more)?.kind,
+    "take back",
+  );
+});

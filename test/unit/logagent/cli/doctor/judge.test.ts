@@ -1,0 +1,210 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
+import { letReadFile } from "../../../../../logagent/cli/doctor/checks/access.ts";
+import { type AgentFacts, judgeAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
+import { connectionMend } from "../../../../../logagent/cli/doctor/checks/connections.ts";
+import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/checks/finding.ts";
+import { judgeIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
+import { judgeSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
+import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
+import type { Subject } from "../../../../../logagent/cli/doctor/checks/subject.ts";
+import { judgeCertificates, judgeClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
+import { judgeTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
+import { command } from "../../../../../logagent/cli/doctor/checks/words.ts";
+import { unitIn } from "../../../../../logagent/cli/doctor/facts/unit.ts";
+import { statusOf } from "../../../ctl/fleet-keys.ts";
+
+const DAY_MS = 86_400_000;
+const SUBJECT: Subject = {
+  configFile: "/etc/logagent/agent.yaml",
+  origin: "option",
+  user: "logagent",
+  account: { uid: 999, gid: 999, groups: [999], capabilities: [] },
+  groupNames: ["logagent"],
+  running: undefined,
+  isUnseen: false,
+  unit: undefined,
+  descriptorsMax: 1024,
+  variables: {},
+  variablesFrom: "this shell",
+  hasRights: true,
+  hasMounts: false,
+  programs: ["apt-get"],
+};
+
+const statuses = (findings: readonly Finding[]) => findings.map(({ status }) => status).join();
+
+const FACTS: AgentFacts = {
+  unreadableVariableFiles: [],
+  ignoredVariables: [],
+  maskedUnit: undefined,
+  askedUser: undefined,
+  isConfigNewer: false,
+  isConfigUsable: true,
+  words: [],
+};
+const unitThatIs = (fileState: string) =>
+  unitIn(`Id=logagent.service\nLoadState=loaded\nActiveState=inactive\nUnitFileState=${fileState}`);
+
+test("judgeAgent() fails a unit that is masked, or enabled and not started", () => {
+  const of = (fileState: string) => judgeAgent({ ...SUBJECT, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
+  assert.deepEqual([of("disabled"), of("enabled")], ["warning", "failed"]);
+  const [masked] = judgeAgent(SUBJECT, { ...FACTS, maskedUnit: "logagent.service" });
+  assert.equal(masked?.status, "failed");
+  assert.equal(masked.commands?.[0], "systemctl unmask logagent.service");
+});
+
+test("judgeAgent() does not have root run the agent of another user", () => {
+  const of = (user: string) => judgeAgent({ ...SUBJECT, user }, FACTS)[0]?.commands?.join() ?? "";
+  assert.match(of("logagent"), /^runuser -u logagent -- logagent run /);
+  assert.match(of("999"), /^setpriv --reuid=999 .* logagent run /);
+});
+
+test("judgeAgent() offers no restart into a config that cannot be loaded", () => {
+  const running = {
+    pid: 7,
+    ownPid: 7,
+    account: SUBJECT.account,
+    isStopped: false,
+    descriptorsMax: 1024,
+    descriptors: 20,
+    variables: {},
+    sockets: [],
+  };
+  const subject = { ...SUBJECT, running, unit: unitThatIs("enabled") };
+  const of = (isConfigUsable: boolean) =>
+    judgeAgent(subject, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
+      ({ commands = [] }) => commands,
+    );
+  assert.deepEqual([of(true), of(false)], [["systemctl restart logagent.service"], []]);
+});
+
+test("connectionMend() names the place where the address is set", () => {
+  const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
+  assert.match(
+    connectionMend({ code: "ECONNREFUSED" }, peer, SUBJECT).advice ?? "",
+    /sink.brokers in \/etc\/logagent\/agent.yaml/,
+  );
+  const byVariable = {
+    ...SUBJECT,
+    variables: { LOGAGENT_SINK_BROKERS: "127.0.0.1:9092" },
+    variablesFrom: "/etc/a.env",
+  };
+  assert.match(
+    connectionMend({ code: "ECONNRESET" }, peer, byVariable).commands?.join() ?? "",
+    /\/etc\/a.env$/,
+  );
+});
+
+test("command() keeps each word one word, and one line", () => {
+  assert.equal(
+    command("ls", "/var/log/a.log", "", "a b", "$(id)'", "~", "a\n\x1b'\\"),
+    String.raw`ls /var/log/a.log '' 'a b' '$(id)'\''' '~' $'a\x0a\x1b\'\\'`,
+  );
+});
+
+test("letReadFile() offers a group only if it is one for logs, and installs setfacl where it lacks", () => {
+  const obstacle = { wanted: "/var/log/a/b/c.log", path: "/var/log/a", owner: "root", mode: 0o750 };
+  assert.deepEqual(letReadFile(SUBJECT, { ...obstacle, group: "adm" }).commands, [
+    "usermod -aG adm logagent",
+  ]);
+  assert.deepEqual(letReadFile(SUBJECT, { ...obstacle, group: "docker" }).commands, [
+    "apt-get install -y acl",
+    "setfacl -m u:logagent:x /var/log/a /var/log/a/b",
+    "setfacl -m u:logagent:r /var/log/a/b/c.log",
+  ]);
+});
+
+test("judgeClock() blames the clock only for what a slow answer cannot explain", () => {
+  const of = (ms: number, errorMs: number) =>
+    statuses(judgeClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, SUBJECT));
+  assert.equal(of(9_000, 4_500), "ok,ok");
+  assert.equal(of(-9_000, 500), "ok,warning");
+  assert.equal(of(4_000_000, 500), "ok,failed");
+  assert.equal(
+    statuses(judgeClock({ isSynchronized: "no libc", skew: "no answer" }, SUBJECT)),
+    "skipped,skipped",
+  );
+});
+
+test("judgeCertificates() warns a month ahead, and later for one that lasts only days", () => {
+  const of = (fromDay: number, toDay: number) =>
+    statuses(
+      judgeCertificates(
+        [{ where: "a", name: "b", shownBy: "c", fromMs: fromDay * DAY_MS, toMs: toDay * DAY_MS }],
+        0,
+      ),
+    );
+  assert.deepEqual(
+    [of(-300, 31), of(-300, 29), of(-1, 1), of(-6, 1), of(-9, -1), of(1, 9)],
+    ["ok", "warning", "ok", "warning", "failed", "failed"],
+  );
+});
+
+test("judgeTopic() does not pass a right that the broker has not told", () => {
+  const partitions = [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 } as const];
+  const topic = {
+    name: "app",
+    hasLinesWithoutKey: true,
+    error: undefined,
+    partitions,
+    mayWrite: undefined,
+    settings: {},
+  };
+  const findings = judgeTopic(topic, { sink: agentConfigSchema.parse({}).sink, principal: "User:a" });
+  assert.equal(statuses(findings), "ok,skipped");
+  assert.doesNotMatch(findings[0]?.text ?? "", /written/);
+});
+
+test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
+  const of = (host: string, other: string) => {
+    const address = { protocol: "tcp", host, port: 5514 } as const;
+    const facts = {
+      path: "syslog",
+      address,
+      isOwnAddress: true,
+      unprivilegedFrom: 1024,
+      listeners: [{ host: other, inode: 1 }],
+    };
+    return statuses(judgeSyslog(facts, { subject: SUBJECT, hasCertificate: false }));
+  };
+  assert.deepEqual(
+    [of("127.0.0.1", "127.0.0.2"), of("::1", "0.0.0.0"), of("127.0.0.1", "0.0.0.0"), of("127.0.0.1", "::")],
+    ["ok", "ok", "failed", "failed"],
+  );
+});
+
+test("reportText() orders the checks, folds many of a kind, and lets no text steer the terminal", () => {
+  const many = Array.from({ length: 11 }, (_, number) => ok(`topic ${number}`));
+  const results = [
+    { check: "topics", findings: many },
+    { check: "sources", findings: [failed("a\nok \x1b[2J", { advice: "Look\nrm x", commands: ["ls"] })] },
+  ] as const;
+  assert.deepEqual(reportText(results, (_, label) => label).split("\n"), [
+    String.raw`FAIL  sources       a\u000aok \u001b[2J`,
+    String.raw`        # Look\u000arm x`,
+    "        ls",
+    ...many.slice(0, 10).map(({ text }) => `ok    topics        ${text}`),
+    "ok    topics        and 1 more; --json names them",
+    "",
+  ]);
+  assert.partialDeepStrictEqual(JSON.parse(reportJson(results)), {
+    version: 1,
+    ok: false,
+    counts: { ok: 11, failed: 1 },
+  });
+});
+
+test("judgeIdentity() advises another identity only when the holder of the key has shown life", () => {
+  const context = { store: agentConfigSchema.parse({}).store, subject: SUBJECT };
+  const adviceAt = (flag: string) => {
+    const claimants = [
+      { status: statusOf(), hasOurLease: false },
+      { status: statusOf({ flags: [flag] }), hasOurLease: true },
+    ];
+    return judgeIdentity({ ip: "a", hostname: "web-1", doubts: [], claimants }, context)[0]?.advice ?? "";
+  };
+  assert.match(adviceAt("identity-awaited"), /^Keep the identity/);
+  assert.match(adviceAt("identity-conflict"), /another ip:/);
+});

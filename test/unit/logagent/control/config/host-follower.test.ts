@@ -1,0 +1,177 @@
+import assert from "node:assert/strict";
+import { EventEmitter, on } from "node:events";
+import { suite, test } from "node:test";
+import { seededRandom } from "../../../../../base/random.ts";
+import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
+import { placeOf } from "../../../../../conf/fleet/staging.ts";
+import { HostFollower, type HostRead } from "../../../../../logagent/control/config/host-follower.ts";
+import { LastGoodWriter } from "../../../../../logagent/control/config/last-good-writer.ts";
+import type { TxnResult } from "../../../../../store/client/results.ts";
+import type { KeyValue, WatchEvent, WatchItem, WatchOptions } from "../../../../../store/client/types.ts";
+import { recordedLog } from "../../../../support/recorded-log.ts";
+import { SettlingClock } from "../../../../support/settling-clock.ts";
+
+const HOST = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
+const LIST = groupListKey("/logagent", "all");
+const SWITCH = switchKey("/logagent");
+const PLACE = placeOf(HOST, { id: "r1" });
+const SHORT_OF_HOST = JSON.stringify({ id: "r1", percent: PLACE / 2 });
+const ALL_HOSTS = JSON.stringify({ id: "r1", percent: 100 });
+
+/** A change is in the keys at once. Its event comes when the test tells it. */
+class LateStore {
+  readonly clock = new SettlingClock();
+  readMs = 0;
+  transactions = 0;
+  readonly #keys = new Map<string, KeyValue>();
+  readonly #stream = new EventEmitter();
+  #revision = 1;
+
+  /** Without a value the key is deleted. */
+  change(key: string, value?: string): WatchEvent {
+    this.#revision += 1;
+    const revisions = { createRevision: 1, modRevision: this.#revision, version: 1 };
+    const kv = { key: Buffer.from(key), value: Buffer.from(value ?? ""), lease: 1n, ...revisions };
+    if (value === undefined) this.#keys.delete(key);
+    else this.#keys.set(key, kv);
+    return { type: value === undefined ? "delete" : "put", kv, prevKv: undefined };
+  }
+
+  async tell(event: WatchEvent, mark: { readonly isComplete?: true } = {}): Promise<void> {
+    this.#stream.emit("event", event, mark);
+    await this.clock.advance(0);
+  }
+
+  async txn(): Promise<TxnResult> {
+    this.transactions += 1;
+    this.clock.jump(this.readMs);
+    const [header, kvs] = [this.#header, [...this.#keys.values()]];
+    return { header, succeeded: true, responses: [{ kind: "range", header, kvs, more: false, count: 0 }] };
+  }
+
+  async *watch({ signal }: WatchOptions): AsyncIterable<WatchItem> {
+    yield { kind: "created", revision: this.#revision, header: this.#header };
+    for await (const [event, mark] of on(this.#stream, "event", { signal }))
+      yield { kind: "events", revision: this.#revision, header: this.#header, events: [event], ...mark };
+  }
+
+  get #header() {
+    return { clusterId: 1n, memberId: 1n, revision: this.#revision, raftTerm: 1 };
+  }
+}
+
+/** `reads`: those after the first. */
+async function withFollower(
+  act: (store: LateStore, reads: readonly HostRead[], wishes: readonly unknown[]) => Promise<void>,
+) {
+  const wishes: unknown[] = [];
+  const store = new LateStore();
+  const reads: HostRead[] = [];
+  const follower = new HostFollower({
+    store,
+    host: HOST,
+    onRead: async (read) => void (read.isFirst || reads.push(read)),
+    onWish: (everyMs) => void wishes.push(everyMs),
+    onFailure: assert.ifError,
+    clock: store.clock,
+    random: seededRandom(1),
+  });
+  const stop = new AbortController();
+  const running = follower.run(stop.signal);
+  try {
+    await store.clock.advance(0);
+    await act(store, reads, wishes);
+  } finally {
+    stop.abort(new Error("the test is over"));
+    await running;
+  }
+}
+
+suite("HostFollower", () => {
+  test("tells of a console's wish without a read, and passes over an event that a read has overtaken", () =>
+    withFollower(async (store, reads, wishes) => {
+      const key = figuresKey("/logagent");
+      await store.tell(store.change(key, '{"everyMs":1}'));
+      await store.tell(store.change(key));
+      assert.deepEqual([wishes, reads.length, store.transactions], [[undefined, 10_000, undefined], 0, 1]);
+
+      const late = store.change(key);
+      store.change(key, '{"everyMs":30000}');
+      await store.tell(store.change(LIST, "[]"));
+      await store.tell(late);
+      assert.deepEqual(wishes.slice(3), [30_000]);
+    }));
+
+  test("asks for nothing when the stream has told all, and knows the events that it had passed over", () =>
+    withFollower(async (store, reads) => {
+      await store.tell(store.change(stagedKey(LIST), "{}"));
+      await store.tell(store.change(SWITCH, ALL_HOSTS), { isComplete: true });
+      await store.tell(store.change(SWITCH), { isComplete: true });
+      assert.deepEqual(
+        reads.map(({ keys }) => [...keys.keys()]),
+        [[stagedKey(LIST), SWITCH], [stagedKey(LIST)]],
+      );
+      assert.equal(store.transactions, 1);
+    }));
+
+  test("reads nothing of a rollout until the switch reaches its host, and reads again when the switch goes", () =>
+    withFollower(async (store, reads) => {
+      await store.tell(store.change(stagedKey(LIST), "{}"));
+      await store.tell(store.change(SWITCH, SHORT_OF_HOST));
+      assert.equal(reads.length, 0);
+      await store.tell(store.change(SWITCH, ALL_HOSTS));
+      assert.equal(reads.length, 1);
+      await store.tell(store.change(SWITCH));
+      assert.deepEqual([...(reads[1]?.keys.keys() ?? [])], [stagedKey(LIST)]);
+    }));
+
+  test("reads when a switch no longer reaches its host", () =>
+    withFollower(async (store, reads) => {
+      await store.tell(store.change(stagedKey(LIST), "{}"));
+      await store.tell(store.change(SWITCH, ALL_HOSTS));
+      await store.tell(store.change(SWITCH, SHORT_OF_HOST));
+      assert.equal(reads.length, 2);
+    }));
+
+  test("reads when the event of a staged key comes after that of the switch", () =>
+    withFollower(async (store, reads) => {
+      const staged = store.change(stagedKey(HOST.keys.list), "{}");
+      await store.tell(store.change(SWITCH, ALL_HOSTS));
+      assert.equal(reads.length, 0);
+      await store.tell(staged);
+      assert.equal(reads[0]?.keys.size, 2);
+    }));
+
+  test("yields after a slow read of a group's key, within a limit, and never for a key of its own", () =>
+    withFollower(async (store, reads) => {
+      const yieldMs = async (key: string, readMs: number) => {
+        store.readMs = readMs;
+        await store.tell(store.change(key, "[]"));
+        return reads.at(-1)?.yieldMs ?? Number.NaN;
+      };
+      assert.equal(await yieldMs(HOST.keys.list, 100), 0);
+      assert.equal(await yieldMs(LIST, 0), 0);
+      const [slow, slowest] = [await yieldMs(LIST, 100), await yieldMs(LIST, 60_000)];
+      assert.ok(slow >= 200 && slow <= 400 && slowest >= 1_500 && slowest <= 3_000, `${slow}, ${slowest}`);
+    }));
+});
+
+test("LastGoodWriter.save() writes after its delay, or at the close", async () => {
+  const clock = new SettlingClock();
+  const written: number[] = [];
+  const writer = new LastGoodWriter({
+    file: { write: async ({ revision }) => void written.push(revision) },
+    onFailure: assert.fail,
+    clock,
+    logger: recordedLog().log,
+  });
+  writer.save({ key: LIST, revision: 2, value: "[]" }, 1_000);
+  await clock.advance(999);
+  writer.save({ key: LIST, revision: 3, value: "[]" }, 1_000);
+  await clock.advance(1);
+  writer.save({ key: LIST, revision: 4, value: "[]" }, 1_000);
+  await clock.advance(0);
+  assert.deepEqual(written, [3]);
+  await writer.close();
+  assert.deepEqual(written, [3, 4]);
+});

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withAbsolutePaths } from "../../../../../conf/agent-paths.ts";
+import { parseAgentConfig } from "../../../../../conf/load.ts";
+
+const parse = (sink: object) =>
+  parseAgentConfig({ path: "/etc/agent.yaml", text: JSON.stringify({ sink }) }, {}).config;
+
+test("a relative tokenFile counts from the folder of the config", () => {
+  const config = withAbsolutePaths(
+    parse({ sasl: { mechanism: "oauthbearer", tokenFile: "token" } }),
+    "/etc/agent.yaml",
+  );
+  assert.equal(config.sink.sasl.tokenFile, "/etc/token");
+});
+
+test("settings that would be ignored are refused", () => {
+  assert.throws(() => parse({ type: "kafkajs", clusterId: "abc" }), /can't check it/);
+  assert.throws(() => parse({ clusterId: "none" }), /auto, any, or the id/);
+  assert.throws(() => parse({ sasl: { tokenFile: "/token" } }), /oauthbearer/);
+  assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /either tokenFile or tokenUrl/);
+});

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { hostKeys, seenKey } from "../../../../../conf/fleet/keys.ts";
+import { lostKeys } from "../../../../../logagent/control/config/key-history.ts";
+import type { RangeOptions } from "../../../../../store/client/operations.ts";
+import { History } from "../../../../simulation/fleet/store/history.ts";
+
+const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [] };
+const KEPT = { key: host.keys.list, revision: 70, value: '[{"path":"/a","topic":"t"}]', isStaged: false };
+
+/** For an agent that has read no key at that revision, and now asks this store. */
+function lostIn(history: History, revision: number): ReturnType<typeof lostKeys> {
+  const store = {
+    get: async (key: string | Uint8Array, options: RangeOptions) => {
+      const { header, kvs } = history.range(key, options);
+      return { header, kv: kvs[0] };
+    },
+    txn: () => assert.fail("it only reads"),
+  };
+  const read = { revision, keys: new Map(), deleted: new Set<string>(), isFirst: true, yieldMs: 0 };
+  const { signal } = new AbortController();
+  return lostKeys(store, { host, kept: [KEPT], read: { ...read, covers: () => true } }, { signal });
+}
+
+suite("lostKeys()", () => {
+  test("takes no key for deleted that was put, and marked by another host, after the read", async () => {
+    const history = new History();
+    history.put(KEPT.key, KEPT.value);
+    history.put(seenKey(KEPT.key), "");
+    assert.deepEqual(await lostIn(history, 1), [KEPT]);
+    history.delete(KEPT.key);
+    assert.deepEqual(await lostIn(history, history.header.revision), []);
+  });
+
+  test("takes no key for lost on the word of a store that has replaced the one of the read", async () => {
+    await assert.rejects(lostIn(new History(), 90), { code: "FutureRev" });
+  });
+
+  test("takes no key for deleted that a restore has brought back since the read", async () => {
+    const restored = new History();
+    restored.put(KEPT.key, KEPT.value);
+    restored.put(seenKey(KEPT.key), "");
+    await assert.rejects(lostIn(restored, restored.header.revision), { code: "ECHANGED" });
+  });
+});

@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { suite, test } from "node:test";
+import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { hostLists } from "../../../../../conf/fleet/host-lists.ts";
+import { hostKeys } from "../../../../../conf/fleet/keys.ts";
+import { parseLists } from "../../../../../conf/parse-collect-config.ts";
+import { keptSources, lastGoodFile, lastGoodOf } from "../../../../../logagent/control/config/last-good.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
+
+suite("lastGoodFile()", () => {
+  const file = path.join(temporaryFolder("last-good"), "last-good.json");
+  const lastGood = lastGoodFile(nodeDisk, file);
+
+  test("has nothing at first", async () => assert.equal(await lastGood.read(), undefined));
+
+  test("read() gives what write() was given", async () => {
+    for (const value of ["[]", '[{"path":"/ä","topic":"t"}]']) {
+      await lastGood.write({ key: "/k", revision: 12, value });
+      assert.deepEqual(await lastGood.read(), { key: "/k", revision: 12, value });
+    }
+  });
+
+  for (const [what, content, reason, code] of [
+    ["of a newer version", '{"version":2}', "format version 2, expected 1 or less", "EVERSION"],
+    ["that is cut short", '{"version":1,"key"', "Expected ':' after property name", "EDAMAGED"],
+    ["with other fields", '{"version":1}', "", "EDAMAGED"],
+    ["without a version", "[]", "format version undefined, expected 1", "EDAMAGED"],
+  ] as const) {
+    test(`read() refuses a file ${what}`, async () => {
+      await writeFile(file, content);
+      await assert.rejects(lastGood.read(), (error: Error & { code?: string }) => {
+        assert.equal(error.code, code);
+        assert.ok(error.message.startsWith(`Cannot use ${file}: ${reason}`), error.message);
+        return true;
+      });
+    });
+  }
+});
+
+suite("lastGoodOf()", () => {
+  const keys = hostKeys("/p", "a");
+  const keptOf = (value: string) => {
+    const stored = new Map([[keys.list, { value: Buffer.from(value), modRevision: 3 }]]);
+    const lists = hostLists({ ip: "a", keys, groups: [] }, stored);
+    return lastGoodOf({ key: keys.list, revision: 3 }, lists, parseLists(lists.lists).merged);
+  };
+
+  test("keeps an own list alone as the store gave it", () => {
+    const value = '[ {"path": "/a", "topic": "t"} ]';
+    assert.deepEqual(keptOf(value), { key: keys.list, revision: 3, value });
+  });
+
+  test("has entries for the journal and for syslog only where an older agent does not look", () => {
+    const files = '[{"path":"/a","topic":"t"}]';
+    const value = `[{"journal":{},"topic":"j"},${files.slice(1, -1)},{"syslog":{"listen":"udp://[::]:514"},"off":true}]`;
+    const kept = keptOf(value);
+    assert.deepEqual([kept.value, kept.sources?.[0]?.value], [files, files]);
+    assert.deepEqual(keptSources(kept), [{ key: keys.list, revision: 3, value, isStaged: false }]);
+  });
+
+  test("has no `off` in the list that an older agent reads", () => {
+    for (const value of [
+      '[{"path":"/a","topic":"t","off":false}]',
+      '[{"path":"/a","topic":"t"},{"path":"/b","off":true}]',
+    ]) {
+      assert.equal(keptOf(value).value, '[{"path":"/a","topic":"t"}]');
+      assert.deepEqual(keptOf(value).sources, [{ key: keys.list, revision: 3, value, isStaged: false }]);
+    }
+  });
+});

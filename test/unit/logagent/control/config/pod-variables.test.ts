@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { checkConfig } from "../../../../../ctl/lists/check-config.ts";
+import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
+import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { textsOfFile } from "../../../../../logagent/pipeline/rules/file-texts.ts";
+import { keyOfAll, recordKeys } from "../../../../../logagent/pipeline/rules/record-key.ts";
+import { alive, planOf } from "../../../ctl/plan/planned-fleet.ts";
+import { ownList } from "./own-list.ts";
+
+const AGENT = { allow: ["/**"], ip: "node-1", variables: {} };
+const PODS = "/var/log/pods/*/*/*.log";
+const LINKS = "/var/log/containers/*.log";
+const FILE = "/var/log/pods/shop_web-7d9f-x2_5b1c0c52-8f0e-4c57-9d1b-3f6f0a7c2e11/nginx/0.log";
+const ID = "0123456789abcdef".repeat(4);
+const ALL = { format: "json", fields: { all: "#namespace #pod #container" } };
+
+/** `#pod` is a variable here: a dollar and a brace in plain text are taken for a slip. */
+const v = (text: string) => text.replaceAll(/#(\w+)/g, (_, name: string) => `$\{${name}}`);
+const listOf = (entry: object) => Buffer.from(v(JSON.stringify([{ path: PODS, topic: "t", ...entry }])));
+
+function read(entry: object, variables: Record<string, string> = {}) {
+  const { entries, warnings } = readLists(ownList(listOf(entry)), { ...AGENT, variables }, AGENT);
+  return { entry: entries[0] ?? assert.fail(), warnings };
+}
+
+function textsOf(entry: object, file: string, variables: Record<string, string> = {}) {
+  const found = textsOfFile(read(entry, variables).entry, file);
+  return "texts" in found ? { topic: found.texts.topic, ...found.texts.fields } : found;
+}
+
+test("the variable hostname is the agent's machineName, if it has one", () => {
+  const config = { ...AGENT, machineName: "node-7" };
+  assert.equal(readLists(ownList(listOf({ topic: "#hostname" })), config, AGENT).entries[0]?.topic, "node-7");
+});
+
+suite("the variables of a pod", () => {
+  test("stand in topic, key and fields, in any letter case", () => {
+    const written = { topic: "logs-#Namespace", key: "#ip/#POD", ...ALL };
+    assert.deepEqual(textsOf(written, FILE), { topic: "logs-shop", all: "shop web-7d9f-x2 nginx" });
+    const { entry, warnings } = read(written);
+    assert.equal(String(keyOfAll(recordKeys(entry), { path: FILE, fields: {} }).keys), "node-1/web-7d9f-x2");
+    assert.deepEqual(warnings, []);
+  });
+
+  test("are found in each name that the kubelet gives", () => {
+    const long = "p".repeat(200);
+    const cases = [
+      [PODS, `${FILE}.20300102-030405`, "shop web-7d9f-x2 nginx"],
+      [PODS, `${FILE}.20300102-030405.gz`, "shop web-7d9f-x2 nginx"],
+      [
+        PODS,
+        `/var/log/pods/kube-system_etcd-a.b.c_${ID.slice(32)}/etcd/104.log`,
+        "kube-system etcd-a.b.c etcd",
+      ],
+      [`/host${PODS}`, `/host${FILE}`, "shop web-7d9f-x2 nginx"],
+      [LINKS, `/var/log/containers/web-0_shop_side-car-2-${ID}.log`, "shop web-0 side-car-2"],
+      [LINKS, `/var/log/containers/${`${long}_shop_app-${ID}`.slice(0, 251)}.log`, `shop ${long} app`],
+    ] as const;
+    for (const [path, file, all] of cases)
+      assert.deepEqual(textsOf({ path, ...ALL }, file), { topic: "t", all }, file);
+  });
+
+  test("hold a stray file back only if its topic needs them", () => {
+    const stray = "/var/log/pods/notes/old/a.log";
+    assert.deepEqual(textsOf(ALL, stray), { topic: "t", all: v(ALL.fields.all) });
+    assert.deepEqual(textsOf({ topic: "#namespace" }, stray), {
+      problem: "its topic needs the names of a pod, and its path is not that of a pod's log",
+    });
+  });
+
+  test("give way to a variable of the agent with the same name", () => {
+    assert.deepEqual(textsOf(ALL, FILE, { Namespace: "prod" }), {
+      topic: "t",
+      all: "prod web-7d9f-x2 nginx",
+    });
+    assert.equal(read({ topic: "#pod" }, { pod: "eu1" }).entry.pathPattern, undefined);
+  });
+
+  test("leave an entry alone that has a pathPattern, or other files, or does not name them", () => {
+    const own = { ...ALL, pathPattern: "/pods/[^_]+_(?P<pod>[a-z]+)" };
+    assert.deepEqual(textsOf(own, FILE), { topic: "t", all: v("#namespace web #container") });
+    const other = read({ ...ALL, path: "/var/log/**" });
+    assert.deepEqual(textsOfFile(other.entry, FILE), { texts: other.entry });
+    assert.equal(other.entry.fields.all, v(ALL.fields.all));
+    assert.match(other.warnings.join(), /for a path in \/var\/log\/pods\/ or .* stays as it is written/);
+    assert.equal(read({ key: "field:#pod" }).entry.pathPattern, undefined);
+  });
+
+  test("leave unknown variables and escaped ones in fields as they were", () => {
+    const fields = { a: "#pod #other $#pod" };
+    assert.deepEqual(textsOf({ format: "json", fields }, FILE), {
+      topic: "t",
+      a: v("web-7d9f-x2 #other #pod"),
+    });
+  });
+
+  test("are refused in a path, and in the topic of other files", () => {
+    assert.throws(
+      () => read({ path: "/var/log/pods/#namespace/*" }),
+      /field "path" has the unknown variable/,
+    );
+    assert.throws(
+      () => read({ path: "/var/log/a", topic: "#pod" }),
+      /field "topic" has the unknown variable/,
+    );
+  });
+
+  test("pass logctl's check for this agent, and not for an older one", () => {
+    const older = { allow: AGENT.allow, variables: { hostname: "a", ip: "a" } };
+    for (const entry of [{ topic: "#pod" }, { key: "#pod" }, ALL]) {
+      assert.deepEqual(checkConfig(listOf(entry), shownRules(listRules(AGENT))), []);
+      assert.throws(() => checkConfig(listOf(entry), older), /the agent is too old to find .*pod/);
+    }
+    const withOwn = { ...older, variables: { ...older.variables, pod: "eu1" } };
+    assert.deepEqual(checkConfig(listOf({ topic: "#pod" }), withOwn), []);
+  });
+
+  test("make a plan name the hosts that are too old", () => {
+    const keys = { ...alive("new", { accepts: shownRules(listRules(AGENT)) }), ...alive("older") };
+    const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
+    const { refusals } = planOf(v(JSON.stringify(file)), keys);
+    assert.equal(refusals.length, 1);
+    assert.match(refusals.join(), /^1 host \(older\) would refuse: .*too old to find/);
+  });
+});

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { STORE_AWAY_AFTER_MS, StoreContact } from "../../../../../logagent/control/config/store-contact.ts";
+import { recordedLog } from "../../../../support/recorded-log.ts";
+import { SettlingClock } from "../../../../support/settling-clock.ts";
+
+function storeContact() {
+  const clock = new SettlingClock();
+  const { log, lines } = recordedLog();
+  let changes = 0;
+  const contact = new StoreContact({ clock, log, onChange: () => void changes++ });
+  return { clock, contact, said: () => lines.map((line) => line.msg), changes: () => changes };
+}
+
+suite("StoreContact", () => {
+  test("says once that the store is away, since the first failure, and once that it is back", async () => {
+    const { clock, contact, said, changes } = storeContact();
+    const sinceMs = clock.wallMs();
+    for (const reason of ["the connection broke", "refused", "refused"]) {
+      contact.failed(reason);
+      await clock.advance(1_000);
+    }
+    assert.equal(contact.away, undefined);
+    await clock.advance(STORE_AWAY_AFTER_MS);
+    assert.deepEqual(contact.away, { sinceMs, reason: "refused" });
+    for (let time = 0; time < 9; time += 1) {
+      contact.failed("still refused");
+      await clock.advance(STORE_AWAY_AFTER_MS);
+    }
+    assert.deepEqual(contact.away, { sinceMs, reason: "still refused" });
+    assert.deepEqual(said(), ["store not reached, trying again"]);
+    contact.answered();
+    contact.answered();
+    assert.equal(contact.away, undefined);
+    assert.deepEqual(said(), ["store not reached, trying again", "store reached again"]);
+    assert.equal(changes(), 2);
+  });
+
+  test("says nothing of an election, or of the way to the next member", async () => {
+    const { clock, contact, said } = storeContact();
+    for (let time = 0; time < 5; time += 1) {
+      contact.failed("the connection broke");
+      await clock.advance(STORE_AWAY_AFTER_MS - 1);
+      contact.answered();
+      await clock.advance(STORE_AWAY_AFTER_MS);
+    }
+    assert.deepEqual(said(), []);
+  });
+
+  test("says nothing once it is closed", async () => {
+    const { clock, contact, said } = storeContact();
+    contact.failed("refused");
+    contact.close();
+    contact.failed("refused");
+    await clock.advance(STORE_AWAY_AFTER_MS);
+    assert.deepEqual(said(), []);
+  });
+});

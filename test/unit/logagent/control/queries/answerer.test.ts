@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { pino } from "pino";
+import { Answerer, WAITING_MAX } from "../../../../../logagent/control/queries/answerer.ts";
+import type { Transaction } from "../../../../../store/client/operations.ts";
+import type { KeyValue } from "../../../../../store/client/types.ts";
+import { keyValue } from "../../../ctl/fleet-keys.ts";
+
+const folder = "/logagent/a/questions/";
+const question = (revision: number) => keyValue(folder + revision, String(revision), revision);
+const read = (...kvs: KeyValue[]) => new Map(kvs.map((kv) => [kv.key.toString(), kv]));
+
+/** Its store takes no answer. */
+function harness() {
+  const asked: number[] = [];
+  const sent: Transaction[] = [];
+  const closing = new AbortController();
+  const txn = (transaction: Transaction) => {
+    sent.push(transaction);
+    return Promise.reject(new Error("no space"));
+  };
+  const answerOf = async (value: Uint8Array) => `answer ${asked.push(Number(value.toString()))}`;
+  const log = pino({ level: "silent" });
+  return {
+    asked,
+    sent,
+    closing,
+    answerer: new Answerer({ store: { txn }, folder, answerOf, signal: closing.signal, log }),
+  };
+}
+
+suite("Answerer", () => {
+  test("overwrites a question under its lease, and does not try again after a failure", async () => {
+    const { answerer, sent } = harness();
+    const keys = read(question(5), { ...question(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
+    for (let round = 0; round < 2; round++) {
+      answerer.notice(keys);
+      await answerer.settled();
+    }
+    const { key } = question(5);
+    assert.deepEqual(sent, [
+      {
+        compare: [{ key, target: "mod", result: "=", operand: 5 }],
+        success: [{ kind: "put", key, value: "answer 1", ignoreLease: true }],
+      },
+    ]);
+  });
+
+  test("takes one question at a time, and none that has gone meanwhile", async () => {
+    const { answerer, asked } = harness();
+    answerer.notice(read(question(1), question(2), question(3)));
+    answerer.notice(read(question(1), question(3)));
+    assert.deepEqual(asked, [1]);
+    await answerer.settled();
+    assert.deepEqual(asked, [1, 3]);
+  });
+
+  test("keeps the newest of a flood, and stops with its session", async () => {
+    const { answerer, asked, closing } = harness();
+    answerer.notice(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
+    closing.abort();
+    await answerer.settled();
+    assert.deepEqual(asked, [101 - WAITING_MAX]);
+  });
+});

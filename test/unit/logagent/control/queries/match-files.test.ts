@@ -1,0 +1,96 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
+import assert from "node:assert/strict";
+import { linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { suite, test } from "node:test";
+import type { Clock } from "../../../../../base/clock.ts";
+import { type AskedEntry, QUESTION_BYTES_MAX, readAnswer } from "../../../../../conf/fleet/question.ts";
+import { type MatchDeps, matchFiles } from "../../../../../logagent/control/queries/match-files.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
+
+const logs = temporaryFolder("logs");
+const secrets = temporaryFolder("secrets");
+for (const name of ["a.log", "b.log", "c.log", "d.log", "e.txt"])
+  writeFileSync(path.join(logs, name), "12345");
+linkSync(path.join(logs, "a.log"), path.join(logs, "z.log"));
+writeFileSync(path.join(secrets, "key"), "secret");
+symlinkSync(secrets, path.join(logs, "out"));
+
+/** Time is never up. */
+const clock: Clock = {
+  monotonicMs: () => 0,
+  wallMs: () => 0,
+  sleep: (_, options) =>
+    new Promise((resolve) => options?.signal?.addEventListener("abort", () => resolve())),
+};
+const rules = { allow: [`${logs}/**`], variables: new Map([["app", "b"]]) };
+const deps: MatchDeps = { rules, clock, signal: new AbortController().signal };
+
+async function ask(match: readonly AskedEntry[], more: Partial<MatchDeps> = {}) {
+  const text = await matchFiles(Buffer.from(JSON.stringify({ match })), { ...deps, ...more });
+  return readAnswer(Buffer.from(text ?? ""))?.matches;
+}
+
+const nothing = (...notes: string[]) => ({ files: 0, bytes: 0, names: [], notes });
+const inLogs = (...names: string[]) => names.map((name) => path.join(logs, name));
+
+suite("matchFiles()", () => {
+  test("counts each file once, names a few, and knows variables and excludePaths", async () => {
+    const match = [
+      { path: `${logs}/*.log` },
+      { path: `${logs}/[bc].log`, excludePaths: [`${logs}/\${app}.log`] },
+      { path: `${logs}/none.log` },
+    ];
+    assert.deepEqual(await ask(match), [
+      { files: 4, bytes: 20, names: inLogs("a.log", "b.log", "c.log"), notes: [] },
+      { files: 1, bytes: 5, names: inLogs("c.log"), notes: [] },
+      nothing(),
+    ]);
+  });
+
+  test("tells nothing of files outside allow", async () => {
+    const paths = [`${secrets}/*`, `${logs}/../${path.basename(secrets)}/*`, "a.log", `${logs}/out/*`];
+    const refused = nothing("the agent would refuse this entry");
+    assert.deepEqual(await ask(paths.map((one) => ({ path: one }))), [
+      refused,
+      refused,
+      refused,
+      nothing("a link leads out of allow"),
+    ]);
+  });
+
+  test("does not tell whether a file outside allow is there", async () => {
+    const [there, absent] = (await ask([{ path: `${logs}/out/key` }, { path: `${logs}/out/none` }])) ?? [];
+    assert.deepEqual(there, absent);
+    const [some, none] = (await ask([{ path: `${logs}/out/k*` }, { path: `${logs}/out/n*` }])) ?? [];
+    assert.deepEqual(some, none);
+  });
+
+  test("leaves out the agent's own files", async () => {
+    const own = { version: 0, whatIs: () => "this agent's own log" };
+    assert.deepEqual(await ask([{ path: `${logs}/a.log` }], { own }), [
+      nothing("the agent's own files are left out"),
+    ]);
+  });
+
+  test("answers when time is up, and says so", async () => {
+    const late = await ask([{ path: `${logs}/*.log` }], {
+      clock: { ...clock, sleep: async () => undefined },
+    });
+    assert.deepEqual(late, [nothing("the agent has stopped looking, because time was up")]);
+  });
+
+  test("leaves the names out of an answer that would be too large", async () => {
+    const deep = path.join(logs, "deep", "d".repeat(250), "e".repeat(250));
+    mkdirSync(deep, { recursive: true });
+    for (const name of ["1", "2", "3"]) writeFileSync(path.join(deep, name), "");
+    const matches = await ask(Array(50).fill({ path: `${logs}/deep/**` }));
+    assert.deepEqual(matches, Array(50).fill({ ...nothing(), files: 3 }));
+  });
+
+  test("has no answer to what is no question", async () => {
+    const large = JSON.stringify({ match: [{ path: "/".repeat(QUESTION_BYTES_MAX) }] });
+    for (const value of ["", "{", '{"matches":[]}', large])
+      assert.equal(await matchFiles(Buffer.from(value), deps), undefined);
+  });
+});

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { agentStatusSchema, STATUS_BYTES_MAX } from "../../../../../conf/agent-status.ts";
+import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
+import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { APPLIED, agentView } from "./task-status.ts";
+
+suite("shownRules()", () => {
+  test("tells the patterns of allow, and names and values of variables", () => {
+    const variables = new Map([
+      ["ip", "web1"],
+      ["env", "x".repeat(100)],
+    ]);
+    assert.deepEqual(shownRules({ allow: ["/var/log/**"], variables }), {
+      allow: ["/var/log/**"],
+      variables: { ip: "web1", env: "x".repeat(100) },
+    });
+  });
+
+  test("tells the name alone where the value is long, or a secret by its name", () => {
+    const variables = new Map([
+      ["long", "x".repeat(101)],
+      ["db_password", "hunter2"],
+      ["API_TOKEN", "hunter2"],
+    ]);
+    assert.deepEqual(shownRules({ allow: [], variables })?.variables, {
+      long: null,
+      db_password: null,
+      API_TOKEN: null,
+    });
+  });
+
+  test("tells nothing when all of it takes more than 4 KiB", () => {
+    const allowOf = (bytes: number) => ["x".repeat(bytes - '{"allow":[""],"variables":{}}'.length)];
+    assert.notEqual(shownRules({ allow: allowOf(4096), variables: new Map() }), undefined);
+    assert.equal(shownRules({ allow: allowOf(4097), variables: new Map() }), undefined);
+  });
+});
+
+test("encodeStatus() leaves out what lists are held against before the slips of the config", () => {
+  const warnings = Array(5).fill("€".repeat(400));
+  const applied = { revision: 7, entries: 1, origin: "store" as const, warnings };
+  const view = agentView({
+    version: "1".repeat(7_000),
+    config: () => ({ ...APPLIED, applied }),
+    listRules: () => ({ allow: ["x".repeat(4_000)], variables: new Map() }),
+  });
+  const value = encodeStatus(buildStatus(view));
+  assert.ok(value.byteLength <= STATUS_BYTES_MAX, `${value.byteLength} bytes`);
+  const status = agentStatusSchema.parse(JSON.parse(value.toString()));
+  assert.equal(status.accepts, undefined);
+  assert.deepEqual(status.config.warnings, warnings);
+});

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Silence } from "../../../../../logagent/control/status/silence.ts";
+
+/** Seconds from the start. */
+interface Life {
+  readonly ships: (second: number) => boolean;
+  readonly changes: readonly number[];
+}
+
+/** Looks every 5 s for three hours. Returns the seconds at which the flag comes or goes. */
+function turnsOf({ ships, changes }: Life): number[] {
+  const silence = new Silence();
+  const turns: number[] = [];
+  let linesAcked = 0;
+  for (let second = 0; second <= 10_800; second += 5) {
+    if (ships(second)) linesAcked += 1;
+    const digest = String(changes.filter((at) => at <= second).length);
+    if (silence.look({ linesAcked, digest, atMs: second * 1_000 }).length !== turns.length % 2)
+      turns.push(second);
+  }
+  return turns;
+}
+
+const CASES: readonly (readonly [string, Life, readonly number[]])[] = [
+  ["a change that ends all lines", { ships: (at) => at < 600, changes: [600] }, [630, 4_205]],
+  ["old tasks that drain", { ships: (at) => at <= 610, changes: [600] }, [640, 4_215]],
+  ["a change that is taken back", { ships: (at) => at < 600 || at > 700, changes: [600, 700] }, [630, 700]],
+  [
+    "the same bad change twice",
+    { ships: (at) => at < 600 || (at > 700 && at < 800) || at > 900, changes: [600, 700, 800, 900] },
+    [630, 700, 830, 900],
+  ],
+  ["a harmless change", { ships: () => true, changes: [600] }, []],
+  ["a program that stops long after the change", { ships: (at) => at < 700, changes: [600] }, []],
+  ["a program that stopped long before it", { ships: (at) => at < 500, changes: [600] }, []],
+  ["a job that logs every five minutes", { ships: (at) => at % 300 < 20, changes: [20, 320, 1_520] }, []],
+  [
+    "that job, with a bad change",
+    { ships: (at) => at < 1_600 && at % 300 < 20, changes: [1_600] },
+    [2_440, 5_205],
+  ],
+  ["a host that never shipped", { ships: () => false, changes: [10, 600] }, []],
+];
+
+for (const [name, life, expected] of CASES)
+  test(`Silence.look() with ${name}`, () => assert.deepEqual(turnsOf(life), expected));

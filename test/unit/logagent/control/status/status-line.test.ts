@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { problem } from "../../../../../conf/problems.ts";
+import { statusLine } from "../../../../../logagent/control/status/status-line.ts";
+import { waitingTopic } from "../../../../support/waiting-topic.ts";
+import { APPLIED, agentView, taskStatus } from "./task-status.ts";
+
+test("statusLine() sums up the tasks", () => {
+  const tasks = () => [taskStatus({ files: 2, bytesBehind: 30 }), taskStatus({ bytesBehind: 4 })];
+  assert.equal(statusLine(agentView({ tasks })), "10.0.0.1: revision 7, entries 1, files 3, bytes behind 34");
+});
+
+test("statusLine() names a sink that is away, a refused config, and the first problem of a task", () => {
+  const view = agentView({
+    config: () => ({ ...APPLIED, failed: { revision: 8, reason: "no topic" } }),
+    tasks: () => [
+      taskStatus(),
+      taskStatus({
+        problems: ["Cannot open a", "Cannot open b"].map((reason) => problem("unclassified", { reason })),
+      }),
+    ],
+    topic: () => waitingTopic("no broker answers"),
+  });
+  assert.deepEqual(statusLine(view).split("; ").slice(1), [
+    "sink not reachable: no broker answers",
+    "revision 8 was refused: no topic",
+    "Cannot open a",
+  ]);
+});

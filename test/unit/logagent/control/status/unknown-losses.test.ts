@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { copyFileSync, truncateSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+import { agentView } from "./task-status.ts";
+
+test("the counter that alerts counts a truncation without a copy, and no copytruncate rotation", async () => {
+  await using fixture = await SourceFixture.open();
+  fixture.clock.wallOffsetMs = Date.now();
+  const log = fixture.path("app.log");
+  writeFileSync(log, "first\n");
+  const running = fixture.start({ path: log });
+  const metrics = createMetrics(
+    agentView({ tasks: () => [tailStatus("running", running.context, running.source)] }),
+  );
+  const counters = async () => {
+    await fixture.run(running, 15_000);
+    const text = await metrics.text();
+    const names = ["logagent_losses_of_unknown_extent_total", "logagent_host_unknown_loss_records_total"];
+    return names.map((name) => Number(new RegExp(`^${name}\\S* (\\d+)$`, "m").exec(text)?.[1]));
+  };
+  assert.deepEqual(await counters(), [0, 0]);
+
+  copyFileSync(log, `${log}.1`);
+  truncateSync(log);
+  writeFileSync(log, "second\n");
+  assert.deepEqual(await counters(), [1, 0]);
+
+  truncateSync(log);
+  assert.deepEqual(await counters(), [2, 1]);
+});

@@ -1,0 +1,393 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  closeSync,
+  linkSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
+import { HANDOVER_WAIT_MS } from "../../../../../logagent/inputs/file/lanes/lane.ts";
+import { LEFT_MS } from "../../../../../logagent/inputs/file/shared/left-files.ts";
+import type { Running } from "../../../../support/source-fixture.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+/** Applies a config, as the supervisor does: the order first. */
+async function follow(
+  fixture: SourceFixture,
+  entries: readonly { path: string; topic?: string }[],
+): Promise<void> {
+  await followPaths(
+    entries.map(({ path, topic = "t" }) => ({ path, topic })),
+    fixture.deps,
+  );
+}
+
+/** Polls all of them in turn, four times a second. */
+async function run(fixture: SourceFixture, running: readonly Running[], ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 250) {
+    fixture.clock.advance(250);
+    for (const { source } of running) {
+      await source.poll();
+      await source.idle();
+    }
+  }
+}
+
+const lossesOf = (fixture: SourceFixture) => fixture.checkpoints.newestLosses;
+
+suite("A config that changes entries", () => {
+  test("from a pattern to a path: what was rotated and not read is shipped, before its successor", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const glob = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(glob);
+    await fixture.stop(glob);
+    appendFileSync(fixture.path("app.log"), "2\n");
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    writeFileSync(fixture.path("app.log"), "3\n");
+    await follow(fixture, [{ path: fixture.path("app.log") }]);
+    const exact = fixture.start({ path: fixture.path("app.log") });
+    await run(fixture, [exact], 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2", "3"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(exact);
+  });
+
+  test("also with the first config that an agent applies", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const glob = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(glob);
+    await fixture.stop(glob);
+    await fixture.checkpoints.close();
+    appendFileSync(fixture.path("app.log"), "2\n");
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    await fixture.openCheckpoints();
+    await follow(fixture, [{ path: fixture.path("app.log") }]);
+    const exact = fixture.start({ path: fixture.path("app.log") });
+    await run(fixture, [exact], 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+    await fixture.stop(exact);
+  });
+
+  test("while the task of before waits for acknowledgements, its files are neither taken nor said to be gone", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const glob = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(glob);
+    rmSync(fixture.path("app.log"));
+    writeFileSync(fixture.path("app.log"), "2\n");
+    await run(fixture, [glob], 1_000);
+    await follow(fixture, [{ path: fixture.path("app.log") }]);
+    await glob.source.stop();
+    const exact = fixture.start({ path: fixture.path("app.log") });
+    await run(fixture, [exact], 15_000);
+    assert.deepEqual(lossesOf(fixture), []);
+    fixture.sink.ackAll();
+    glob.source.close();
+    await run(fixture, [exact], 15_000);
+    fixture.sink.ackAll();
+    assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(exact);
+  });
+
+  test("while the task of before waits for acknowledgements of a rotated file, what came after it at its path waits, but not for ever", async () => {
+    for (const isGivenBack of [true, false]) {
+      await using fixture = await SourceFixture.open({ autoAck: false });
+      writeFileSync(fixture.path("app.log"), "1\n");
+      const glob = fixture.start({ path: fixture.path("*.log") });
+      await fixture.step(glob);
+      renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+      await run(fixture, [glob], 1_000);
+      await follow(fixture, [{ path: fixture.path("app.log"), topic: "u" }]);
+      await glob.source.stop();
+      appendFileSync(fixture.path("app.log.1"), "2\n");
+      writeFileSync(fixture.path("app.log"), "3\n");
+      const exact = fixture.start({ path: fixture.path("app.log"), topic: "u" });
+      await run(fixture, [exact], HANDOVER_WAIT_MS - 5_000);
+      assert.deepEqual(fixture.sink.lines("u"), []);
+      if (isGivenBack) {
+        fixture.sink.ackAll();
+        glob.source.close();
+      }
+      await run(fixture, [exact], 15_000);
+      fixture.sink.ackAll();
+      await run(fixture, [exact], 15_000);
+      assert.deepEqual(fixture.sink.lines("u"), isGivenBack ? ["2", "3"] : ["3"]);
+      if (!isGivenBack) glob.source.close();
+      await fixture.stop(exact);
+    }
+  });
+
+  test("an overlap whose order changes: rotated files go over before the one at the path", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    const [all, one] = [{ path: fixture.path("*.log") }, { path: fixture.path("app.log") }];
+    await follow(fixture, [all, one]);
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const first = fixture.start(all);
+    await run(fixture, [first], 1_000);
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    writeFileSync(fixture.path("app.log"), "3\n");
+    await run(fixture, [first], 1_000);
+    assert.equal(first.source.openFiles, 2);
+    appendFileSync(fixture.path("app.log.1"), "2\n");
+    await follow(fixture, [one, all]);
+    const second = fixture.start(one);
+    first.context.timing.hurry();
+    await run(fixture, [first, second], 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["1"]);
+    fixture.sink.ackAll();
+    for (let i = 0; i < 10; i++) {
+      await run(fixture, [first, second], 2_000);
+      fixture.sink.ackAll();
+    }
+    assert.deepEqual(fixture.sink.lines(), ["1", "2", "3"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(first);
+    await fixture.stop(second);
+  });
+
+  test("without an entry for its path a file keeps the one it had, which goes on with it when it is back", async () => {
+    await using fixture = await SourceFixture.open();
+    const all = { path: fixture.path("*.log") };
+    writeFileSync(fixture.path("app.log"), "1\n");
+    const before = fixture.start(all);
+    await fixture.step(before);
+    await fixture.stop(before);
+    await follow(fixture, [{ path: fixture.path("other.txt") }]);
+    appendFileSync(fixture.path("app.log"), "2\n");
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    await follow(fixture, [all]);
+    const after = fixture.start(all);
+    await run(fixture, [after], 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+    await fixture.stop(after);
+  });
+
+  test("a file that came to an entry under another name stays with it", async () => {
+    await using fixture = await SourceFixture.open();
+    const [from, to] = [{ path: fixture.path("in-*.log") }, { path: fixture.path("out-*.log") }];
+    await follow(fixture, [to]);
+    fixture.claims.setOrder([from.path, to.path]);
+    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: to.path }), undefined);
+    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: "/removed" }), from.path);
+    assert.equal(fixture.claims.heirOf({ path: fixture.path("in-1.log"), entry: from.path }), undefined);
+    assert.equal(fixture.claims.heirOf({ path: "/nobody's", entry: "/removed" }), undefined);
+  });
+
+  test("a topic that changes: a deleted file that is held is shipped to its end, to the new one", async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("*.log");
+    const before = await holdDeleted(fixture, { path });
+    assert.deepEqual(fixture.sink.lines("t"), ["1"]);
+    await follow(fixture, [{ path, topic: "t2" }]);
+    await fixture.stop(before);
+    const after = fixture.start({ path, topic: "t2" });
+    await run(fixture, [after], 5_000);
+    assert.deepEqual(fixture.sink.lines("t2"), ["2", "3"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(after);
+    assert.equal(openFds(fixture), 0);
+  });
+
+  // Seed 6570 of the model: being shorter than what was shipped it was taken for one that is.
+  test("a topic that changes: a deleted file goes over that was rewritten shorter before", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("app.log"), "1\n2\n3\n");
+    const before = fixture.start({ path: fixture.path("app.log") });
+    await fixture.step(before);
+    writeFileSync(fixture.path("app.log"), "4\n");
+    rmSync(fixture.path("app.log"));
+    await follow(fixture, [{ path: fixture.path("app.log"), topic: "u" }]);
+    await fixture.stop(before);
+    const after = fixture.start({ path: fixture.path("app.log"), topic: "u" });
+    await run(fixture, [after], 5_000);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2", "3", "4"]);
+    await fixture.stop(after);
+  });
+
+  // Seed 907583 of the model: the task that ended saw what there was, and did not say so.
+  test("a topic that changes: what a file with another name had when its task ended is lost when it is rewritten then", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("app.log"), "");
+    const path = fixture.path("*.log");
+    const before = fixture.start({ path });
+    await fixture.step(before);
+    appendFileSync(fixture.path("app.log"), "first");
+    linkSync(fixture.path("app.log"), fixture.path("link.log"));
+    rmSync(fixture.path("app.log"));
+    await follow(fixture, [{ path, topic: "u" }]);
+    await fixture.stop(before);
+    writeFileSync(fixture.path("link.log"), "next\n");
+    const after = fixture.start({ path, topic: "u" });
+    await run(fixture, [after], 5_000);
+    assert.deepEqual(fixture.sink.lines("u"), ["next"]);
+    const lost = lossesOf(fixture).map(({ from, to }) => ({ from, to }));
+    assert.deepEqual(lost.toReversed(), [
+      { from: 0, to: 5 },
+      { from: 5, to: "unknown" },
+    ]);
+    await fixture.stop(after);
+  });
+
+  test("from a pattern to a path: a deleted file that is held goes over, before its successor", async () => {
+    await using fixture = await SourceFixture.open();
+    const before = await holdDeleted(fixture, { path: fixture.path("*.log") });
+    writeFileSync(fixture.path("app.log"), "4\n");
+    fixture.clock.advance(1_000);
+    await before.source.poll();
+    await follow(fixture, [{ path: fixture.path("app.log"), topic: "t2" }]);
+    const after = fixture.start({ path: fixture.path("app.log"), topic: "t2" });
+    await run(fixture, [after], 12_000);
+    await fixture.stop(before);
+    await run(fixture, [after], 12_000);
+    assert.deepEqual(fixture.sink.lines("t2"), ["2", "3", "4"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(after);
+  });
+
+  test("an overlap whose order changes: a deleted file that is held goes over", async () => {
+    await using fixture = await SourceFixture.open();
+    const [all, one] = [{ path: fixture.path("*.log") }, { path: fixture.path("app.log"), topic: "t2" }];
+    const first = await holdDeleted(fixture, all);
+    await follow(fixture, [one, all]);
+    const second = fixture.start(one);
+    fixture.clock.advance(1_000);
+    // Idle it is only when it has noticed.
+    await first.source.poll();
+    await run(fixture, [first, second], 12_000);
+    assert.deepEqual(fixture.sink.lines("t2"), ["2", "3"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(first);
+    await fixture.stop(second);
+  });
+
+  test("an entry that is removed: what was not shipped of a deleted file that it held is said, once nobody has come for it", async () => {
+    await using fixture = await SourceFixture.open();
+    const before = await holdDeleted(fixture, { path: fixture.path("*.log") });
+    await follow(fixture, []);
+    await fixture.stop(before);
+    assert.equal(openFds(fixture), 1);
+    fixture.clock.advance(LEFT_MS - 1);
+    await turns();
+    assert.deepEqual(lossesOf(fixture), []);
+    fixture.clock.advance(1);
+    await turns();
+    const said = lossesOf(fixture).map(({ from, to, reason }) => ({ from, to, reason }));
+    const reason = "deleted, and left by its entry";
+    assert.deepEqual(said.toReversed(), [
+      { from: 2, to: 6, reason },
+      { from: 6, to: "unknown", reason },
+    ]);
+    assert.deepEqual(fixture.checkpoints.lossesWithoutTask, { bytesLost: 4, lossesUnknown: 1 });
+    assert.equal(openFds(fixture), 0);
+    assert.equal(fixture.openFiles.held, 0);
+    for (const { account, seen, offset } of fixture.checkpoints.records()) {
+      assert.equal(account.seen, account.acked + account.lost + (seen - offset));
+    }
+  });
+
+  test("an entry that is back in time goes on with a deleted file that it held", async () => {
+    await using fixture = await SourceFixture.open();
+    const all = { path: fixture.path("*.log"), topic: "t2" };
+    const before = await holdDeleted(fixture, { path: all.path });
+    await follow(fixture, []);
+    await fixture.stop(before);
+    fixture.clock.advance(LEFT_MS - 1_000);
+    await follow(fixture, [all]);
+    const after = fixture.start(all);
+    await run(fixture, [after], LEFT_MS);
+    assert.deepEqual(fixture.sink.lines("t2"), ["2", "3"]);
+    assert.deepEqual(lossesOf(fixture), []);
+    await fixture.stop(after);
+  });
+
+  // Seed 16093 of the model: found first where it had been moved to, it waited for an entry that ships that path.
+  test("LeftFiles.takeFor() gives a file whose paths are nobody's to the entry it had", async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("app.log");
+    const before = await holdDeleted(fixture, { path });
+    const [file] = before.source.files;
+    assert.ok(file !== undefined);
+    const { dev, ino, birthtimeNs } = file.record;
+    const moved = fixture.path("app.log.4");
+    const record = { ...file.record, path: moved };
+    await fixture.stop(before);
+    const { leftFiles } = fixture.deps;
+    assert.ok(leftFiles !== undefined);
+    for (const { fd } of leftFiles.takeFor(path)) {
+      leftFiles.leave({ fd, identity: { dev, ino, birthtimeNs }, record, lanePath: moved });
+    }
+    assert.deepEqual(leftFiles.takeFor(fixture.path("other.log")), []);
+    const taken = leftFiles.takeFor(path);
+    assert.equal(taken.length, 1);
+    for (const { fd } of taken) closeSync(fd);
+  });
+
+  test("LeftFiles.close() reports the loss of a deleted file that the new config excludes", async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("*.log");
+    const before = await holdDeleted(fixture, { path });
+    await followPaths([{ path, topic: "t", excludePaths: [fixture.path("app.log")] }], fixture.deps);
+    await fixture.stop(before);
+    fixture.leftFiles.close();
+    assert.equal(lossesOf(fixture).length, 2);
+    assert.equal(openFds(fixture), 0);
+  });
+
+  test("at the end of the agent a deleted file is left to the next life, and said where no entry is left for it", async () => {
+    for (const isRemoved of [false, true]) {
+      await using fixture = await SourceFixture.open();
+      const all = { path: fixture.path("*.log") };
+      const before = await holdDeleted(fixture, all);
+      await follow(fixture, isRemoved ? [] : [all]);
+      await fixture.stop(before);
+      fixture.leftFiles.close();
+      assert.equal(lossesOf(fixture).length, isRemoved ? 2 : 0);
+      assert.equal(openFds(fixture), 0);
+      const late = fixture.start(all);
+      await run(fixture, [late], 1_000);
+      await fixture.stop(late);
+      assert.equal(openFds(fixture), 0);
+      assert.equal(lossesOf(fixture).length, 2);
+    }
+  });
+});
+
+/** Holds app.log, of which the first of three lines is acknowledged, with its name gone. The topic "t" takes no more. */
+async function holdDeleted(fixture: SourceFixture, entry: { readonly path: string }): Promise<Running> {
+  await follow(fixture, [entry]);
+  const running = fixture.start(entry);
+  writeFileSync(fixture.path("app.log"), "1\n");
+  await fixture.step(running);
+  fixture.sink.closeTopic("t");
+  appendFileSync(fixture.path("app.log"), "2\n3\n");
+  for (let i = 0; i < 8; i++) {
+    if (i === 4) rmSync(fixture.path("app.log"));
+    fixture.clock.advance(250);
+    await running.source.poll();
+  }
+  return running;
+}
+
+/** Of the files under the fixture's folder. */
+function openFds(fixture: SourceFixture): number {
+  return readdirSync("/proc/self/fd").filter((fd) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${fd}`).startsWith(fixture.path(""));
+    } catch {
+      return false;
+    }
+  }).length;
+}
+
+async function turns(): Promise<void> {
+  for (let i = 0; i < 5; i++) await nextTurn();
+}

@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { messagesOf } from "../../../../../conf/problems.ts";
+import { OVERLAPS_LOOKED_AT_MAX } from "../../../../../logagent/inputs/file/matching/overlaps.ts";
+import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+suite("TailSource and FileClaims", () => {
+  test("a file ships once, by the first entry that matches, and the other says so", async () => {
+    await using fixture = await SourceFixture.open();
+    for (const name of ["a", "b", "c"]) writeFileSync(fixture.path(`${name}.log`), `${name}\n`);
+    fixture.claims.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
+    const all = fixture.start({ path: fixture.path("*.log"), topic: "all" });
+    const one = fixture.start({ path: fixture.path("a.log"), topic: "one" });
+    await fixture.step(all);
+    await fixture.step(one);
+    assert.deepEqual(fixture.sink.lines("all"), ["b", "c"]);
+    assert.deepEqual(fixture.sink.lines("one"), ["a"]);
+    assert.deepEqual(messagesOf(all.context.problems.list()), [
+      `Cannot ship ${fixture.path("a.log")}: the entry ${fixture.path("a.log")} comes first and ships it`,
+    ]);
+    assert.deepEqual(one.context.problems.list(), []);
+    await fixture.stop(all);
+    await fixture.stop(one);
+  });
+
+  test("of files that several entries before it ship, path and owner belong together, and only files count", async () => {
+    await using fixture = await SourceFixture.open();
+    for (const name of ["b1", "b2", "c", "own"]) writeFileSync(fixture.path(`${name}.log`), "1\n");
+    symlinkSync("nowhere", fixture.path("a-dangling.log"));
+    symlinkSync("/dev/zero", fixture.path("zero.log"));
+    mkdirSync(fixture.path("folder.log"));
+    const owners = ["a-dangling.log", "b*.log", "c.log", "folder.log", "zero.log"].map(fixture.path, fixture);
+    fixture.claims.setOrder([...owners, fixture.path("*.log")]);
+    const all = fixture.start({ path: fixture.path("*.log") });
+    const said = async () => {
+      await fixture.step(all, 1000);
+      return messagesOf(all.context.problems.list());
+    };
+    assert.deepEqual(await said(), [
+      `Cannot ship ${fixture.path("b1.log")} and 1 more: the entry ${fixture.path("b*.log")} comes first and ships them; ` +
+        "other entries before it ship 1 more",
+    ]);
+    rmSync(fixture.path("b1.log"));
+    rmSync(fixture.path("b2.log"));
+    assert.deepEqual(await said(), [
+      `Cannot ship ${fixture.path("c.log")}: the entry ${fixture.path("c.log")} comes first and ships it`,
+    ]);
+    rmSync(fixture.path("c.log"));
+    assert.deepEqual(await said(), []);
+    await fixture.stop(all);
+  });
+
+  test("looks at a thousand files that entries before it ship, and says that there are others", async () => {
+    await using fixture = await SourceFixture.open();
+    const names = Array.from({ length: OVERLAPS_LOOKED_AT_MAX + 1 }, (_, n) => `n${10_000 + n}.log`);
+    for (const name of names) writeFileSync(fixture.path(name), "");
+    fixture.claims.setOrder([fixture.path("n*.log"), fixture.path("*.log")]);
+    const all = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(all);
+    const [said = ""] = messagesOf(all.context.problems.list());
+    assert.match(
+      said,
+      /^Cannot ship .*\/n1\d+\.log and 999 more: .* \(of the first 1000 paths; there are others\)$/,
+    );
+    await fixture.stop(all);
+  });
+
+  test("says nothing of an entry before it whose name no file has", async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("{a,b}.log");
+    fixture.claims.setOrder([fixture.path("a.log"), path]);
+    const both = fixture.start({ path });
+    await fixture.step(both);
+    assert.deepEqual(both.context.problems.list(), []);
+    await fixture.stop(both);
+  });
+
+  test("when the order changes, the file goes over at its offset, and no line is sent twice", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    writeFileSync(fixture.path("a.log"), "1\n");
+    const all = fixture.start({ path: fixture.path("*.log"), topic: "all" });
+    await fixture.step(all);
+    fixture.claims.setOrder([fixture.path("a.log"), fixture.path("*.log")]);
+    const one = fixture.start({ path: fixture.path("a.log"), topic: "one" });
+    writeFileSync(fixture.path("a.log"), "2\n", { flag: "a" });
+    await fixture.step(one);
+    assert.deepEqual(messagesOf(one.context.problems.list()), [
+      `Cannot ship ${fixture.path("a.log")}: another entry ships the same file under another name`,
+    ]);
+    await fixture.step(all, 1000);
+    fixture.sink.ackAll();
+    await fixture.step(all, 1000);
+    await fixture.step(one, 1000);
+    assert.deepEqual(fixture.sink.lines("all"), ["1"]);
+    assert.deepEqual(fixture.sink.lines("one"), ["2"]);
+    assert.deepEqual(one.context.problems.list(), []);
+    await fixture.stop(all);
+    await fixture.stop(one);
+  });
+
+  test("links to one file ship it once", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), "1\n");
+    linkSync(fixture.path("a.log"), fixture.path("b.log"));
+    symlinkSync(fixture.path("a.log"), fixture.path("c.log"));
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    writeFileSync(fixture.path("b.log"), "2\n", { flag: "a" });
+    await fixture.run(running, 1500);
+    assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
+    assert.equal(running.source.openFiles, 1);
+    await fixture.stop(running);
+  });
+
+  test("FileClaims.take() gives a file that has the inode of one that is gone to whoever found it", () => {
+    const claims = new FileClaims();
+    const [first, second] = [{}, {}];
+    const gone = { dev: 1n, ino: 2n, birthtimeNs: 10n };
+    const next = { ...gone, birthtimeNs: 20n };
+    assert.ok(claims.take(gone, first));
+    assert.ok(!claims.take(gone, second));
+    assert.ok(!claims.isHeldByOther(next, second));
+    assert.ok(claims.take(next, second));
+    claims.release("1:2", first);
+    assert.ok(claims.isHeldByOther(next, first));
+  });
+});

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { appendFileSync, copyFileSync, truncateSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { kernelTick, linesAt, losses, openCase, SETTLED_MS, whileDown } from "./reported-bugs/tail-case.ts";
+
+test("a file that was copied and truncated before any agent saw it ships from its copies, each to where it ends", async () => {
+  await using fixture = await openCase();
+  let running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.run(running, 1000);
+  running = await whileDown(fixture, running, async () => {
+    await kernelTick();
+    writeFileSync(fixture.path("app.log"), "1\n2\n3, cut");
+    await kernelTick();
+    copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    // What comes between the copy and the truncation is in no file any more, and nobody has seen it.
+    appendFileSync(fixture.path("app.log"), " off\n4\n5, ");
+    truncateSync(fixture.path("app.log"), 0);
+    appendFileSync(fixture.path("app.log"), "the end\n6\n");
+  });
+  await fixture.run(running, 4 * SETTLED_MS);
+  assert.deepEqual(linesAt(fixture, "app.log"), ["1", "2", "3, cut", "the end", "6"]);
+  assert.equal(new Set(fixture.sink.arrived.map(({ fileId }) => fileId)).size, 2);
+  assert.deepEqual(losses(fixture), []);
+  await fixture.stop(running);
+});

@@ -1,0 +1,218 @@
+import assert from "node:assert/strict";
+import { appendFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { pino } from "pino";
+import { audit } from "../../../../../logagent/cli/audit/audit.ts";
+import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
+import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
+import { inodesIn } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
+import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+
+const ERROR = 50;
+const LINE = `${"x".repeat(1023)}\n`;
+const FILE_BYTES = 256 * LINE.length;
+
+suite("a deleted file that is held for a destination that is away", () => {
+  test("counts with the disk it takes up, until all of it is acknowledged", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    const running = await shipping(fixture, ["a.log"]);
+    const { blocks } = statSync(fixture.path("a.log"));
+    assert.equal(fixture.deletedFiles.heldBytes, 0);
+    rmSync(fixture.path("a.log"));
+    await fixture.step(running, 1_000);
+    assert.equal(fixture.deletedFiles.heldBytes, blocks * 512);
+    fixture.sink.ack(0, 100);
+    await fixture.step(running, 1_000);
+    assert.equal(fixture.deletedFiles.heldBytes, blocks * 512, "a part frees nothing");
+    fixture.sink.ackAll();
+    await fixture.step(running, 1_000);
+    assert.equal(fixture.deletedFiles.heldBytes, 0);
+    await fixture.stop(running);
+  });
+
+  test("is let go when it is the oldest and there is no more room: what was not delivered is in a loss record", async () => {
+    await using fixture = await SourceFixture.open({ heldDeletedBytesMax: 2.5 * FILE_BYTES });
+    const running = await shipping(fixture, ["a.log", "b.log", "c.log"]);
+    fixture.sink.closeTopic("t");
+    for (const name of ["b.log", "a.log", "c.log"]) {
+      appendFileSync(fixture.path(name), LINE);
+      rmSync(fixture.path(name));
+      fixture.clock.advance(1_000);
+      await running.source.poll();
+    }
+    for (let i = 0; i < 4; i++) {
+      fixture.clock.advance(1_000);
+      await running.source.poll();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    assert.ok(
+      fixture.deletedFiles.heldBytes <= 2.5 * FILE_BYTES,
+      `${fixture.deletedFiles.heldBytes} bytes are held`,
+    );
+    const reason = "deleted, and held for longer than there was room";
+    assert.deepEqual(
+      fixture.checkpoints.newestLosses.map((loss) => [loss.path, loss.from, loss.to, loss.reason]).reverse(),
+      [
+        [fixture.path("b.log"), FILE_BYTES, FILE_BYTES + LINE.length, reason],
+        [fixture.path("b.log"), FILE_BYTES + LINE.length, "unknown", reason],
+      ],
+    );
+    assert.equal(running.context.totals.bytesLost, LINE.length);
+    assert.equal(fixture.logged.filter(({ msg }) => msg === "bytes are lost").length, 1);
+    assert.equal(running.source.openFiles, 2);
+    fixture.sink.openTopic("t");
+    await fixture.run(running, 3_000);
+    await fixture.checkpoints.persisted();
+    const written = await readAccounts(join(fixture.folder, "checkpoints"));
+    const places = await findPlaces(written.checkpoints.records, { list: inodesIn });
+    const { problems, totals } = audit(written, { places, hasAgent: true });
+    assert.deepEqual(
+      [problems, totals.lost, totals.lossesUnknown],
+      [[], LINE.length, 1],
+      "the audit adds up",
+    );
+    const last = (name: string) =>
+      fixture.sink.arrived.filter(({ path }) => path === fixture.path(name)).at(-1)?.offset;
+    assert.deepEqual(
+      [last("a.log"), last("b.log"), last("c.log")],
+      [FILE_BYTES, FILE_BYTES - LINE.length, FILE_BYTES],
+    );
+    await fixture.stop(running);
+  });
+
+  test("keeps what was delivered of it when it is let go: that may still be acknowledged, and the rest is lost once", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false, heldDeletedBytesMax: FILE_BYTES / 2 });
+    const running = await shipping(fixture, ["a.log"]);
+    const { id } = [...running.source.files][0]?.record ?? {};
+    rmSync(fixture.path("a.log"));
+    await fixture.run(running, 2_000);
+    assert.equal(running.source.openFiles, 0);
+    const [record] = [...fixture.checkpoints.records()];
+    assert.equal(record?.id, id, "its record stays for as long as acknowledgements may come");
+    assert.equal(record?.offset, 0);
+    fixture.sink.ackAll();
+    assert.equal(record?.account.acked, FILE_BYTES);
+    assert.equal(record?.account.seen, record?.account.acked);
+    await fixture.step(running, 1_000);
+    assert.deepEqual([...fixture.checkpoints.records()], []);
+    assert.deepEqual(
+      fixture.checkpoints.newestLosses.map(({ to }) => to),
+      ["unknown"],
+    );
+    await fixture.stop(running);
+  });
+
+  test("is let go when the agent stops, which is said once: with number, bytes and the first path", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    const running = await shipping(fixture, ["a.log", "b.log", "c.log"]);
+    // Of the three one is acknowledged, another stays.
+    fixture.sink.ack(0);
+    const done = [...fixture.checkpoints.records()].find(({ offset }) => offset > 0)?.path;
+    const [first = "", last = ""] = ["a.log", "b.log", "c.log"]
+      .map(fixture.path, fixture)
+      .filter((path) => path !== done);
+    appendFileSync(first, LINE);
+    await fixture.step(running, 1_000);
+    for (const path of [done ?? "", first]) rmSync(path);
+    await fixture.step(running, 1_000);
+    fixture.leftFiles.close();
+    await fixture.stop(running);
+    fixture.leftFiles.sayAbandoned();
+    fixture.leftFiles.sayAbandoned();
+    const said = fixture.logged.filter(({ level }) => level >= ERROR);
+    assert.deepEqual(
+      said.map(({ files, bytes, first }) => ({ files, bytes, first })),
+      [{ files: 1, bytes: FILE_BYTES + LINE.length, first }],
+    );
+    assert.match(said[0]?.msg ?? "", /^deleted files are let go unshipped because the agent stops/);
+    await fixture.openCheckpoints();
+    const next = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(next, 1_000);
+    const [loss] = fixture.checkpoints.newestLosses.filter(({ path }) => path === first);
+    assert.equal(loss?.reason, "gone while nobody held it", "the next start enters it");
+    assert.ok(fixture.checkpoints.newestLosses.every(({ path }) => path !== last));
+    await fixture.stop(next);
+  });
+
+  test("is not said to be let go by a stop when all of it is acknowledged, nor when another task goes on with it", async () => {
+    await using fixture = await SourceFixture.open({ autoAck: false });
+    const running = await shipping(fixture, ["a.log", "b.log"]);
+    rmSync(fixture.path("a.log"));
+    await fixture.run(running, 1_000);
+    await fixture.stop(running);
+    const next = fixture.start({ path: fixture.path("*.log"), topic: "u" });
+    await fixture.step(next);
+    fixture.sink.ackAll();
+    fixture.leftFiles.close();
+    await fixture.stop(next);
+    fixture.leftFiles.sayAbandoned();
+    assert.deepEqual(
+      fixture.logged.filter(({ level }) => level >= ERROR),
+      [],
+    );
+  });
+
+  test("lets its successor at the path have its turn when it is let go", async () => {
+    await using fixture = await SourceFixture.open({ heldDeletedBytesMax: FILE_BYTES / 2 });
+    const running = await shipping(fixture, ["a.log"]);
+    fixture.sink.closeTopic("t");
+    appendFileSync(fixture.path("a.log"), LINE);
+    renameSync(fixture.path("a.log"), fixture.path("gone"));
+    writeFileSync(fixture.path("a.log"), "next\n");
+    rmSync(fixture.path("gone"));
+    for (let i = 0; i < 6; i++) {
+      fixture.clock.advance(1_000);
+      await running.source.poll();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    fixture.sink.openTopic("t");
+    await fixture.run(running, 3_000);
+    assert.equal(fixture.sink.lines().at(-1), "next");
+    await fixture.stop(running);
+  });
+});
+
+suite("DeletedFiles", () => {
+  test("warns from 1 GiB, again when it has doubled, and anew after it was much less", () => {
+    const logged: { heldBytes: number; oldest: string }[] = [];
+    const deleted = new DeletedFiles({
+      logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),
+    });
+    const file = { key: "1:1", heldDeletedBytes: 0, record: { path: "/var/log/a" } };
+    const other = { key: "1:2", heldDeletedBytes: HELD_WARN_BYTES / 4, record: { path: "/var/log/b" } };
+    const hold = (bytes: number) => {
+      file.heldDeletedBytes = bytes;
+      deleted.note(file);
+    };
+    hold(HELD_WARN_BYTES - 1);
+    assert.equal(logged.length, 0);
+    for (const more of [0, 1, 2, 3]) hold(HELD_WARN_BYTES + more);
+    deleted.note(other);
+    assert.deepEqual(
+      logged.map(({ oldest }) => oldest),
+      ["/var/log/a"],
+    );
+    hold(5 * HELD_WARN_BYTES);
+    hold(6 * HELD_WARN_BYTES);
+    assert.equal(logged.length, 2, "once for all that it has doubled");
+    hold(8 * HELD_WARN_BYTES);
+    assert.equal(logged.length, 3);
+    hold(0);
+    hold(HELD_WARN_BYTES);
+    assert.equal(logged.length, 4);
+    deleted.forget(file);
+    deleted.forget(other);
+    deleted.forget(other);
+    assert.equal(deleted.heldBytes, 0);
+  });
+});
+
+/** A source that has shipped these files, a quarter of a MiB each. */
+async function shipping(fixture: SourceFixture, names: readonly string[]): Promise<Running> {
+  for (const name of names) writeFileSync(fixture.path(name), LINE.repeat(FILE_BYTES / LINE.length));
+  const running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.step(running);
+  return running;
+}

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { closeSync, openSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { digestOfPacked, holdsRecord } from "../../../../../logagent/inputs/file/identity/digest.ts";
+import { hashOf } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
+import type { CheckpointRecord } from "../../../../../logagent/state/checkpoints/record.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
+
+const CONTENT = Buffer.from("first\nsecond\nthird\n");
+
+/** Does the compressed content match a record that has seen `seen`, and whose offset moves while it is unpacked? */
+async function matchesDuringAck(seen: Buffer): Promise<boolean> {
+  const path = join(temporaryFolder("digest"), "app.log.1.gz");
+  writeFileSync(path, gzipSync(CONTENT));
+  const shippedTo = (offset: number) => ({ offset, tail: hashOf(seen.subarray(0, offset)) });
+  const furthest = { to: seen.byteLength, tail: hashOf(seen) };
+  const record = { fingerprint: hashOf(seen.subarray(0, 3)), furthest, ...shippedTo(6) } as CheckpointRecord;
+  const fd = openSync(path, "r");
+  const unpacking = digestOfPacked(fd, [record], { signal: new AbortController().signal });
+  Object.assign(record, shippedTo(13));
+  const digest = await unpacking.finally(() => closeSync(fd));
+  assert.ok(digest !== undefined);
+  return holdsRecord(digest, record, { mayBeShorter: false });
+}
+
+suite("holdsRecord(), when an acknowledgement arrives while a copy is unpacked", () => {
+  test("finds the copy", async () => {
+    assert.equal(await matchesDuringAck(Buffer.from("first\nsecond\nth")), true);
+  });
+
+  test("refuses another content", async () => {
+    assert.equal(await matchesDuringAck(Buffer.from("first\nSECOND\nth")), false);
+  });
+});

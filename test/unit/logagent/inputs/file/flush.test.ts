@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { TURN_MS } from "../../../../../logagent/inputs/file/shared/open-files.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+const NAMES = ["a", "b", "c", "d"];
+const UNFINISHED = NAMES.map((name) => `unfinished ${name}`);
+
+function writeUnfinished(fixture: SourceFixture): void {
+  for (const [i, name] of NAMES.entries()) writeFileSync(fixture.path(`${name}.log`), `${UNFINISHED[i]}`);
+}
+
+suite("TailSource, for a last line whose end was waited for long enough", () => {
+  for (const [title, fields] of [
+    ["one topic", {}],
+    ["topics by path", { pathPattern: "/logs/(?P<name>.)" }],
+  ] as const) {
+    test(`ships it once its topic takes lines again (${title})`, async () => {
+      await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
+      writeUnfinished(fixture);
+      fixture.sink.closeTopic("t");
+      const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: 1000, ...fields });
+      /** Deliveries wait, so that nobody waits for them. */
+      const run = async (enough: () => boolean) => {
+        for (let i = 0; i < 400 && !enough(); i += 1) {
+          fixture.clock.advance(250);
+          await running.source.poll();
+          await sleep(1);
+        }
+      };
+      await run(() => fixture.clock.monotonicMs() > 20_000);
+      assert.deepEqual(fixture.sink.lines(), []);
+      fixture.sink.openTopic("t");
+      await run(() => fixture.sink.lines().length === NAMES.length);
+      assert.deepEqual(fixture.sink.lines().sort(), UNFINISHED);
+      await fixture.stop(running);
+    });
+  }
+
+  test("ships it though its file gives way to others just then", async () => {
+    await using fixture = await SourceFixture.open({ openFilesMax: 2 });
+    writeUnfinished(fixture);
+    const running = fixture.start({ path: fixture.path("*.log"), partialLineTimeoutMs: TURN_MS });
+    await fixture.run(running, 60_000);
+    assert.deepEqual(fixture.sink.lines().sort(), UNFINISHED);
+    await fixture.stop(running);
+  });
+});

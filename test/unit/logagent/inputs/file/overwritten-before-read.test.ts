@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
+import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+const BANNER = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
+
+test("a file that is overwritten behind its banner between the last look and the read gets a loss record", async ({
+  mock,
+}) => {
+  await using fixture = await SourceFixture.open();
+  writeFileSync(fixture.path("a.log"), `${BANNER}old\n`);
+  const written = Promise.withResolvers<void>();
+  const isDurable = mock.method(fixture.checkpoints, "isDurable", () => false).mock;
+  const persisted = mock.method(fixture.checkpoints, "persisted", () => written.promise).mock;
+  const running = fixture.start({ path: fixture.path("a.log") });
+  await running.source.poll();
+  fixture.clock.advance(LOOK_MS);
+  await running.source.poll();
+
+  writeFileSync(fixture.path("a.log"), `${BANNER}new\n`, { flag: "r+" });
+  isDurable.restore();
+  persisted.restore();
+  written.resolve();
+  await running.source.idle();
+  await fixture.run(running, 2 * SEARCH_MS);
+
+  assert.deepEqual(fixture.sink.lines(), [BANNER.trimEnd(), "new"]);
+  assert.ok(
+    fixture.checkpoints.newestLosses.some(({ from, to }) => from === 0 && to === `${BANNER}old\n`.length),
+  );
+  await fixture.stop(running);
+});

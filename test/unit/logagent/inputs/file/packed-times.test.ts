@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { PackedTimes } from "../../../../../logagent/inputs/file/compressed/packed-times.ts";
+import {
+  endedNs,
+  timesFitFile,
+  timesFitRecord,
+} from "../../../../../logagent/inputs/file/compressed/packed-times.ts";
+
+const SECOND_NS = 1_000_000_000n;
+const HOUR_NS = 3600n * SECOND_NS;
+/** The log is written last at one o'clock, rotated at two, and compressed at three. */
+const [ONE, TWO, THREE] = [1n, 2n, 3n].map((hours) => hours * HOUR_NS) as [bigint, bigint, bigint];
+const BY_GZIP: PackedTimes = { birthtimeNs: THREE, mtimeNs: ONE };
+const BY_LIBRARY: PackedTimes = { birthtimeNs: THREE, mtimeNs: THREE + SECOND_NS };
+
+suite("the times of a compressed file", () => {
+  test("endedNs() is when its content was written last, as far as they tell", () => {
+    assert.equal(endedNs(BY_GZIP), ONE);
+    assert.equal(endedNs(BY_LIBRARY), THREE);
+    assert.equal(endedNs({ birthtimeNs: 0n, mtimeNs: ONE }), ONE);
+  });
+
+  for (const [what, packed, file, isMade] of [
+    ["written last at the same time", BY_GZIP, { mtimeNs: ONE }, true],
+    ["a second apart, as of programs that keep no more", BY_GZIP, { mtimeNs: ONE + SECOND_NS }, true],
+    ["written between logrotate's stat and the compression", BY_GZIP, { mtimeNs: TWO }, true],
+    ["written then, but deleted before the compression", BY_GZIP, { mtimeNs: TWO, nlink: 0n }, false],
+    ["written after the compression", BY_GZIP, { mtimeNs: THREE + SECOND_NS }, false],
+    ["written later, and longer by that", BY_GZIP, { mtimeNs: TWO, hasGrown: true }, true],
+    ["written earlier", BY_GZIP, { mtimeNs: ONE - HOUR_NS, hasGrown: true }, false],
+    ["that has its name, when nothing is handed on", BY_LIBRARY, { mtimeNs: ONE }, true],
+    ["deleted after that", BY_LIBRARY, { mtimeNs: ONE, nlink: 0n, ctimeNs: THREE + SECOND_NS }, true],
+    ["deleted before it was born", BY_LIBRARY, { mtimeNs: ONE, nlink: 0n, ctimeNs: TWO }, false],
+  ] as const) {
+    test(`timesFitFile() a file ${what}: ${isMade}`, () => {
+      const { hasGrown, ...times } = { hasGrown: false, nlink: 1n, ctimeNs: TWO, ...file };
+      assert.equal(timesFitFile(packed, times, { hasGrown }), isMade);
+    });
+  }
+
+  for (const [what, packed, seenNs, hasMore, isMade] of [
+    ["seen whole after its last write", BY_GZIP, TWO, false, true],
+    ["seen whole long before that", BY_GZIP, ONE - HOUR_NS / 2n, false, false],
+    ["seen long before, and grown since", BY_GZIP, ONE - HOUR_NS / 2n, true, true],
+    ["seen whole at any time, when nothing is handed on", BY_LIBRARY, ONE, false, true],
+  ] as const) {
+    test(`timesFitRecord() a file ${what}: ${isMade}`, () => {
+      const record = { birthtimeNs: 0n, seenAtMs: Number(seenNs / 1_000_000n) };
+      assert.equal(timesFitRecord(packed, record, { hasMore }), isMade);
+    });
+  }
+
+  test("timesFitRecord() a copy that was made long after the last write to its log", () => {
+    const record = { birthtimeNs: TWO, seenAtMs: Number(TWO / 1_000_000n) };
+    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: false, mayBeCopy: true }), true);
+  });
+
+  test("timesFitRecord() never a log that was born later", () => {
+    const record = { birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
+    assert.equal(timesFitRecord(BY_GZIP, record, { hasMore: true }), false);
+  });
+});

@@ -1,0 +1,205 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  statSync,
+  unlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { test } from "node:test";
+import { messagesOf } from "../../../../../../conf/problems.ts";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { Origins } from "../../../../../../logagent/inputs/file/copies/origins.ts";
+import { Relatives } from "../../../../../../logagent/inputs/file/finding/relatives.ts";
+import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
+import {
+  compress,
+  copyTruncate,
+  kernelTick,
+  linesAt,
+  losses,
+  numbered,
+  openCase,
+  rotateAgain,
+  SETTLED_MS,
+  whileDown,
+} from "./tail-case.ts";
+
+for (const keepsTime of [true, false]) {
+  test(`equal nights are each shipped after a stop, if the compressor ${keepsTime ? "keeps" : "drops"} their times`, async () => {
+    await using fixture = await openCase();
+    const night = async (day: number) => {
+      const path = await endDay(fixture, day, create);
+      if (!keepsTime) utimesSync(path, new Date(), new Date());
+      await write(fixture, "job ok");
+    };
+    let running = await start(fixture, "job ok");
+    await night(1);
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, async () => {
+      for (const day of [2, 3, 4]) await night(day);
+    });
+    assert.deepEqual(await finish(fixture, running), Array(5).fill("job ok"));
+    assert.deepEqual(losses(fixture), []);
+  });
+}
+
+for (const rotate of [create, copyTruncate]) {
+  for (const deleted of [[], [1, 2]]) {
+    test(`${rotate.name} after a stop at an empty file has a loss record only if days are gone: [${deleted}]`, async () => {
+      await using fixture = await openCase();
+      let running = await start(fixture, "day 1");
+      await endDay(fixture, 1, rotate);
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, async () => {
+        for (const day of [2, 3, 4]) {
+          await write(fixture, `day ${day}`);
+          await endDay(fixture, day, rotate);
+        }
+        for (const day of deleted) unlinkSync(`${dayPath(fixture, day)}.gz`);
+      });
+      const days = deleted.length === 0 ? [1, 2, 3, 4] : [1, 3, 4];
+      assert.deepEqual(
+        await finish(fixture, running),
+        days.map((day) => `day ${day}`),
+      );
+      assert.deepEqual(
+        losses(fixture).map(([, to]) => to),
+        deleted.length === 0 ? [] : ["unknown"],
+      );
+    });
+  }
+}
+
+const STRANGERS: Readonly<Record<string, (fixture: SourceFixture) => void>> = {
+  "the compressed log of the same name in a folder below": (fixture) => {
+    mkdirSync(fixture.path("tenant"));
+    writeFileSync(fixture.path("tenant/app.log-20260101"), "secret\n");
+    compress(fixture.path("tenant/app.log-20260101"), "gz");
+  },
+  "a numbered log beside dated generations": (fixture) =>
+    writeFileSync(fixture.path("app.log.2"), "secret\n"),
+};
+for (const [name, make] of Object.entries(STRANGERS)) {
+  test(`${name} gets a note, and is not shipped`, async () => {
+    await using fixture = await openCase();
+    const running = await whileDown(fixture, await start(fixture, "one"), async () => {
+      await endDay(fixture, 1, create);
+      make(fixture);
+      await write(fixture, "two");
+    });
+    assert.deepEqual(await finish(fixture, running), ["one", "two"]);
+    assert.match(messagesOf(running.context.problems.list()).join(), /or another program's log/);
+  });
+}
+
+test("a generation that is unpacked by hand is not shipped again", async () => {
+  await using fixture = await openCase();
+  const running = await start(fixture, "one");
+  const { mtime } = statSync(await endDay(fixture, 1, create));
+  await fixture.run(running, SETTLED_MS);
+  writeFileSync(dayPath(fixture, 1), "one\n");
+  utimesSync(dayPath(fixture, 1), mtime, mtime);
+  await write(fixture, "two");
+  assert.deepEqual(await finish(fixture, running), ["one", "two"]);
+});
+
+test("a generation that was there at the first start does not take the later ones from their log", async () => {
+  await using fixture = await openCase();
+  writeFileSync(fixture.path("app.0.log"), "old\n");
+  let running = await start(fixture, "app line 0", "*.log");
+  running = await whileDown(fixture, running, () =>
+    rotateAgain(fixture, (age) => `app.${age - 1}.log`, 4, 1),
+  );
+  await finish(fixture, running);
+  assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 0, 51));
+});
+
+test("a copy is no new generation if the truncation comes in the middle of the search", async ({ mock }) => {
+  await using fixture = await openCase();
+  const running = await whileDown(fixture, await start(fixture, "one"), async () => {
+    await write(fixture, "two");
+    copyFileSync(fixture.path("app.log"), fixture.path("app.log.1"));
+  });
+  // The search asks for orphans before it checks the live file, and again right before it judges the copy.
+  const truncate = () => {
+    writeFileSync(fixture.path("app.log"), "three\n");
+    return [];
+  };
+  mock.method(Origins.prototype, "orphansAt").mock.mockImplementationOnce(truncate, 1);
+  assert.deepEqual(await finish(fixture, running), ["one", "two", "three"]);
+  assert.deepEqual(losses(fixture), []);
+});
+
+for (const [moment, call, next] of [
+  ["before", 0, "three"],
+  ["after", 1, "three"],
+  ["after", 1, "three, which is longer than two"],
+] as const) {
+  test(`a closed file that was empty loses nothing to a copytruncate ${moment} the search, and then has ${next.length} bytes`, async ({
+    mock,
+  }) => {
+    await using fixture = await openCase();
+    let running = await start(fixture, "one");
+    copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260101"));
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => write(fixture, "two, a long line"));
+    const { findNamedAfter } = Relatives.prototype;
+    const rotate = async (now: number) => {
+      if (now !== call) return;
+      await kernelTick();
+      copyTruncate(fixture.path("app.log"), fixture.path("app.log-20260102"));
+      await write(fixture, next);
+    };
+    mock.method(Relatives.prototype, "findNamedAfter").mock.mockImplementationOnce(async function (
+      this: Relatives,
+      ...args
+    ) {
+      await rotate(0);
+      await findNamedAfter.apply(this, args);
+      await rotate(1);
+    });
+    assert.deepEqual(await finish(fixture, running), ["one", "two, a long line", next]);
+    assert.deepEqual(losses(fixture), []);
+  });
+}
+
+async function start(fixture: SourceFixture, line: string, pattern = "app.log"): Promise<Running> {
+  await write(fixture, line);
+  const running = fixture.start({ path: fixture.path(pattern) });
+  await fixture.step(running);
+  return running;
+}
+
+async function finish(fixture: SourceFixture, running: Running): Promise<readonly string[]> {
+  await fixture.run(running, 3 * SEARCH_MS);
+  await fixture.stop(running);
+  return fixture.sink.lines();
+}
+
+async function write(fixture: SourceFixture, line: string): Promise<void> {
+  await kernelTick();
+  appendFileSync(fixture.path("app.log"), `${line}\n`);
+  await kernelTick();
+}
+
+/** Gives the path of the compressed file. */
+async function endDay(fixture: SourceFixture, day: number, rotate: typeof create): Promise<string> {
+  rotate(fixture.path("app.log"), dayPath(fixture, day));
+  await kernelTick();
+  compress(dayPath(fixture, day), "gz");
+  await kernelTick();
+  return `${dayPath(fixture, day)}.gz`;
+}
+
+function dayPath(fixture: SourceFixture, day: number): string {
+  return fixture.path(`app.log-2026010${day}`);
+}
+
+function create(path: string, rotated: string): void {
+  renameSync(path, rotated);
+  writeFileSync(path, "");
+}

@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { messagesOf } from "../../../../../../conf/problems.ts";
+import { type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
+import { compress, kernelTick, losses, numbered, SETTLED_MS, text } from "./tail-case.ts";
+
+/** What is in `old` may not be read. */
+async function openRestricted(): Promise<SourceFixture> {
+  const fixture = await SourceFixture.open({ allow: ["/**/logs/*"] });
+  fixture.clock.wallMs = Date.now;
+  mkdirSync(fixture.path("old"));
+  return fixture;
+}
+
+/** Between two looks a file comes, and goes to where it may not be read. */
+async function rotateUnseen(fixture: SourceFixture): Promise<Running> {
+  writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+  const running = fixture.start({ path: fixture.path("app.log") });
+  await fixture.step(running);
+  renameSync(fixture.path("app.log"), fixture.path("old/app.log.2"));
+  await kernelTick();
+  writeFileSync(fixture.path("app.log"), text(numbered("app", 10, 10)));
+  await kernelTick();
+  renameSync(fixture.path("app.log"), fixture.path("old/app.log.1"));
+  writeFileSync(fixture.path("app.log"), text(numbered("app", 20, 10)));
+  await fixture.run(running, 2 * SETTLED_MS);
+  assert.match(
+    messagesOf(running.context.problems.list()).join(),
+    /old\/app\.log\.1.*expected a path that "allow" names/,
+  );
+  return running;
+}
+
+suite("a generation that cannot be opened when it is found", () => {
+  test("is shipped when it can be, though its successor was first", async () => {
+    await using fixture = await openRestricted();
+    const running = await rotateUnseen(fixture);
+    renameSync(fixture.path("old/app.log.1"), fixture.path("app.log.2"));
+    await fixture.run(running, 4 * SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines().sort(), numbered("app", 0, 30).sort());
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
+  });
+
+  test("is in a loss record when it goes", async () => {
+    await using fixture = await openRestricted();
+    const running = await rotateUnseen(fixture);
+    rmSync(fixture.path("old/app.log.1"));
+    await fixture.run(running, 4 * SETTLED_MS);
+    const size = text(numbered("app", 10, 10)).length;
+    assert.deepEqual(losses(fixture)[0], [0, size, "gone while nobody held it"]);
+    await fixture.stop(running);
+  });
+
+  test("is read on where it was known and is compressed by then", async () => {
+    await using fixture = await openRestricted();
+    writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+    const running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.step(running);
+    await fixture.stop(running);
+    writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 20)));
+    renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+    compress(fixture.path("app.log.1"), "gz");
+    renameSync(fixture.path("app.log.1.gz"), fixture.path("old/app.log.1.gz"));
+    const after = fixture.start({ path: fixture.path("app.log") });
+    await fixture.run(after, 2 * SETTLED_MS);
+    assert.match(
+      messagesOf(after.context.problems.list()).join(),
+      /Cannot read .*app.log.1.gz: expected a path that "allow" names/,
+    );
+    assert.deepEqual(losses(fixture), []);
+    renameSync(fixture.path("old/app.log.1.gz"), fixture.path("app.log.1.gz"));
+    await fixture.run(after, 4 * SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 20));
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(after);
+  });
+});

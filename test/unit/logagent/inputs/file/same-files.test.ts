@@ -1,0 +1,204 @@
+import assert from "node:assert/strict";
+import type { BigIntStats, Stats } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  unlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname } from "node:path";
+import { afterEach, suite, test } from "node:test";
+import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
+import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
+import type { FixtureOptions, SourceFixture } from "../../../../support/source-fixture.ts";
+import {
+  kernelTick,
+  linesAt,
+  losses,
+  numbered,
+  openCase,
+  SETTLED_MS,
+  text,
+  whileDown,
+} from "./reported-bugs/tail-case.ts";
+
+const HOUR_MS = 3_600_000;
+
+const SSHFS = new MountTable({ allowsNetwork: true, read: () => "20 1 0:40 / / rw - fuse.sshfs host: rw\n" });
+
+/** What libuv does where the kernel refuses statx: test/system/base/file-stats.test.ts has it from the kernel. */
+function withoutStatx(): void {
+  watchFs({ looked: (stats) => void Object.assign(stats, { birthtimeNs: (stats as BigIntStats).ctimeNs }) });
+}
+
+/** As a mount does that makes up numbers, and keeps no births: with `by` others than before. */
+function renumbered(by: bigint): void {
+  watchFs({
+    looked: (stats: BigIntStats | Stats) => {
+      if (typeof stats.ino === "bigint") Object.assign(stats, { ino: stats.ino ^ by, birthtimeNs: 0n });
+    },
+  });
+}
+
+/** From now on a.log and b.log have the number of each other. */
+function swapNumbers(fixture: SourceFixture): void {
+  watchFs(undefined);
+  const [a = 0n, b = 0n] = ["a.log", "b.log"].map(
+    (name) => statSync(fixture.path(name), { bigint: true }).ino,
+  );
+  renumbered(a ^ b);
+}
+
+/** Two files are shipped; while no agent runs both are written, and the mount or the kernel may change. */
+async function readsOn(
+  { before, after }: { readonly before?: () => void; readonly after?: (fixture: SourceFixture) => void },
+  options?: FixtureOptions,
+): Promise<void> {
+  await using fixture = await openCase(options);
+  before?.();
+  writeFileSync(fixture.path("a.log"), text(numbered("a", 1, 40)));
+  writeFileSync(fixture.path("b.log"), text(numbered("b", 1, 3)));
+  let running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.run(running, SETTLED_MS);
+  running = await whileDown(fixture, running, () => {
+    appendFileSync(fixture.path("a.log"), text(numbered("a", 41, 2)));
+    appendFileSync(fixture.path("b.log"), text(numbered("b", 4, 2)));
+    watchFs(undefined);
+    after?.(fixture);
+  });
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(linesAt(fixture, "a.log"), numbered("a", 1, 42));
+  assert.deepEqual(linesAt(fixture, "b.log"), numbered("b", 1, 5));
+  assert.deepEqual(losses(fixture), []);
+  await fixture.stop(running);
+}
+
+suite("a file is read on after a restart", () => {
+  afterEach(() => watchFs(undefined));
+
+  test("where births are not known", () => readsOn({ before: withoutStatx, after: withoutStatx }));
+
+  test("where births were known before", () => readsOn({ after: withoutStatx }));
+
+  test("where births were not known before", () => readsOn({ before: withoutStatx }));
+
+  test("where it was renamed, and births are not known any more", async () => {
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("a.log"), text(numbered("a", 1, 3)));
+    let running = fixture.start({ path: fixture.path("a.log") });
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => {
+      appendFileSync(fixture.path("a.log"), "a line 4\n");
+      renameSync(fixture.path("a.log"), fixture.path("a.log.1"));
+      writeFileSync(fixture.path("a.log"), "a line 5\n");
+      withoutStatx();
+    });
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "a.log"), numbered("a", 1, 5));
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
+  });
+
+  test("where the mount makes up other numbers each time", async () => {
+    await readsOn({ before: () => renumbered(0n), after: swapNumbers }, { mounts: SSHFS });
+  });
+});
+
+/** As `rsync -a`, tar and `cp -a` do: every file is new, with the times of the old one. */
+function copyFolder(fixture: SourceFixture): void {
+  const folder = dirname(fixture.path("app.log"));
+  cpSync(folder, `${folder}.copy`, { recursive: true, preserveTimestamps: true });
+  rmSync(folder, { recursive: true });
+  renameSync(`${folder}.copy`, folder);
+}
+
+suite("a volume that was copied with its times is not shipped again", () => {
+  for (const pattern of ["app.log", "app.log*"]) {
+    test(`with what was rotated, by ${pattern}`, async () => {
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
+      let running = fixture.start({ path: fixture.path(pattern) });
+      await fixture.run(running, SETTLED_MS);
+      renameSync(fixture.path("app.log"), fixture.path("app.log.1"));
+      await kernelTick();
+      writeFileSync(fixture.path("app.log"), text(numbered("app", 41, 40)));
+      await fixture.run(running, 90_000);
+      running = await whileDown(fixture, running, () => {
+        copyFolder(fixture);
+        appendFileSync(fixture.path("app.log"), "app line 81\n");
+      });
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 1, 81));
+      assert.deepEqual(losses(fixture), []);
+      await fixture.stop(running);
+    });
+  }
+
+  test("with one file, which is written after the agent has begun", async () => {
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("app.log"), text(numbered("app", 1, 40)));
+    let running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.run(running, SETTLED_MS);
+    running = await whileDown(fixture, running, () => copyFolder(fixture));
+    await fixture.run(running, SETTLED_MS);
+    appendFileSync(fixture.path("app.log"), "app line 41\n");
+    await fixture.run(running, SETTLED_MS);
+    assert.deepEqual(linesAt(fixture, "app.log"), numbered("app", 1, 41));
+    assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
+  });
+});
+
+test("files of two entries are read on where a mount has swapped their numbers", async () => {
+  await using fixture = await openCase({ mounts: SSHFS });
+  renumbered(0n);
+  const names = ["a.log", "b.log"];
+  for (const name of names) writeFileSync(fixture.path(name), text(numbered(name, 1, 3)));
+  let running = names.map((name) => fixture.start({ path: fixture.path(name) }));
+  for (const one of running) await fixture.run(one, SETTLED_MS);
+  for (const one of running) await fixture.stop(one);
+  await fixture.checkpoints.close();
+  for (const name of names) appendFileSync(fixture.path(name), text(numbered(name, 4, 1)));
+  swapNumbers(fixture);
+  fixture.sink.forget();
+  await fixture.openCheckpoints();
+  running = names.map((name) => fixture.start({ path: fixture.path(name) }));
+  for (const one of running) await fixture.run(one, SETTLED_MS);
+  for (const name of names) assert.deepEqual(linesAt(fixture, name), numbered(name, 1, 4));
+  assert.deepEqual(losses(fixture), []);
+  for (const one of running) await fixture.stop(one);
+  watchFs(undefined);
+});
+
+suite("a file that a job writes anew each night is shipped again, though it prints the same", () => {
+  afterEach(() => watchFs(undefined));
+
+  for (const [where, kernel] of [
+    ["where births are known", () => undefined],
+    ["where they are not, and the new file has the number of the old one", withoutStatx],
+  ] as const) {
+    test(where, async () => {
+      await using fixture = await openCase();
+      kernel();
+      const path = fixture.path("job.log");
+      writeFileSync(path, text(numbered("job", 1, 3)));
+      let running = fixture.start({ path: fixture.path("*.log") });
+      await fixture.run(running, SETTLED_MS);
+      running = await whileDown(fixture, running, () => {
+        if (kernel === withoutStatx) truncateSync(path);
+        else unlinkSync(path);
+        appendFileSync(path, text(numbered("job", 1, 3)));
+        const later = new Date(Date.now() + HOUR_MS);
+        utimesSync(path, later, later);
+      });
+      await fixture.run(running, SETTLED_MS);
+      assert.deepEqual(linesAt(fixture, "job.log"), [...numbered("job", 1, 3), ...numbered("job", 1, 3)]);
+      await fixture.stop(running);
+    });
+  }
+});

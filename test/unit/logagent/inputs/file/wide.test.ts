@@ -1,0 +1,293 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  copyFileSync,
+  linkSync,
+  mkdirSync,
+  realpathSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { SCAN_MS, SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
+import { KNOWN_BYTES_MIN } from "../../../../../logagent/inputs/file/copies/made-of.ts";
+import { FOLDER_SETTLED_MS, foldersStamp } from "../../../../../logagent/inputs/file/disk/folders-stamp.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/disk/kernel-tick.ts";
+import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
+import { statOf } from "../../../../../logagent/inputs/file/disk/stat-of.ts";
+import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/following/following.ts";
+import {
+  LOOK_IDLE_AFTER_MS,
+  LOOK_IDLE_MS,
+  LOOK_MS,
+} from "../../../../../logagent/inputs/file/held/look-times.ts";
+import {
+  IN_FULL_MS,
+  SWEEP_SILENT_MS,
+  WIDE_FILES_MIN,
+} from "../../../../../logagent/inputs/file/held/quiet-files.ts";
+import { IDLE_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
+import { SeenFile } from "../../../../../logagent/inputs/file/held/seen-file.ts";
+import { FINGERPRINT_BYTES } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
+import { PatternFiles } from "../../../../../logagent/inputs/file/matching/pattern-files.ts";
+import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { eventually } from "../../../../support/process.ts";
+import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+
+/** A watch that loses every event. */
+const DEAF = { silentSinceMs: () => 0 };
+
+/** A wide task that has shipped all, and has come to rest. */
+async function startWide(
+  fixture: SourceFixture,
+  watches?: typeof DEAF,
+  mountInfo: () => string = () => mounted("/", "ext4"),
+): Promise<Running & AsyncDisposable> {
+  for (let file = 0; file <= WIDE_FILES_MIN; file += 1)
+    writeFileSync(fixture.path(`f${file}x.log`), `${`first of ${file}`.padEnd(KNOWN_BYTES_MIN)}\n`);
+  // The test's clock runs ahead, so the kernel's has to leave the tick of these writes.
+  fixture.clock.wallOffsetMs = Date.now();
+  await eventually(() => assert.ok(Date.now() > fixture.clock.wallOffsetMs + 2 * KERNEL_TICK_MS));
+  const { entry, deps } = fixture.start({ path: fixture.path("*.log") }).context;
+  const scans = new ScanQueue(new MountTable({ clock: fixture.clock, read: mountInfo }));
+  const context = new SourceContext(entry, { ...deps, scans });
+  const running = { context, source: new TailSource(context, watches) };
+  await fixture.run(running, 5_000);
+  assert.ok(fixture.sink.arrived.splice(0).length > WIDE_FILES_MIN);
+  return { ...running, [Symbol.asyncDispose]: () => fixture.stop(running) };
+}
+
+/** A task with twice as many files as may be open. Those of the second half are opened long after the scan, so they are still. */
+async function startWithStillFiles(
+  fixture: SourceFixture,
+  fileOf: (file: number) => readonly [name: string, text: string],
+): Promise<Running> {
+  for (let file = 0; file < 2 * WIDE_FILES_MIN; file += 1) {
+    const [name, text] = fileOf(file);
+    writeFileSync(fixture.path(name), text);
+  }
+  const writtenAtMs = Date.now();
+  await eventually(() => assert.ok(Date.now() > writtenAtMs + 2 * KERNEL_TICK_MS));
+  const { entry, deps } = fixture.start({ path: join(dirname(fixture.path(fileOf(0)[0])), "*.log") }).context;
+  const scans = new ScanQueue(new MountTable({ clock: fixture.clock, read: () => mounted("/", "ext4") }));
+  const context = new SourceContext(entry, { ...deps, scans });
+  return { context, source: new TailSource(context) };
+}
+
+function mounted(at: string, type: string): string {
+  return `1 0 0:1 / ${at} rw - ${type} disk rw\n`;
+}
+
+suite("a wide task", () => {
+  test("reports the truncation of an idle file whose writes the watch has hidden", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("lone.log"), "first\n");
+    await using running = await startWide(fixture, DEAF);
+    fixture.clock.advance(IDLE_MS);
+    await fixture.run(running, 2 * SCAN_MS);
+    appendFileSync(fixture.path("lone.log"), "hidden\n");
+    writeFileSync(fixture.path("lone.log"), "");
+    await fixture.run(running, 2 * SWEEP_SILENT_MS);
+    assert.deepEqual(
+      fixture.checkpoints.newestLosses.map(({ to }) => to),
+      ["unknown"],
+    );
+  });
+
+  test("no longer trusts a watch that has hidden a write", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture, DEAF);
+    appendFileSync(fixture.path("f1x.log"), "hidden\n");
+    await fixture.run(running, SWEEP_SILENT_MS);
+    appendFileSync(fixture.path("f2x.log"), "soon\n");
+    await fixture.run(running, LOOK_MS);
+    assert.deepEqual(fixture.sink.lines(), ["hidden", "soon"]);
+  });
+
+  for (const [name, type] of [
+    ["", "overlay"],
+    ["", "fuse.mergerfs"],
+    ["f1x.log", "ext4"],
+  ] as const) {
+    test(`does not trust a watch once ${name || "the folder"} is a mount of ${type}`, async () => {
+      await using fixture = await SourceFixture.open();
+      let mountInfo = mounted("/", "ext4");
+      await using running = await startWide(fixture, DEAF, () => mountInfo);
+      mountInfo += mounted(realpathSync(fixture.path(name)), type);
+      await fixture.run(running, 2 * SCAN_MS);
+      appendFileSync(fixture.path("f1x.log"), "soon\n");
+      await fixture.run(running, LOOK_MS);
+      assert.deepEqual(fixture.sink.lines(), ["soon"]);
+    });
+  }
+
+  test("opens the files that wait for a descriptor without another scan", async () => {
+    await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
+    const lines = Array.from({ length: 2 * WIDE_FILES_MIN + 1 }, (_, file) => `f${file}x`);
+    for (const line of lines) writeFileSync(fixture.path(`${line}.log`), `${line}\n`);
+    const running = fixture.start({ path: fixture.path("*.log") });
+    await fixture.step(running);
+    running.context.timing.nextMs = Number.POSITIVE_INFINITY;
+    await fixture.run(running, 5_000);
+    assert.deepEqual(fixture.sink.lines().toSorted(), lines.toSorted());
+    await fixture.stop(running);
+  });
+
+  test("notes the folder that its files have moved to, although a link still leads there", async () => {
+    await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
+    mkdirSync(fixture.path("logs"));
+    const running = await startWithStillFiles(fixture, (file) => [`logs/f${file}x.log`, `${file}\n`]);
+    await fixture.run(running, 5_000);
+    const open = [...running.source.files].map(({ record }) => record);
+    renameSync(fixture.path("logs"), fixture.path("away"));
+    symlinkSync(fixture.path("away"), fixture.path("logs"));
+    await fixture.stop(running);
+    assert.deepEqual(
+      new Set(open.map(({ folder }) => folder)),
+      new Set([realpathSync(fixture.path("away"))]),
+    );
+  });
+
+  test("reports a file that is overwritten behind its first bytes while it waits in its series", async ({
+    mock,
+  }) => {
+    await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
+    const banner = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
+    const nameOf = (file: number) => `app-2026-12-26.${file}.log`;
+    const running = await startWithStillFiles(fixture, (file) => [nameOf(file), `${banner}old ${file}\n`]);
+    const { deliver } = fixture.sink;
+    const overwritten = new Set<number>();
+    fixture.sink.deliver = async (delivery, options) => {
+      // The looks reach the next file before this delivery ends.
+      await nextTurn();
+      const next = Number(/(\d+)\.log$/.exec(delivery.file.path)?.[1]) + 1;
+      if (
+        next > WIDE_FILES_MIN &&
+        next % 40 === 1 &&
+        !overwritten.has(next) &&
+        !fixture.sink.lines().includes(`old ${next}`)
+      ) {
+        writeFileSync(fixture.path(nameOf(next)), `${banner}new ${next}\n`, { flag: "r+" });
+        overwritten.add(next);
+      }
+      return deliver.call(fixture.sink, delivery, options);
+    };
+    const lost = mock.method(fixture.checkpoints, "lost").mock;
+    await fixture.run(running, 120_000);
+    const reported = new Set(lost.calls.map(({ arguments: [record] }) => record.path));
+    const arrived = new Set(fixture.sink.lines());
+    const unshipped = [...overwritten].filter((file) => !arrived.has(`old ${file}`));
+    assert.ok(unshipped.length > 0);
+    assert.deepEqual(
+      unshipped.filter((file) => !reported.has(fixture.path(nameOf(file)))),
+      [],
+    );
+    await fixture.stop(running);
+  });
+
+  test("leaves quiet files alone, but notes that they are there, and checks all in full now and then", async ({
+    mock,
+  }) => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture, DEAF);
+    const scans = mock.method(PatternFiles.prototype, "match").mock;
+    const looks = mock.method(SeenFile.prototype, "look").mock;
+    const stats = mock.method(SeenFile.prototype, "hasChanged").mock;
+    await fixture.run(running, 2 * SEARCH_MS);
+    assert.deepEqual([scans.callCount(), looks.callCount()], [0, 0]);
+    assert.ok(stats.callCount() <= 3 * running.source.openFiles);
+    for (const { seenAtMs } of fixture.checkpoints.records())
+      assert.ok(fixture.clock.wallMs() - seenAtMs <= SEARCH_MS);
+    await fixture.run(running, IN_FULL_MS);
+    assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);
+  });
+
+  test("asks for each quiet file once between two searches", async ({ mock }) => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture, DEAF);
+    await fixture.run(running, 2 * SEARCH_MS);
+    const stats = mock.method(SeenFile.prototype, "hasChanged", () => {
+      // A sweep takes time.
+      fixture.clock.advance(0.01);
+      return false;
+    }).mock;
+    for (let passed = 0; passed < 6 * SEARCH_MS; passed += SCAN_MS)
+      await fixture.step(running, SCAN_MS - (fixture.clock.monotonicMs() % SCAN_MS));
+    assert.ok(stats.callCount() <= 7 * running.source.openFiles, `${stats.callCount()} calls`);
+  });
+
+  test("without a watch sees a write as soon as any task", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture);
+    appendFileSync(fixture.path("f1x.log"), "soon\n");
+    await fixture.run(running, LOOK_MS);
+    assert.deepEqual(fixture.sink.lines(), ["soon"]);
+    await fixture.run(running, LOOK_IDLE_AFTER_MS);
+    appendFileSync(fixture.path("f2x.log"), "late\n");
+    await fixture.run(running, LOOK_IDLE_MS);
+    assert.deepEqual(fixture.sink.lines(), ["soon", "late"]);
+  });
+
+  const rotations = { "no rotation": undefined, "a rename": renameSync, copytruncate: copyFileSync };
+  for (const [name, rotate] of Object.entries(rotations)) {
+    test(`ships each line in order when all events are lost, with ${name}`, async () => {
+      await using fixture = await SourceFixture.open();
+      await using running = await startWide(fixture, DEAF);
+      const path = fixture.path("f7x.log");
+      appendFileSync(path, "before\n");
+      rotate?.(path, `${path}.1`);
+      writeFileSync(path, "after\n", { flag: rotate === undefined ? "a" : "w" });
+      await fixture.run(running, SWEEP_SILENT_MS);
+      assert.deepEqual(fixture.sink.lines(), ["before", "after"]);
+      assert.deepEqual(fixture.checkpoints.newestLosses, []);
+    });
+  }
+
+  test("finds a new file at the next scan without an event", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture, DEAF);
+    writeFileSync(fixture.path("new.log"), "new\n");
+    await fixture.run(running, SCAN_MS);
+    assert.deepEqual(fixture.sink.lines(), ["new"]);
+  });
+
+  for (const link of [linkSync, symlinkSync]) {
+    test(`does not trust a watch for a file that is written in another folder: ${link.name}`, async () => {
+      await using fixture = await SourceFixture.open({ allow: ["/**"] });
+      const far = join(fixture.folder, "far");
+      writeFileSync(far, "first\n");
+      link(far, fixture.path("link.log"));
+      await using running = await startWide(fixture, DEAF);
+      appendFileSync(far, "far\n");
+      await fixture.run(running, LOOK_MS);
+      assert.deepEqual(fixture.sink.lines(), ["far"]);
+    });
+  }
+
+  test("is hurried by a write only while few files grow, and by a new name always", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await startWide(fixture);
+    const path = fixture.path("f0x.log");
+    for (let file = 0; file < CROWD_FILES_MIN; file += 1)
+      appendFileSync(fixture.path(`f${file}x.log`), "more\n");
+    await fixture.run(running, LOOK_MS);
+    assert.equal(running.source.hint({ kind: "content", path }), false);
+    assert.equal(running.source.hint({ kind: "name", path }), true);
+    await fixture.run(running, 2 * LOOK_MS);
+    assert.equal(running.source.hint({ kind: "content", path }), true);
+  });
+});
+
+test("foldersStamp() gives none for a folder that is missing, or has just changed", async () => {
+  await using fixture = await SourceFixture.open();
+  const folder = fixture.path("");
+  const settledMs = Number(statOf(folder)?.ctimeMs) + FOLDER_SETTLED_MS;
+  assert.notEqual(foldersStamp([folder], settledMs), undefined);
+  assert.equal(foldersStamp([folder], settledMs - 1), undefined);
+  assert.equal(foldersStamp([folder, fixture.path("missing")], settledMs), undefined);
+});

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cursorAt } from "../../../../../logagent/inputs/journal/cursor.ts";
+import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
+import { kindOfGap, missingBefore } from "../../../../../logagent/inputs/journal/gaps.ts";
+import { firstPlace, movedTo } from "../../../../../logagent/inputs/journal/place.ts";
+
+const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
+
+function file(series: string, numbers: readonly number[], isOfUser = series === USER): JournalFile {
+  const [head = 0, tail = 0] = [numbers[0], numbers.at(-1)];
+  return {
+    id: `${series}${head}`,
+    directory: "/journal",
+    series,
+    isOfUser,
+    isClosed: false,
+    entries: numbers.length,
+    bytes: 0,
+    head: { seqnum: head, timeUs: head },
+    tail: { seqnum: tail, timeUs: tail, boot: BOOT, monotonicUs: tail },
+  };
+}
+
+/** The gaps that are losses, for a reader that began at the end of `before` and is shown these entries. */
+function gapsOf(
+  before: readonly JournalFile[],
+  files: readonly JournalFile[],
+  shown: readonly (readonly [string, number])[],
+): string[] {
+  let place = firstPlace(before, "end");
+  return shown.flatMap(([series, seqnum]) => {
+    const cursor = cursorAt({ series, seqnum, timeUs: seqnum }, { boot: BOOT, monotonicUs: seqnum });
+    const missing = missingBefore(place, cursor);
+    const kind = missing === 0 ? "harmless" : kindOfGap(place, { cursor, missing }, files);
+    place = movedTo(place, cursor);
+    return kind === "harmless" ? [] : [`${missing} ${kind}`];
+  });
+}
+
+test("numbers that the file of a user has taken are not missing", () => {
+  const files = [file(SYSTEM, [1, 2, 5]), file(USER, [3, 4, 6])];
+  const shown = [
+    [SYSTEM, 2],
+    [USER, 3],
+    [USER, 4],
+    [SYSTEM, 5],
+    [USER, 6],
+  ] as const;
+  assert.deepEqual(gapsOf([file(SYSTEM, [1])], files, shown), []);
+});
+
+test("a vacuumed file of the system is a loss, though the file of a user spans its numbers", () => {
+  for (const user of [USER, SYSTEM]) {
+    const before = [file(SYSTEM, [1, 3]), file(user, [2], true)];
+    const files = [file(user, [2, 10], true), file(SYSTEM, [11])];
+    assert.deepEqual(
+      gapsOf(before, files, [
+        [user, 10],
+        [SYSTEM, 11],
+      ]),
+      ["6 removed"],
+    );
+  }
+});
+
+test("the number that an entry used up in a full file is no loss", () => {
+  const full = { ...file(SYSTEM, [1, 2, 3]), entries: 2 };
+  assert.deepEqual(
+    gapsOf(
+      [file(SYSTEM, [1])],
+      [full, file(SYSTEM, [4])],
+      [
+        [SYSTEM, 2],
+        [SYSTEM, 4],
+      ],
+    ),
+    [],
+  );
+});
+
+test("a new series that was vacuumed before it was read is a loss", () => {
+  assert.deepEqual(gapsOf([], [file(SYSTEM, [41, 42])], [[SYSTEM, 41]]), ["40 removed"]);
+});
+
+test("a vacuumed file of a user is not taken for damage, though the file of the system spans its numbers", () => {
+  const [before, system] = [[file(SYSTEM, [1])], file(SYSTEM, [1, 4])];
+  assert.deepEqual(gapsOf(before, [system], [[SYSTEM, 4]]), ["2 removed"]);
+  assert.deepEqual(gapsOf(before, [system, file(USER, [2, 3])], [[SYSTEM, 4]]), ["2 not shown"]);
+  const full = { ...file(SYSTEM, [1, 2, 3, 4, 5]), entries: 4, isClosed: true };
+  assert.deepEqual(gapsOf(before, [full], [[SYSTEM, 4]]), ["2 not shown"]);
+});
+
+test("a new series that begins with a high number is no loss while the older file is there", () => {
+  const next = "d".repeat(32);
+  const old = file(SYSTEM, [1, 2]);
+  const files = [{ ...old, isClosed: true }, file(next, [41, 42])];
+  assert.deepEqual(gapsOf([old], files, [[next, 41]]), []);
+  assert.deepEqual(gapsOf([old], files.slice(1), [[next, 41]]), ["38 removed"]);
+});

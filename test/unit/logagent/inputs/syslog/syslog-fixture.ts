@@ -1,0 +1,196 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { type Clock, systemClock } from "../../../../../base/clock.ts";
+import type { Disk } from "../../../../../base/disk.ts";
+import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { systemRandom as random } from "../../../../../base/random.ts";
+import type { SyslogEntry } from "../../../../../conf/collect-config.ts";
+import { parseEntry } from "../../../../../conf/parse-entry.ts";
+import { messagesOf } from "../../../../../conf/problems.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { SyslogOnDemand } from "../../../../../logagent/inputs/syslog/syslog-on-demand.ts";
+import type { SyslogDeps } from "../../../../../logagent/inputs/syslog/types.ts";
+import { startLoadedTask } from "../../../../../logagent/runtime/loaded-task.ts";
+import { Supervisor } from "../../../../../logagent/runtime/supervisor.ts";
+import type { TaskStatus } from "../../../../../logagent/runtime/types.ts";
+import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { MemorySink } from "../../../../support/memory-sink.ts";
+import { eventually, freePort, temporaryFolder } from "../../../../support/process.ts";
+import { recordedLog } from "../../../../support/recorded-log.ts";
+
+export const SLOW = { timeoutMs: 60_000 };
+/** `freePort()` holds the UDP port of 127.0.0.1 as its lock. */
+export const UDP_HOST = "127.0.0.2";
+const SENDER = { ip: "web1", partitionBy: "web1" };
+/** What waits a second waits 50 ms. Shorter waits are for the network, and stay. */
+const clock: Clock = { ...systemClock, sleep: (ms, options) => systemClock.sleep(Math.min(ms, 50), options) };
+
+type Options = Partial<Pick<SyslogDeps, "tls" | "descriptors">>;
+
+/** Syslog sources under a real supervisor, with real sockets and files. The destination is the test's. */
+export class SyslogFixture implements AsyncDisposable {
+  readonly dataDir = temporaryFolder("syslog");
+  readonly buffers = join(this.dataDir, "syslog-buffers");
+  readonly sink = new MemorySink();
+  readonly logged = recordedLog();
+  readonly port: number;
+  /** Writes to the buffers fail with ENOSPC. */
+  isDiskFull = false;
+  /** The folder of each buffer can't be listed. */
+  areFoldersLocked = false;
+  readonly #options: Options;
+  readonly #sockets: Socket[] = [];
+  #running: { readonly supervisor: Supervisor; readonly checkpoints: CheckpointStore } | undefined;
+
+  private constructor(port: number, options: Options) {
+    this.port = port;
+    this.#options = options;
+  }
+
+  static async open(options: Options = {}): Promise<SyslogFixture> {
+    const fixture = new SyslogFixture(await freePort(), options);
+    await fixture.start();
+    return fixture;
+  }
+
+  get statuses(): readonly TaskStatus[] {
+    return this.#running?.supervisor.statuses ?? [];
+  }
+
+  get status(): TaskStatus {
+    assert.equal(this.statuses.length, 1);
+    return this.statuses[0] as TaskStatus;
+  }
+
+  /** What the counter of the whole agent shows. */
+  get bytesLost(): number {
+    const ended = this.#running?.supervisor.endedCounts.bytesLost ?? 0;
+    return this.statuses.reduce((sum, { bytesLost }) => sum + bytesLost, ended);
+  }
+
+  get losses() {
+    return this.#running?.checkpoints.newestLosses ?? [];
+  }
+
+  async start(): Promise<void> {
+    const shared = { clock, random, logger: this.logged.log };
+    const checkpoints = await CheckpointStore.open({
+      ...shared,
+      disk: nodeDisk,
+      folder: join(this.dataDir, "checkpoints"),
+      folders: new ScanQueue().folders,
+    });
+    const parts = {
+      sink: this.sink,
+      chunks: new ChunkPool(),
+      checkpoints,
+      disk: this.#disk(),
+      folder: this.buffers,
+    };
+    const remains = new SyslogOnDemand({
+      ...shared,
+      ...parts,
+      tls: {},
+      descriptors: 4_096,
+      ...this.#options,
+    });
+    const nothing = () => undefined;
+    const supervisor = new Supervisor({
+      startTask: (entry, sender) =>
+        startLoadedTask(entry as SyslogEntry, { ...shared, ...sender }, () => remains.load()),
+      ...{ onConfig: nothing, onClose: nothing, onClosed: nothing },
+      remains,
+      drainMs: 500,
+      clock: systemClock,
+      log: shared.logger,
+    });
+    this.#running = { supervisor, checkpoints };
+  }
+
+  async stop(signal: AbortSignal = AbortSignal.abort()): Promise<void> {
+    await this.#running?.supervisor.close({ signal });
+    await this.#running?.checkpoints.close();
+  }
+
+  /** The ports stay open, as between two tasks. */
+  async stopTasks(): Promise<void> {
+    this.#running?.supervisor.stopAll();
+    await this.#running?.supervisor.settled();
+  }
+
+  renewIds(): void {
+    this.#running?.supervisor.renewIds();
+  }
+
+  entry(protocol: string, { bufferBytes, ...more }: Record<string, unknown> = {}): object {
+    return {
+      topic: "t",
+      syslog: {
+        listen: `${protocol}://${protocol === "udp" ? UDP_HOST : "127.0.0.1"}:${this.port}`,
+        bufferBytes,
+      },
+      ...more,
+    };
+  }
+
+  /** Resolves when the tasks have tried their ports. */
+  async apply(...written: readonly object[]): Promise<void> {
+    const entries = written
+      .map(parseEntry)
+      .map((parsed) => (parsed.kind === "valid" ? parsed.value : assert.fail(JSON.stringify(parsed))));
+    this.#running?.supervisor.apply(entries, SENDER);
+    await this.#running?.supervisor.settled();
+    await eventually(() => assert.ok(this.statuses.every(({ state }) => state !== "starting")), SLOW);
+  }
+
+  /** As most senders, it does not close because the other side has. */
+  async connect(): Promise<Socket> {
+    const socket = connect({ host: "127.0.0.1", port: this.port, allowHalfOpen: true });
+    this.#sockets.push(socket);
+    await once(socket, "connect");
+    return socket.on("error", () => undefined).resume();
+  }
+
+  arrived(lines: readonly string[], topic?: string): Promise<void> {
+    return eventually(() => {
+      assert.equal(this.sink.lines(topic).length, lines.length);
+    }, SLOW).then(() => assert.deepEqual(this.sink.lines(topic), lines));
+  }
+
+  problem(pattern: RegExp): Promise<void> {
+    return eventually(() => assert.match(messagesOf(this.status.problems).join("\n"), pattern), SLOW);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const socket of this.#sockets) socket.destroy();
+    await this.stop();
+  }
+
+  #disk(): Disk {
+    const full = () =>
+      Promise.reject(Object.assign(new Error("ENOSPC: no space left on device"), { code: "ENOSPC" }));
+    return {
+      ...nodeDisk,
+      list: (folder) =>
+        this.areFoldersLocked && folder !== this.buffers
+          ? Promise.reject(Object.assign(new Error("EACCES: permission denied"), { code: "EACCES" }))
+          : nodeDisk.list(folder),
+      open: async (path, options) => {
+        const file = await nodeDisk.open(path, options);
+        return {
+          ...file,
+          write: (buffers, position) => (this.isDiskFull ? full() : file.write(buffers, position)),
+        };
+      },
+    };
+  }
+}
+
+export function numbered(count: number, { bytes = 0, name = "m" } = {}): string[] {
+  return Array.from({ length: count }, (_, number) => `<13>${name} ${number} `.padEnd(bytes, "x"));
+}
+
+export const asLines = (messages: readonly string[]): string => `${messages.join("\n")}\n`;

@@ -1,0 +1,305 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { messagesOf } from "../../../../../conf/problems.ts";
+import { eventually } from "../../../../support/process.ts";
+import { asLines, numbered, SLOW, SyslogFixture } from "./syslog-fixture.ts";
+
+const MIB = 1024 * 1024;
+
+function filesOf(fixture: SyslogFixture, ending = ""): string[] {
+  const folder = join(fixture.buffers, `tcp-127.0.0.1-${fixture.port}`);
+  return readdirSync(folder)
+    .filter((name) => name.endsWith(ending))
+    .map((name) => join(folder, name));
+}
+
+/** Leaves these messages in the buffer of a topic that takes nothing. */
+async function buffered(fixture: SyslogFixture, messages: readonly string[], more = {}): Promise<void> {
+  fixture.sink.closeTopic("t");
+  await fixture.apply(fixture.entry("tcp", more));
+  await once((await fixture.connect()).end(asLines(messages)), "close");
+}
+
+test("a JSON record has the parts of its message; filters and redaction see it whole", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(
+    fixture.entry("tcp", {
+      format: "json",
+      exclude: [" cron "],
+      redact: [{ pattern: 'b="secret"', replacement: 'b="***"' }],
+    }),
+  );
+  (await fixture.connect()).end(
+    '<78>1 - db1 cron - - - a\n<11>1 2026-01-02T03:04:05Z db1 pg 7 - [a b="secret"] a text',
+  );
+  const [line = ""] = await eventually(
+    () => (fixture.sink.lines().length > 0 ? fixture.sink.lines() : assert.fail()),
+    SLOW,
+  );
+  const { time, line: text, attributes, path } = JSON.parse(line);
+  assert.deepEqual(
+    [time, text, path],
+    ["2026-01-02T03:04:05.000Z", "a text", `syslog:tcp://127.0.0.1:${fixture.port}`],
+  );
+  assert.deepEqual(attributes, {
+    priority: 3,
+    facility: 1,
+    host: "db1",
+    app: "pg",
+    pid: "7",
+    structuredData: { a: { b: "***" } },
+    peer: "127.0.0.1",
+  });
+  assert.equal(fixture.status.linesDropped, 1);
+});
+
+test("health checks make no record and no problem", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  (await fixture.connect()).resetAndDestroy();
+  await once((await fixture.connect()).end("\r\n"), "close");
+  (await fixture.connect()).end("<13>a");
+  await fixture.arrived(["<13>a"]);
+  assert.deepEqual([fixture.status.problems, fixture.losses], [[], []]);
+});
+
+test("a full buffer stops the reading of all connections, and each keeps its order", async () => {
+  await using fixture = await SyslogFixture.open();
+  fixture.sink.closeTopic("t");
+  await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
+  const all = Array.from({ length: 60 }, (_, sender) => numbered(100, { bytes: 1_000, name: `s${sender}` }));
+  const sockets = await Promise.all(all.slice(10).map(() => fixture.connect()));
+  for (const [index, socket] of sockets.entries()) socket.end(asLines(all[index] ?? []));
+  await fixture.problem(/buffer is full.*Senders wait/);
+  for (const messages of all.slice(-10)) (await fixture.connect()).end(asLines(messages));
+  assert.ok(fixture.status.bytesBehind < MIB + 128 * 1024, `${fixture.status.bytesBehind} bytes were read`);
+  assert.equal(
+    filesOf(fixture, ".seg").reduce((sum, file) => sum + statSync(file).size, 0),
+    fixture.status.bytesBehind,
+  );
+
+  fixture.sink.openTopic("t");
+  await eventually(() => assert.equal(fixture.status.linesAcked, 6_000), SLOW);
+  const bySender = Object.groupBy(fixture.sink.lines(), (line) => line.split(" ")[0] ?? "");
+  for (const [sender, messages] of all.entries()) assert.deepEqual(bySender[`<13>s${sender}`], messages);
+  await eventually(
+    () => assert.deepEqual([filesOf(fixture, ".seg"), fixture.status.problems], [[], []]),
+    SLOW,
+  );
+});
+
+test("a sender with a connection for each message keeps its order while it waits", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  fixture.isDiskFull = true;
+  const messages = numbered(50);
+  for (const message of messages) {
+    await once((await fixture.connect()).end(`${message}\n`), "finish");
+    await fixture.problem(/Senders wait/);
+  }
+  fixture.isDiskFull = false;
+  await fixture.arrived(messages);
+});
+
+test("a full disk stops the reading, nothing is shipped that is not on it, and nothing is lost", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  fixture.isDiskFull = true;
+  const messages = numbered(8_000, { bytes: 1_000 });
+  (await fixture.connect()).end(asLines(messages));
+  await fixture.problem(/Cannot write to .*ENOSPC.*Senders wait/);
+  assert.ok(fixture.status.bytesBehind < 2 * MIB);
+  assert.deepEqual(fixture.sink.lines(), []);
+  fixture.isDiskFull = false;
+  await fixture.arrived(messages);
+});
+
+test("unfinished messages of many connections are passed on when they take too much memory", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  for (let sender = 0; sender < 80; sender++) (await fixture.connect()).write(Buffer.alloc(MIB / 2, "x"));
+  await eventually(() => assert.equal(fixture.status.bytesAcked, 40 * MIB), SLOW);
+  assert.deepEqual(fixture.losses, []);
+});
+
+test("at its limit of connections a port closes silent ones, and loses nothing", async () => {
+  await using fixture = await SyslogFixture.open({ descriptors: 4 * 20 });
+  await fixture.apply(fixture.entry("tcp"));
+  const messages = numbered(30);
+  for (const message of messages) {
+    const socket = await eventually(() => fixture.connect(), SLOW);
+    socket.write(`${message}\n`);
+    await eventually(() => assert.ok(fixture.sink.lines().includes(message)), { ...SLOW, intervalMs: 2 });
+  }
+  await fixture.arrived(messages);
+  assert.ok(fixture.logged.lines.some(({ problem }) => /more than 20 connections/.test(String(problem))));
+});
+
+test("a change of the topic keeps the connection, and sends what was not acknowledged with the same pos", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  fixture.sink.autoAck = false;
+  const socket = await fixture.connect();
+  socket.write("<13>a\n<13>b\n<13>c");
+  await fixture.arrived(["<13>a", "<13>b"]);
+  await fixture.apply(fixture.entry("tcp", { topic: "u" }));
+  socket.write("d\n");
+  await fixture.arrived(["<13>a", "<13>b", "<13>cd"], "u");
+  const [first, , again] = fixture.sink.arrived;
+  assert.deepEqual([again?.fileId, again?.offset], [first?.fileId, first?.offset]);
+  assert.equal(socket.readableEnded, false);
+});
+
+test("a stop reads what a sender still writes, also into a full buffer, and the next start ships it", async () => {
+  await using fixture = await SyslogFixture.open();
+  fixture.sink.closeTopic("t");
+  await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
+  const messages = numbered(2_000, { bytes: 1_000 });
+  const socket = await fixture.connect();
+  socket.write(asLines(messages));
+  await fixture.problem(/buffer is full/);
+  const limit = new AbortController();
+  const stopped = fixture.stop(limit.signal);
+  await once(socket, "end");
+  await once(socket.end("<13>last words"), "close");
+  await eventually(
+    () =>
+      assert.deepEqual(
+        messagesOf(fixture.status.problems).filter((one) => /buffer/.test(one)),
+        [],
+      ),
+    SLOW,
+  );
+  limit.abort();
+  await stopped;
+  fixture.sink.openTopic("t");
+  await fixture.start();
+  await fixture.apply(fixture.entry("tcp"));
+  await fixture.arrived([...messages, "<13>last words"]);
+  assert.deepEqual(fixture.losses, []);
+});
+
+test("a stop that can't wait for a connection records a loss", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  (await fixture.connect()).write("<13>a\n<13>b");
+  await fixture.arrived(["<13>a"]);
+  await fixture.stop();
+  await fixture.start();
+  await fixture.apply(fixture.entry("tcp"));
+  await fixture.arrived(["<13>a", "<13>b"]);
+  assert.deepEqual(
+    fixture.losses.map(({ to, reason }) => [to, reason]),
+    [["unknown", "syslog: connections were closed before their end (1)"]],
+  );
+});
+
+test("the buffer of a removed entry is shipped by its rules, also after a restart, and then it is gone", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["<13>a secret"], { redact: [{ pattern: "secret" }] });
+  await fixture.apply();
+  await assert.rejects(fixture.connect(), { code: "ECONNREFUSED" });
+  await fixture.problem(/Cannot finish the buffer of an entry that is removed/);
+  await fixture.stop();
+  await fixture.start();
+  await fixture.apply();
+  await fixture.problem(/Cannot finish the buffer/);
+  fixture.sink.openTopic("t");
+  await fixture.arrived(["<13>a ***"]);
+  await eventually(() => assert.deepEqual([fixture.statuses, filesOf(fixture)], [[], []]), SLOW);
+});
+
+test("an entry that comes back takes over its buffer", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["<13>a"]);
+  await fixture.apply();
+  await fixture.apply(fixture.entry("tcp", { topic: "u" }));
+  (await fixture.connect()).end("<13>b");
+  await fixture.arrived(["<13>a", "<13>b"], "u");
+  assert.equal(fixture.status.topic, "u");
+});
+
+test("a buffer whose entry is not known any more is a problem that says what to do", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["<13>a"]);
+  await fixture.stop();
+  rmSync(filesOf(fixture, ".json")[0] as string);
+  fixture.sink.openTopic("t");
+  await fixture.start();
+  await fixture.apply();
+  await fixture.problem(/Add an entry that listens on tcp:\/\/127.0.0.1:\d+ to ship it/);
+  await fixture.apply(fixture.entry("tcp"));
+  await fixture.arrived(["<13>a"]);
+  assert.deepEqual(fixture.status.problems, []);
+});
+
+test("damage in the buffer is a loss record of its bytes", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["<13>a"]);
+  await fixture.stop();
+  const [segment = ""] = filesOf(fixture, ".seg");
+  const bytes = readFileSync(segment);
+  writeFileSync(segment, bytes.fill("b", bytes.length - 1));
+  fixture.sink.openTopic("t");
+  await fixture.start();
+  await fixture.apply(fixture.entry("tcp"));
+  (await fixture.connect()).end("<13>c");
+  await fixture.arrived(["<13>c"]);
+  assert.deepEqual(
+    fixture.losses.map(({ from, to, reason }) => [from, to, reason]),
+    [[0, bytes.length, "syslog: the buffer is damaged"]],
+  );
+  assert.equal(fixture.status.bytesLost, bytes.length);
+});
+
+test("a port that is in use is a problem, and is tried again", async () => {
+  await using fixture = await SyslogFixture.open();
+  const other = createServer().listen(fixture.port, "127.0.0.1");
+  await once(other, "listening");
+  await fixture.apply(fixture.entry("tcp"));
+  await fixture.problem(/the port is in use. Stop what "ss -lnpt sport = :\d+" shows/);
+  other.close();
+  await fixture.problem(/^$/);
+  (await fixture.connect()).end("<13>a");
+  await fixture.arrived(["<13>a"]);
+});
+
+test("a machine that is cloned while it runs gives its next messages another id", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  const socket = await fixture.connect();
+  socket.write("<13>a\n");
+  await fixture.arrived(["<13>a"]);
+  fixture.renewIds();
+  socket.write("<13>b\n");
+  await fixture.arrived(["<13>a", "<13>b"]);
+  assert.notEqual(fixture.sink.arrived[0]?.fileId, fixture.sink.arrived[1]?.fileId);
+});
+
+test("a buffer of a removed entry that can't be listed is a problem, and is shipped when it can", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["<13>a"]);
+  await fixture.stop();
+  fixture.areFoldersLocked = true;
+  fixture.sink.openTopic("t");
+  await fixture.start();
+  await fixture.apply();
+  await fixture.problem(/Cannot open the buffer .*EACCES/);
+  fixture.areFoldersLocked = false;
+  await fixture.arrived(["<13>a"]);
+});
+
+test("a wrong octet count is a problem that names the sender, and the later messages are records", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(fixture.entry("tcp"));
+  (await fixture.connect()).end("9 <14>first8 <14>too long7 <14>one7 <14>two");
+  await eventually(() => assert.deepEqual(fixture.sink.lines().slice(-2), ["<14>one", "<14>two"]), SLOW);
+  assert.deepEqual(
+    fixture.status.problems.map(({ code, params }) => [code, params]),
+    [["syslog-wrong-count", { peer: "127.0.0.1" }]],
+  );
+});

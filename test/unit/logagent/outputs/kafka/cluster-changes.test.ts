@@ -1,0 +1,217 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { systemRandom } from "../../../../../base/random.ts";
+import { FairBytes } from "../../../../../logagent/outputs/fair-bytes.ts";
+import { CODES } from "../../../../../logagent/outputs/kafka/outcomes.ts";
+import { PRODUCE } from "../../../../../logagent/outputs/kafka/protocol/produce.ts";
+import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
+import { partitionFor } from "../../../../../logagent/outputs/partition-for.ts";
+import { SENT_MAX } from "../../../../../logagent/outputs/send-window.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
+import { TcpProxy } from "../../../../support/tcp-proxy.ts";
+import { RecordedFile, testDeps } from "../recorded-file.ts";
+import { sinkOptions } from "../sink-options.ts";
+import { FakeCluster } from "./fake-cluster.ts";
+import { fileFor, SinkFixture, until, within } from "./sink-fixture.ts";
+
+const soon = () => ({ signal: within(20_000) });
+
+suite("a cluster with another id", () => {
+  test("gets no line until the file is removed, and then a new producer id", async () => {
+    const clusterFile = join(temporaryFolder("pin"), "cluster.json");
+    await using fixture = await SinkFixture.start({ clusterFile });
+    await fixture.deliver(2);
+    await fixture.flush();
+    fixture.cluster.clusterId = "other";
+    fixture.cluster.cutConnections();
+    await fixture.deliver(2);
+    await fixture.reason(
+      /belongs to cluster other, expected fake.*remove .*cluster\.json.*sink\.clusterId: other/,
+    );
+    assert.equal(fixture.cluster.calls.length, 1);
+    rmSync(clusterFile);
+    await fixture.flush();
+    assert.deepEqual(fixture.stamps(), ["1/0/0", "2/0/0"]);
+    assert.equal(JSON.parse(readFileSync(clusterFile, "utf8")).clusterId, "other");
+  });
+
+  test("is followed with sink.clusterId: any", async () => {
+    await using fixture = await SinkFixture.start({ clusterId: "any" });
+    for (const id of ["one", "two"]) {
+      fixture.cluster.clusterId = id;
+      fixture.cluster.cutConnections();
+      await fixture.deliver(2);
+      await fixture.flush();
+    }
+    assert.deepEqual(fixture.stamps(), ["1/0/0", "2/0/0"]);
+  });
+
+  test("is taken when the config names all new brokers", async () => {
+    const clusterFile = join(temporaryFolder("pin"), "cluster.json");
+    writeFileSync(clusterFile, JSON.stringify({ version: 1, clusterId: "old", brokers: ["old:9092"] }));
+    await using fixture = await SinkFixture.start({ clusterFile });
+    await fixture.deliver(2);
+    await fixture.flush();
+    fixture.assertExactlyOnce();
+  });
+
+  test("than sink.clusterId is refused from the start", async () => {
+    await using fixture = await SinkFixture.start({ clusterId: "ours" });
+    fixture.deliver(1).catch(() => undefined);
+    await fixture.reason(/belongs to cluster fake, expected ours/);
+  });
+});
+
+test("a broker that is too old is named with its address and versions", async () => {
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.versions.set(PRODUCE.key, 2);
+  fixture.deliver(1).catch(() => undefined);
+  await fixture.reason(
+    /broker 127\.0\.0\.1:\d+: it speaks Produce in versions 2 to 2, expected one of 3 to 13: the broker is too old/,
+  );
+});
+
+test("a silent broker at the head of the list keeps no line waiting", async () => {
+  await using cluster = await FakeCluster.start();
+  await using silent = await TcpProxy.start(`http://${cluster.brokers[0]}`);
+  silent.isMute = true;
+  cluster.createTopic("t");
+  await using sink = openSink(
+    sinkOptions({ brokers: [new URL(silent.endpoint).host, ...cluster.brokers], requestTimeoutMs: 10 ** 9 }),
+    testDeps(),
+  );
+  await sink.deliver(new RecordedFile("f").next("t", ["a"]), soon());
+  await sink.flush(soon());
+  assert.deepEqual(cluster.log("t").lines, ["a"]);
+});
+
+test("a refused compression is replaced by the next one", async () => {
+  await using fixture = await SinkFixture.start({ compression: "zstd" });
+  fixture.cluster.script = () =>
+    fixture.cluster.calls.length <= 2 ? { code: CODES.UNSUPPORTED_FOR_MESSAGE_FORMAT } : undefined;
+  await fixture.deliver(2);
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+  assert.deepEqual(fixture.codes, ["UNSUPPORTED_FOR_MESSAGE_FORMAT", "UNSUPPORTED_FOR_MESSAGE_FORMAT"]);
+});
+
+test("a line that no request has room for is set aside", async () => {
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.requestBytesMax = 20_000;
+  await fixture.deliver(1, "y".repeat(30_000));
+  await fixture.deliver(1, "z".repeat(19_000));
+  await fixture.flush();
+  assert.deepEqual(fixture.cluster.log("t").lines, fixture.sent.slice(1));
+  assert.match(
+    fixture.file.rejections[0]?.reason ?? "",
+    /cuts off a request of 30\d+ bytes \(socket\.request\.max\.bytes/,
+  );
+});
+
+test("when partitions are added, only a file that leaves unacknowledged lines behind waits", async () => {
+  await using fixture = await SinkFixture.start();
+  const { cluster, sink } = fixture;
+  const moves = (file: RecordedFile) => partitionFor(file, undefined, 2) === 1;
+  const behind = fileFor(moves);
+  const free = fileFor((file) => moves(file) && file.path !== behind.path);
+  cluster.script = ({ partition }) => (partition === 0 ? { code: CODES.NOT_ENOUGH_REPLICAS } : undefined);
+  await sink.deliver(behind.next("t", ["first"]), soon());
+  await fixture.reason(/NOT_ENOUGH_REPLICAS/);
+  cluster.addPartitions("t", 1);
+  const waiting = sink.deliver(behind.next("t", ["second"]), soon());
+  await sink.deliver(free.next("t", ["free"]), soon());
+  await until(() => free.settledLines === 1);
+  assert.deepEqual(cluster.log("t", 1).lines, ["free"]);
+  cluster.script = () => undefined;
+  await waiting;
+  await fixture.flush();
+  assert.deepEqual([cluster.log("t", 0).lines, cluster.log("t", 1).lines], [["first"], ["free", "second"]]);
+});
+
+suite("Sink.letGo()", () => {
+  for (const [name, appended, expected] of [
+    ["TOPIC_AUTHORIZATION_FAILED", false, ["kept"]],
+    ["REQUEST_TIMED_OUT", true, ["dropped", "kept"]],
+  ] as const) {
+    test(`of one file in a shared batch after ${name} sends the other's line once`, async () => {
+      await using fixture = await SinkFixture.start();
+      const { cluster, sink, file } = fixture;
+      const other = new RecordedFile("other");
+      cluster.script = () => ({ code: CODES[name], appended });
+      await Promise.all([
+        sink.deliver(file.next("t", ["dropped"]), soon()),
+        sink.deliver(other.next("t", ["kept"]), soon()),
+      ]);
+      await fixture.reason(new RegExp(name));
+      sink.letGo?.({ topics: ["t"], files: [file] });
+      const calls = cluster.calls.length;
+      await until(() => cluster.calls.length > calls);
+      cluster.script = () => undefined;
+      await fixture.flush();
+      assert.deepEqual([cluster.log("t").lines, sink.inFlightBytes], [expected, 0]);
+    });
+  }
+});
+
+test("answers that are lost again and again are not taken for a limit of size", async () => {
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.maxMessageBytes = 1_000_000;
+  let lost = 0;
+  fixture.cluster.script = () => (lost++ < 5 ? { lost: "answer" } : undefined);
+  await fixture.deliver(1_000);
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+  assert.ok(!fixture.codes.includes("REQUEST_CUT_OFF"));
+});
+
+test("a producer id of the old cluster is not used, even if the new one gives us the same number", async () => {
+  await using fixture = await SinkFixture.start({ clusterId: "any" });
+  const { cluster, sink } = fixture;
+  const idle = new RecordedFile("idle");
+  for (const id of ["one", "two"]) {
+    cluster.replace(id);
+    for (const topic of ["t", "idle"]) cluster.createTopic(topic);
+    await fixture.deliver(1);
+    await fixture.flush();
+    await sink.deliver(idle.next("idle", [id]), soon());
+    await fixture.flush();
+  }
+  assert.deepEqual(cluster.log("idle").stamps, [{ producerId: 1002n, epoch: 0, baseSequence: 0 }]);
+});
+
+test("lines are let go while a slow broker keeps answering", async () => {
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.script = () => {
+    if (fixture.cluster.calls.length === 2) fixture.sink.letGo?.({ topics: ["t"], files: [fixture.file] });
+    return undefined;
+  };
+  await fixture.deliver(200);
+  await fixture.flush();
+  assert.ok(fixture.cluster.calls.length <= 1 + SENT_MAX);
+});
+
+test("a topic whose stuck partitions hold more than its share still takes a delivery for another one", () => {
+  const bytes = new FairBytes(1_000);
+  const account = bytes.newAccount(() => 800);
+  assert.deepEqual(
+    [800, 10, 10].map((size) => bytes.tryTake(account, size, () => false)),
+    [true, true, false],
+  );
+});
+
+test("a proxy that cuts off every Produce for a while gets no line set aside", async () => {
+  await using fixture = await SinkFixture.start(
+    {},
+    { deps: { random: { ...systemRandom, next: () => 0.01 } } },
+  );
+  await fixture.deliver(1);
+  await fixture.flush();
+  fixture.cluster.requestBytesMax = 90;
+  await fixture.deliver(1, "y".repeat(90_000));
+  await until(() => fixture.codes.length > 8);
+  fixture.cluster.requestBytesMax = Number.POSITIVE_INFINITY;
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+});

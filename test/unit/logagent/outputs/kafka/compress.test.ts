@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
+import { KafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
+import { CodecContexts } from "../../../../../logagent/pipeline/encode/codec-contexts.ts";
+import { CODECS } from "../../../../../logagent/pipeline/encode/codecs.ts";
+import {
+  AT_ONCE_BATCHES_MAX,
+  compress,
+  decompress,
+} from "../../../../../logagent/pipeline/encode/compress.ts";
+import { SinkFixture, within } from "./sink-fixture.ts";
+
+test("a zstd frame says how long it is unpacked", async () => {
+  const frame = await compress(Buffer.alloc(1_000_000, "a line\n"), "zstd");
+  // RFC 8878 §3.1.1.1: the top bits say that the length has four bytes. A window byte stands before it, unless bit 5 is set.
+  const descriptor = frame.readUInt8(4);
+  assert.equal(descriptor >> 6, 2);
+  assert.equal(frame.readUInt32LE(descriptor & 0x20 ? 5 : 6), 1_000_000);
+});
+
+test("each delivery gets the compression of its entry, also within one partition", async (t) => {
+  const { send } = KafkaDestination.prototype;
+  const sent: string[] = [];
+  t.mock.method(
+    KafkaDestination.prototype,
+    "send",
+    function (this: KafkaDestination, ...args: Parameters<typeof send>) {
+      sent.push((args[1] as KafkaBatch).compression);
+      return send.apply(this, args);
+    },
+  );
+  await using fixture = await SinkFixture.start({ compression: "gzip" });
+  for (const compression of [undefined, "zstd", "none"] as const)
+    await fixture.sink.deliver(
+      { ...fixture.file.next("t", ["x".repeat(120)]), compression },
+      { signal: within(20_000) },
+    );
+  await fixture.flush();
+  assert.deepEqual(sent, ["gzip", "zstd", "none"]);
+});
+
+for (const name of ["gzip", "zstd"] as const) {
+  test(`CodecContexts makes one whole ${name} of each batch, whatever came before and however long it is`, async () => {
+    const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 2000 });
+    for (let round = 0; round < 100; round += 1) {
+      const batches = Array.from({ length: 8 }, (_, at) =>
+        Buffer.from(Array.from({ length: 8 * round + at + 1 }, (_, n) => n * n).join()),
+      );
+      const all = await Promise.all(
+        batches.map((bytes) => contexts.compress(bytes, (packed) => Buffer.from(packed))),
+      );
+      assert.deepEqual(await Promise.all(all.map((packed) => decompress(packed, name))), batches);
+      if (name === "zstd")
+        assert.deepEqual(
+          all,
+          batches.map((bytes) => CODECS.zstd.compressNow(bytes)),
+        );
+    }
+  });
+
+  test(`compress() has room for bytes that ${name} makes longer`, async () => {
+    for (const length of [1, 40_000, 100_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
+      const bytes = randomBytes(length);
+      assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);
+    }
+  });
+
+  test(`CodecContexts writes each ${name} into the same memory`, async () => {
+    const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 200_000 });
+    const used = new Set();
+    for (let round = 0; round < 5; round += 1)
+      await contexts.compress(randomBytes(200_000), ({ buffer }) => used.add(buffer));
+    assert.equal(used.size, 1);
+  });
+}
+
+test("a partition takes no more lines while 2 MiB wait for the codec, and goes on behind it", async (t) => {
+  const codec = Promise.withResolvers<void>();
+  const { prepare } = KafkaBatch.prototype;
+  t.mock.method(KafkaBatch.prototype, "prepare", function (this: KafkaBatch) {
+    return codec.promise.then(() => prepare.call(this));
+  });
+  await using fixture = await SinkFixture.start({ compression: "zstd" });
+  fixture.cluster.maxMessageBytes = 1_000_000;
+  await fixture.deliver(35, "x".repeat(100_000));
+  const next = fixture.deliver(1);
+  assert.equal(await Promise.race([next, nextTurn("waits")]), "waits");
+  codec.resolve();
+  await next;
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+});
+
+test("compress() does only a few small batches of each turn on the main thread", async (t) => {
+  const { mock } = t.mock.method(CODECS.gzip, "compressNow");
+  for (const turn of [1, 2]) {
+    await nextTurn();
+    await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));
+    assert.equal(mock.callCount(), turn * AT_ONCE_BATCHES_MAX);
+  }
+});

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { Leaders } from "../../../../../logagent/outputs/kafka/cluster/leaders.ts";
+import {
+  LIMIT_KEPT_MS,
+  REQUEST_BYTES_MAX,
+  RequestLimit,
+} from "../../../../../logagent/outputs/kafka/cluster/request-limit.ts";
+import { FrameReader } from "../../../../../logagent/outputs/kafka/connection/frame-reader.ts";
+import { scram } from "../../../../../logagent/outputs/kafka/connection/scram.ts";
+import { NO_UUID } from "../../../../../logagent/outputs/kafka/protocol/wire.ts";
+
+test("scram() makes the messages of RFC 7677, and refuses a wrong signature", async () => {
+  const nonce = "rOprNGfwEbeRWgbNEkqO";
+  const both = `${nonce}%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0`;
+  const sent: string[] = [];
+  const run = (verdict: string) =>
+    scram(
+      async (text) => (sent.push(text) % 2 === 1 ? `r=${both},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096` : verdict),
+      { digest: "sha256", username: "user", password: "pencil", nonce },
+    );
+  await run("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
+  assert.deepEqual(sent, [
+    `n,,n=user,r=${nonce}`,
+    `c=biws,r=${both},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`,
+  ]);
+  await assert.rejects(run("v=AAAA"), /does not know the password/);
+});
+
+test("FrameReader finds the same answers wherever the bytes are cut, and knows other protocols", () => {
+  const bytes = Buffer.from("0000000600000001aabb0000000400000002", "hex");
+  for (let at = 1; at < bytes.length; at++) {
+    const reader = new FrameReader();
+    const frames = [bytes.subarray(0, at), bytes.subarray(at)].flatMap((chunk) => reader.push(chunk));
+    assert.deepEqual(
+      frames.map(({ id, body }) => `${id} ${body.toString("hex")}`),
+      ["1 aabb", "2 "],
+    );
+  }
+  assert.throws(() => new FrameReader().push(Buffer.from("HTTP/1.1 400")), /not Kafka's/);
+  assert.throws(() => new FrameReader().push(Buffer.from("15030300020250", "hex")), /speaks TLS/);
+});
+
+suite("RequestLimit", () => {
+  test("suspects the size from the second cut on, and forgets a limit after its time", () => {
+    const limit = new RequestLimit();
+    assert.deepEqual(
+      [800_000, 800_000, 400_000].map((bytes) => limit.cutOff(bytes, 0)),
+      [false, true, true],
+    );
+    limit.halve(400_000, 0);
+    assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, REQUEST_BYTES_MAX]);
+  });
+
+  test("does not blame a size that passes between the cuts", () => {
+    const limit = new RequestLimit();
+    for (let cut = 0; cut < 10; cut++) {
+      assert.equal(limit.cutOff(800_000, cut), false);
+      limit.passed(800_000);
+    }
+  });
+});
+
+test("Leaders keeps a leader against old news, until it fails", () => {
+  const leaders = new Leaders();
+  const learn = (port: number, leaderEpoch: number) => {
+    leaders.learn({
+      nodes: new Map([[1, { host: "k", port }]]),
+      topics: [
+        {
+          name: "t",
+          id: NO_UUID,
+          errorCode: 0,
+          partitions: [{ index: 0, leaderId: 1, leaderEpoch, replicas: 1, inSync: 1 }],
+        },
+      ],
+    });
+    return leaders.of({ topic: "t", partition: 0 }) ?? assert.fail();
+  };
+  const first = learn(1, 5);
+  assert.equal(learn(2, 4).address, "k:1");
+  leaders.failed(first);
+  assert.equal(learn(2, 0).address, "k:2");
+});

@@ -1,0 +1,84 @@
+import { seededRandom } from "../../../../../base/random.ts";
+import type { DeliveryRemedy } from "../../../../../logagent/outputs/destination.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import type { Delivery } from "../../../../../logagent/outputs/port.ts";
+import type {
+  PositionedFile,
+  PositionWrite,
+  SessionLoss,
+} from "../../../../../logagent/outputs/transactional-port.ts";
+import type { TransactionSinkOptions } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
+import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
+import { SettlingClock } from "../../../../support/settling-clock.ts";
+import { RecordedFile, testDeps } from "../recorded-file.ts";
+import { MemoryBroker } from "./memory-log.ts";
+
+export const LINGER_MS = 40;
+export const NEVER = { signal: new AbortController().signal };
+
+/** Its position is its offset, as text. */
+export class PlacedFile extends RecordedFile implements PositionedFile {
+  get key(): string {
+    return `host/${this.id}`;
+  }
+
+  positionAt(to: number): readonly PositionWrite[] {
+    return [{ key: Buffer.from(this.key), value: Buffer.from(String(to)) }];
+  }
+
+  override next(topic: string, lines: readonly string[]): Delivery & { readonly file: PositionedFile } {
+    return { ...super.next(topic, lines), file: this };
+  }
+}
+
+/** A broker in memory, and time that passes when it is told to. */
+export class Fixture {
+  readonly broker = new MemoryBroker();
+  readonly clock = new SettlingClock();
+  readonly deps = testDeps({ clock: this.clock, random: seededRandom(1) });
+
+  sink(more: Partial<TransactionSinkOptions> = {}): TransactionSink {
+    const limits = { lingerMs: LINGER_MS, bytes: 1024 * 1024 };
+    return new TransactionSink({
+      identity: "host",
+      log: this.broker.connect(),
+      limits,
+      deps: this.deps,
+      ...more,
+    });
+  }
+
+  /** A sink with a session. `losses` gets the loss of that session. */
+  async opened(more: Partial<TransactionSinkOptions> = {}) {
+    const sink = this.sink(more);
+    const { positions, lost } = await sink.open(NEVER);
+    const losses: SessionLoss["kind"][] = [];
+    void lost.then(({ kind }) => losses.push(kind));
+    return { sink, losses, positions: positions.map(({ key, value }) => `${key}=${value}`) };
+  }
+
+  positionOf({ key }: PlacedFile): number | undefined {
+    const value = this.broker.positions.get(key);
+    return value === undefined ? undefined : Number(value);
+  }
+}
+
+export function refusal(code: string, remedy: DeliveryRemedy): DeliveryError {
+  return new DeliveryError(code, `The broker says ${code}`, { remedy });
+}
+
+/** A hook that acts at its first call only. */
+export function once(act: () => unknown): () => unknown {
+  let isDone = false;
+  return () => {
+    if (isDone) return undefined;
+    isDone = true;
+    return act();
+  };
+}
+
+export function failing(error: Error): () => never {
+  return () => {
+    throw error;
+  };
+}

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import type { RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
+import { type LogRules, readLog } from "../../../../../logagent/pipeline/container/read-log.ts";
+import { lineCoding } from "../../../../../logagent/pipeline/framing/line-coding.ts";
+import { lineJoiner } from "../../../../../logagent/pipeline/framing/line-joiner.ts";
+import type { LogPosition } from "../../../../../logagent/pipeline/framing/log-position.ts";
+import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/runtime-stamps.ts";
+import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+
+export interface LogRecord {
+  readonly stream: string;
+  readonly time: string;
+  readonly text: string;
+  readonly at: number;
+  readonly part?: string;
+}
+
+export interface Limits {
+  readonly lineBytesMax?: number;
+  readonly rowBytesMax?: number;
+  readonly spreadBytesMax?: number;
+  readonly start?: string;
+  readonly linesMax?: number;
+  readonly truncatedBytes?: number | undefined;
+  readonly encoding?: string;
+}
+
+export function logRules(limits: Limits = {}): LogRules {
+  const {
+    lineBytesMax = 10_000,
+    rowBytesMax = 20_000,
+    spreadBytesMax = 40_000,
+    start,
+    linesMax = 50,
+  } = limits;
+  const coding = lineCoding(limits.encoding ?? "utf-8");
+  const group = { maxLines: linesMax, maxBytes: lineBytesMax, timeoutMs: 2000 };
+  return {
+    framing: {
+      coding,
+      lineBytesMax,
+      truncatedBytes: limits.truncatedBytes,
+      multiline:
+        start === undefined
+          ? undefined
+          : { joiner: lineJoiner({ start, ...group }), linesMax, bytesMax: lineBytesMax },
+      text: (bytes, from, to) => bytes.subarray(from, to),
+    },
+    waits: { groupMs: start === undefined ? undefined : 2000, lineMs: 5000 },
+    rowBytesMax,
+    spreadBytesMax,
+    linesOfRowMax: Math.ceil((rowBytesMax * coding.utf8BytesMax) / (lineBytesMax - 3)) + 2,
+  };
+}
+
+export interface LogReading {
+  /** Bytes of a buffer. */
+  readonly capacity?: number;
+  /** Records found at a time. */
+  readonly room?: number;
+  /** Sizes the log has one after another, before it has its own. */
+  readonly sizes?: readonly number[];
+  readonly flush?: Flush;
+  readonly format?: RowFormat;
+}
+
+/** Reads a log as an agent does that dies after every run: all that it knows then is the offset, and the position as it is on disk. */
+export function readWhole(log: Buffer, rules: LogRules, reading: LogReading = {}): LogRecord[] {
+  const { sizes = [], flush = FINAL_FLUSH, format = "auto" } = reading;
+  const capacityMin = rules.rowBytesMax + rules.spreadBytesMax + 1;
+  const capacity = Math.max(reading.capacity ?? log.length, capacityMin);
+  const room = Math.max(reading.room ?? log.length + 1, rules.linesOfRowMax);
+  const bytes = Buffer.alloc(capacity, "\n");
+  const records: LogRecord[] = [];
+  let base = 0;
+  let position: LogPosition = {};
+  for (const size of [...sizes.toSorted((a, b) => a - b), log.length]) {
+    for (;;) {
+      const end = log.copy(bytes, 0, base, Math.min(size, base + capacity));
+      const isAtEnd = base + end === log.length && size === log.length;
+      const read = readLog(
+        {
+          bytes,
+          base,
+          from: 0,
+          end,
+          format,
+          position: JSON.parse(JSON.stringify(position)),
+          flush: isAtEnd ? flush : NO_FLUSH,
+          starts: new Uint32Array(room),
+          ends: new Uint32Array(room),
+        },
+        rules,
+      ).records;
+      const next = read.endBehind(read.count);
+      if (next.to === 0) {
+        assert.equal(read.count, 0, "records stand for bytes");
+        assert.ok(end < capacity, "a buffer is never full of what waits");
+        break;
+      }
+      let last = -1;
+      for (let i = 0; i < read.count; i++) {
+        const at = read.positions[i]!;
+        assert.ok(at > last && at < next.to, "records start one behind another within their range");
+        last = at;
+        const mark = read.parts.find(({ record }) => record === i);
+        const { stamps } = read;
+        const time = stamps.timeStarts[i]!;
+        records.push({
+          stream: STREAM_NAMES[stamps.streams[i]!]!,
+          time: stamps.bytes.toString("latin1", time, time + stamps.timeLengths[i]!),
+          text: read.bytes.toString("latin1", read.starts[i], read.ends[i]),
+          at: base + at,
+          ...(mark === undefined ? {} : { part: mark.isLast ? `${mark.part}/${mark.part}` : `${mark.part}` }),
+        });
+      }
+      base += next.to;
+      position = next.position;
+    }
+  }
+  if (flush.final) assert.equal(base, log.length, "every byte is accounted for");
+  return records;
+}

@@ -1,0 +1,90 @@
+import { createHash } from "node:crypto";
+import { seededRandom } from "../../../../../base/random.ts";
+import { HeaderTemplate } from "../../../../../logagent/outputs/kafka/records/header-template.ts";
+import { RecordBatchEncoder } from "../../../../../logagent/outputs/kafka/records/record-batch.ts";
+import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { checksum } from "../../../../../logagent/pipeline/encode/checksum.ts";
+import { simdModule } from "../../../../../logagent/pipeline/encode/simd/module.ts";
+import { returnSlot, SLOT_BYTES, takeSlot } from "../../../../../logagent/pipeline/encode/slots.ts";
+import { findLines } from "../../../../../logagent/pipeline/framing/find-lines.ts";
+import type { LineSpans } from "../../../../../logagent/pipeline/framing/types.ts";
+
+export const SEEDS = 300;
+
+/** A hash of the lines that are found in a random chunk, and of the batches that are made of them. */
+export function digestOfSeed(seed: number): string {
+  const random = seededRandom(seed);
+  const below = (limit: number) => Math.floor(random.next() * limit);
+  const pick = <T>(...all: readonly T[]) => all[below(all.length)] as T;
+
+  const noise = Uint8Array.from({ length: 997 }, () => below(256)).map((byte) => (byte === 10 ? 13 : byte));
+  const spread = pick(3, 70, 300, 9000);
+  const length = below(Math.min(700_000, spread * 5000)) + 100;
+  const slot = pick(true, false) ? takeSlot("chunk", SLOT_BYTES) : undefined;
+  // At the very end of a slot, the module's loads reach into what stands behind it.
+  const bytes = (slot?.subarray(-length) ?? Buffer.alloc(length)).fill(noise);
+  for (
+    let at = 1;
+    at < bytes.length;
+    at += 1 + (random.next() < 0.001 ? pick(65_500, 262_100) + below(70) : below(spread))
+  ) {
+    bytes[at] = 10;
+    if (random.next() < 0.2) bytes[at - 1] = 13;
+  }
+  const starts = new Uint32Array(pick(64, 4097, 16_384));
+  const ends = starts.slice();
+  const found = findLines({
+    bytes,
+    from: below(50),
+    end: bytes.length - below(50),
+    lineBytesMax: pick(256, 1e6, 1e6, 1e6),
+    final: pick(true, false),
+    starts,
+    ends,
+  });
+  const hash = createHash("sha256").update(JSON.stringify(found)).update(starts).update(ends);
+
+  // Within the chunk the positions get another digit, or pass 32 bits.
+  const base = Math.max(
+    0,
+    pick(0, 1e6, 1e8, below(2 ** 52), 2 ** 31, 2 ** 32, 1e10, 1e15) - below(bytes.length),
+  );
+  const spans: LineSpans = {
+    bytes,
+    base,
+    starts,
+    ends,
+    count: found.count,
+    from: base,
+    to: base + found.to,
+    parts: found.parts,
+    ...pick({}, {}, { keys: Buffer.alloc(below(200), "k") }, { positions: starts.map((start) => start * 3) }),
+  };
+  const file = {
+    id: "abc",
+    ip: "10.0.0.7",
+    path: "/".repeat(pick(1, 40, 40, 200)),
+    acked: () => undefined,
+    rejected: () => undefined,
+  };
+  const template = pick(undefined, new HeaderTemplate(file), new HeaderTemplate(file));
+  const options = { recordsBytesMax: pick(500, 20_000, 1 << 20), buffers: new RecordBuffers() };
+  let encoder = new RecordBatchEncoder(options);
+  for (const readAtMs of [1e12, 1e12 + pick(-5, 0, 1e6)]) {
+    for (let first = 0; first < spans.count; ) {
+      first = encoder.append({ topic: "t", file, spans, readAtMs, headers: true }, template, first);
+      hash.update(encoder.records).update(`${encoder.count} ${checksum(encoder.records, seed)}`);
+      if (first === spans.count) break;
+      encoder.release();
+      encoder = new RecordBatchEncoder(options);
+    }
+  }
+  encoder.release();
+  if (slot !== undefined) returnSlot(slot);
+  return `${seed} ${hash.digest("hex")}`;
+}
+
+if (import.meta.main) {
+  console.log(simdModule() === undefined ? "plain" : "simd");
+  for (let seed = 0; seed < SEEDS; seed += 1) console.log(digestOfSeed(seed));
+}

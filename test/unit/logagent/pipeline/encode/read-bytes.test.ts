@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { test } from "node:test";
+import {
+  LargeReads,
+  PROMPT_MS,
+  PROMPT_READS_MIN,
+} from "../../../../../logagent/pipeline/encode/read-bytes.ts";
+
+const text = readFileSync(import.meta.filename);
+
+for (const trouble of ["slow", "short", "failed"]) {
+  test(`LargeReads leaves the pool after prompt reads, and goes back after a ${trouble} one`, async () => {
+    await using file = await open(import.meta.filename);
+    let [nowMs, stepMs] = [0, PROMPT_MS];
+    const reads = new LargeReads({ monotonicMs: () => (nowMs += stepMs) });
+    const bytes = Buffer.alloc(20);
+    for (let at = 0; at < PROMPT_READS_MIN + 2; at += 1) {
+      assert.equal(reads.usesPool, at < PROMPT_READS_MIN);
+      assert.equal(await reads.read(file.fd, bytes, at), 20);
+      assert.deepEqual(bytes, text.subarray(at, at + 20));
+    }
+    let hadTurn = false;
+    setImmediate(() => {
+      hadTurn = true;
+    });
+    if (trouble === "slow") stepMs += 1;
+    if (trouble === "failed") await assert.rejects(reads.read(-1, bytes, 0));
+    else await reads.read(file.fd, bytes, trouble === "short" ? text.length - 1 : 0);
+    assert.deepEqual({ usesPool: reads.usesPool, hadTurn }, { usesPool: true, hadTurn: true });
+  });
+}

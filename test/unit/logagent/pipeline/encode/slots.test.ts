@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { crc32c } from "@node-rs/crc32";
+import { seededRandom } from "../../../../../base/random.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { checksum } from "../../../../../logagent/pipeline/encode/checksum.ts";
+import { simdModule } from "../../../../../logagent/pipeline/encode/simd/module.ts";
+import {
+  CHUNK_SLOTS,
+  fitSlotsTo,
+  returnSlot,
+  SLOT_BYTES,
+  takeSlot,
+} from "../../../../../logagent/pipeline/encode/slots.ts";
+
+const simd = simdModule() ?? assert.fail("no module");
+
+test("checksum() of a slot's bytes is their CRC-32C at each length around a fold's limits, and leaves them as they are", () => {
+  const random = seededRandom(1);
+  const below = (limit: number) => Math.floor(random.next() * limit);
+  const slot = takeSlot("batch", SLOT_BYTES) ?? assert.fail("no slot");
+  const bytes = Buffer.from(Uint8Array.from(slot, () => below(256)));
+  bytes.copy(slot);
+  for (const limit of [32, 256, 288, 1000].map((kib) => kib * 1024))
+    for (let length = limit - 20; length < limit + 20; length += 1) {
+      const [from, before] = [below(64), below(2 ** 32)];
+      assert.equal(
+        checksum(slot.subarray(from, from + length), before),
+        crc32c(bytes.subarray(from, from + length), before),
+      );
+    }
+  assert.ok(slot.equals(bytes));
+  returnSlot(slot);
+});
+
+test("the slots have their size, and room behind them for the module's whole blocks", () => {
+  for (const [at, { byteOffset, length }] of simd.slots.entries()) {
+    const next = simd.slots[at + 1]?.byteOffset ?? simd.exports.memory.buffer.byteLength;
+    assert.deepEqual([length, next - byteOffset - length >= 64], [SLOT_BYTES, true]);
+  }
+});
+
+test("many chunks leave the batches their slots, share none with them, and all come back", async () => {
+  const [chunks, batches] = [new ChunkPool(), new RecordBuffers()];
+  const { signal } = new AbortController();
+  const inSlots: number[] = [];
+  for (let round = 0; round < 2; round += 1) {
+    const taken = await Promise.all(Array.from({ length: 12 }, () => chunks.acquire(SLOT_BYTES, { signal })));
+    const buffers = Array.from({ length: 12 }, () => batches.acquire(SLOT_BYTES));
+    const kinds = [taken.map(({ bytes }) => bytes), buffers];
+    const all = kinds.flat().map((buffer, mark) => buffer.fill(mark));
+    assert.ok(all.every((buffer, mark) => buffer.equals(Buffer.alloc(SLOT_BYTES, mark))));
+    inSlots.push(...kinds.map((kind) => kind.filter(simd.holds).length));
+    for (const chunk of taken) chunks.release(chunk);
+    for (const buffer of buffers) batches.release(buffer);
+  }
+  const each = [CHUNK_SLOTS, simd.slots.length - CHUNK_SLOTS];
+  assert.deepEqual(inSlots, [...each, ...each]);
+});
+
+test("returnSlot() trips when a slot comes back twice", () => {
+  const slot = takeSlot("chunk", SLOT_BYTES) ?? assert.fail("no slot");
+  returnSlot(slot);
+  assert.throws(() => returnSlot(slot), /comes back once/);
+});
+
+test("takeSlot() gives none under a small memory limit", (t) => {
+  t.after(() => fitSlotsTo(Number.POSITIVE_INFINITY));
+  fitSlotsTo(200 * 1024 * 1024);
+  assert.equal(takeSlot("chunk", SLOT_BYTES), undefined);
+});

@@ -1,0 +1,146 @@
+import assert from "node:assert/strict";
+import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { systemClock } from "../../../../base/clock.ts";
+import { nodeDisk } from "../../../../base/node-disk.ts";
+import { seededRandom } from "../../../../base/random.ts";
+import { type Entry, isFileEntry } from "../../../../conf/collect-config.ts";
+import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
+import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
+import { Pulse } from "../../../../logagent/runtime/pulse.ts";
+import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
+import { recordedLog } from "../../../support/recorded-log.ts";
+import { SourceFixture } from "../../../support/source-fixture.ts";
+
+const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
+
+const { signal: NEVER } = new AbortController();
+const WAIT_MS = 60_000;
+const SEED = Number(process.env.MANY_TASKS_SEED ?? 1);
+
+async function until(what: string, isTrue: () => boolean): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS; !isTrue(); await pause(5)) {
+    assert.ok(performance.now() < endMs, `${what}, within ${WAIT_MS} ms`);
+  }
+}
+
+/** The tasks of an agent, as the agent runs them. */
+function supervise(fixture: SourceFixture): Supervisor {
+  const deps = { ...fixture.deps, clock: systemClock };
+  const pulse = new Pulse(deps);
+  return new Supervisor({
+    startTask: (entry) => {
+      assert.ok(isFileEntry(entry));
+      return startTailTask(entry, deps, pulse);
+    },
+    onConfig: (entries) => void followPaths(entries.filter(isFileEntry), fixture.deps),
+    onClose: () => deps.leftFiles?.close(),
+    onClosed: () => deps.leftFiles?.sayAbandoned(),
+    drainMs: 10_000,
+    clock: systemClock,
+    log: recordedLog().log,
+  });
+}
+
+/** What a process would run out of. */
+function handles(): Readonly<Record<string, number>> {
+  const count = (kind: string) => process.getActiveResourcesInfo().filter((one) => one === kind).length;
+  return {
+    descriptors: readdirSync("/proc/self/fd").length,
+    watchers: count("FSEventWrap"),
+    timers: count("Timeout"),
+  };
+}
+
+suite("tasks by the thousand", () => {
+  test("all ship, and stopping them together writes a few checkpoints, not one each", async () => {
+    let renames = 0;
+    const rename = (from: string, to: string) => {
+      renames += 1;
+      return nodeDisk.rename(from, to);
+    };
+    await using fixture = await SourceFixture.open({ disk: { ...nodeDisk, rename } });
+    const before = handles();
+    const entries: Entry[] = [];
+    for (let i = 0; i < 1_000; i++) {
+      const path = fixture.path(`${i}.log`);
+      writeFileSync(path, `first of ${i}\n`);
+      entries.push(fixture.entry({ path, topic: `t${i % 10}` }));
+    }
+    const supervisor = supervise(fixture);
+    supervisor.apply(entries, SENDER);
+    assert.equal(supervisor.tasks.length, 1_000);
+    await until("each ships its line", () => fixture.sink.arrived.length === 1_000);
+    for (let i = 0; i < 1_000; i++) appendFileSync(fixture.path(`${i}.log`), `second of ${i}\n`);
+    await until("each ships what it grows by", () => fixture.sink.arrived.length === 2_000);
+    assert.equal(new Set(fixture.sink.lines()).size, 2_000);
+    await fixture.checkpoints.persisted();
+    renames = 0;
+    await supervisor.close({ signal: NEVER });
+    assert.equal(supervisor.tasks.length, 0);
+    assert.ok(renames <= 2 * 3, `${renames / 2} checkpoints were written`);
+    await until("no handle is left", () => isNoMore(handles(), before));
+  });
+
+  test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${SEED})`, async () => {
+    const random = seededRandom(SEED);
+    await using fixture = await SourceFixture.open();
+    const before = handles();
+    const names = Array.from({ length: 20 }, (_, i) => `${i}.log`);
+    const written = new Map(names.map((name) => [name, 0]));
+    const grow = (name: string) => {
+      const line = written.get(name) ?? 0;
+      appendFileSync(fixture.path(name), `${name} ${line}\n`);
+      written.set(name, line + 1);
+    };
+    names.forEach(grow);
+    writeFileSync(fixture.path("stays"), "");
+    const stays = fixture.entry({ path: fixture.path("stays"), topic: "stays" });
+    const supervisor = supervise(fixture);
+    supervisor.apply([stays], SENDER);
+    const untouched = supervisor.tasks[0];
+    for (let change = 0; change < 300; change++) {
+      const entries = names
+        .filter(() => random.next() < 0.7)
+        .map((name) =>
+          fixture.entry({ path: fixture.path(name), topic: `t${Math.floor(random.next() * 3)}` }),
+        );
+      entries.splice(Math.floor(random.next() * entries.length), 0, stays);
+      supervisor.apply(entries, SENDER);
+      for (const name of names) if (random.next() < 0.2) grow(name);
+      appendFileSync(fixture.path("stays"), `${change}\n`);
+      // Now and then the tasks get somewhere between two changes.
+      await pause(change % 5 === 0 ? 20 : 1);
+    }
+    supervisor.apply([stays, ...names.map((name) => fixture.entry({ path: fixture.path(name) }))], SENDER);
+    const total = [...written.values()].reduce((sum, lines) => sum + lines, 300);
+    await until("everything arrives", () => fixture.sink.arrived.length >= total);
+    await supervisor.settled();
+    for (const [name, lines] of written) {
+      const arrived = fixture.sink.arrived.filter(({ path }) => path === fixture.path(name));
+      const expected = Array.from({ length: lines }, (_, line) => `${name} ${line}`);
+      assert.deepEqual(
+        arrived.map(({ value }) => value.toString()),
+        expected,
+        "each line once, in order",
+      );
+    }
+    assert.deepEqual(
+      fixture.sink.lines("stays"),
+      Array.from({ length: 300 }, (_, change) => `${change}`),
+    );
+    assert.equal(
+      supervisor.tasks.find((task) => task.entry.path === stays.path),
+      untouched,
+    );
+    assert.equal(supervisor.tasks.length, names.length + 1);
+    assert.equal([...fixture.checkpoints.records()].length, names.length + 1, "one record a file");
+    await supervisor.close({ signal: NEVER });
+    await until("no handle is left", () => isNoMore(handles(), before));
+  });
+});
+
+function isNoMore(now: ReturnType<typeof handles>, before: ReturnType<typeof handles>): boolean {
+  return Object.entries(now).every(([kind, count]) => count <= (before[kind] ?? 0) + 1);
+}

@@ -1,0 +1,190 @@
+import assert from "node:assert/strict";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import type { Disk } from "../../../../../base/disk.ts";
+import { CodedError } from "../../../../../base/errors.ts";
+import { nodeDisk } from "../../../../../base/node-disk.ts";
+import type { FileEntry } from "../../../../../conf/collect-config.ts";
+import { messagesOf } from "../../../../../conf/problems.ts";
+import { BEGINNINGS_FILE } from "../../../../../logagent/exactly-once-on-demand.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import { eventually } from "../../../../support/process.ts";
+import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
+
+const fileOf = (fixture: ExactlyOnceFixture) => join(fixture.folder, "data", "checkpoints", BEGINNINGS_FILE);
+const hasLogged = (fixture: ExactlyOnceFixture, message: RegExp) =>
+  fixture.logged.some(({ msg }) => message.test(msg));
+const problemsOf = ({ supervisor }: Agent) =>
+  supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join();
+
+/** Resolves when the entry has begun, and waits for the brokers. */
+async function startCutOff(
+  fixture: ExactlyOnceFixture,
+  fields: Partial<FileEntry> = {},
+  disk: Disk = nodeDisk,
+): Promise<Agent> {
+  fixture.broker.hooks.fence = () => {
+    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
+  };
+  const agent = await fixture.start(fields, { disk });
+  await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));
+  return agent;
+}
+
+/** Leaves the data folder as it is at this moment. */
+async function kill(fixture: ExactlyOnceFixture, agent: Agent): Promise<void> {
+  fixture.setFolder("killed", "data");
+  await agent.abort();
+  fixture.setFolder("data", "killed");
+}
+
+function rotate(fixture: ExactlyOnceFixture, to: string): void {
+  fixture.write();
+  renameSync(fixture.path(), fixture.path(to));
+  fixture.write();
+}
+
+/** The disk is full for the files that the test names. */
+function fillingDisk(isFull: (path: string) => boolean): Disk {
+  return {
+    ...nodeDisk,
+    open: async (path, options) => {
+      if (options.create && isFull(path)) throw new CodedError("ENOSPC", "no space left on device");
+      return await nodeDisk.open(path, options);
+    },
+  };
+}
+
+suite("A new exactly-once entry that restarts before the brokers answer", { concurrency: true }, () => {
+  for (const from of ["beginning", "end"] as const) {
+    for (const [name, end] of Object.entries({
+      kill,
+      stop: (_: ExactlyOnceFixture, agent: Agent) => agent.stop(),
+    })) {
+      test(`ships the files that were rotated meanwhile, with from: ${from} and a ${name}`, async () => {
+        await using fixture = new ExactlyOnceFixture();
+        fixture.write();
+        const first = await startCutOff(fixture, { from });
+        rotate(fixture, "app.log-20300101");
+        await end(fixture, first);
+        rotate(fixture, "app.log-20300102");
+        await end(fixture, await startCutOff(fixture, { from }));
+        fixture.broker.hooks = {};
+        await fixture.start({ from });
+        await fixture.arrived(fixture.written.slice(from === "end" ? 3 : 0));
+        await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
+      });
+    }
+  }
+
+  test("ships the copy of a copytruncate", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await kill(fixture, await startCutOff(fixture));
+    copyFileSync(fixture.path(), fixture.path("app.log.1"));
+    truncateSync(fixture.path());
+    fixture.write();
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
+  });
+
+  test("reports a file that was deleted meanwhile", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const { length } = readFileSync(fixture.path());
+    await kill(fixture, await startCutOff(fixture));
+    rmSync(fixture.path());
+    fixture.broker.hooks = {};
+    const { checkpoints } = await fixture.start();
+    await eventually(() =>
+      assert.ok(checkpoints.newestLosses.some(({ from, to }) => from === 0 && to === length)),
+    );
+  });
+
+  test("repeats nothing if it only seemed new, because its data folder was lost", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const first = await fixture.start();
+    await fixture.arrived();
+    await first.stop();
+    fixture.setFolder("data");
+    await kill(fixture, await startCutOff(fixture));
+    rotate(fixture, "app.log.1");
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
+  });
+});
+
+suite("The file of the beginnings", { concurrency: true }, () => {
+  test("goes with its entry, also while the agent is down", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    const isGone = () => eventually(() => assert.ok(!existsSync(fileOf(fixture))));
+    const agent = await startCutOff(fixture);
+    assert.ok(existsSync(fileOf(fixture)));
+    agent.apply();
+    await isGone();
+    await agent.stop();
+    await (await startCutOff(fixture)).stop();
+    assert.ok(existsSync(fileOf(fixture)));
+    await fixture.start({ delivery: "at-least-once" });
+    await isGone();
+  });
+
+  test("stays while the checkpoints cannot be written", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const disk = fillingDisk((path) => !path.includes(BEGINNINGS_FILE));
+    const agent = await fixture.start({}, { disk });
+    await fixture.arrived();
+    await eventually(() => assert.ok(agent.checkpoints.wasApplied(fixture.path())));
+    await agent.stop();
+    assert.ok(existsSync(fileOf(fixture)));
+  });
+
+  test("is written when a full disk has room again", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    let isFull = true;
+    await startCutOff(
+      fixture,
+      {},
+      fillingDisk(() => isFull),
+    );
+    assert.ok(hasLogged(fixture, /beginnings .* cannot be written/));
+    isFull = false;
+    await eventually(() => assert.ok(existsSync(fileOf(fixture))));
+  });
+
+  test("is reported and replaced if it is damaged", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    await (await startCutOff(fixture)).stop();
+    truncateSync(fileOf(fixture), 40);
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
+    assert.ok(hasLogged(fixture, /entries begin anew/));
+    await eventually(() => assert.ok(!existsSync(fileOf(fixture))));
+  });
+
+  test("is left alone if a newer agent wrote it, and a new entry says so", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    mkdirSync(dirname(fileOf(fixture)), { recursive: true });
+    writeFileSync(fileOf(fixture), '{"version":2}');
+    const agent = await fixture.start();
+    await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
+    await agent.stop();
+    assert.equal(readFileSync(fileOf(fixture), "utf8"), '{"version":2}');
+  });
+});

@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
+import { LIST_FIELDS } from "../../../../../conf/parse-collect-config.ts";
+import { checkConfig, checkKnownFields } from "../../../../../ctl/lists/check-config.ts";
+import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topics.ts";
+import { judgeTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
+import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
+import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { explained } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
+
+const listOf = (entry: object) =>
+  Buffer.from(JSON.stringify([{ topic: "t", delivery: "exactly-once", ...entry }]));
+const OF_FILES = listOf({ path: "/var/log/app.log" });
+
+suite("The field delivery", () => {
+  test("is refused by name beside the journal and syslog", () => {
+    for (const source of [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:5514" } }])
+      assert.throws(() => checkConfig(listOf(source)), /field "delivery" is only for files/);
+  });
+
+  test("is refused by logctl for an agent whose sink has no transactions", () => {
+    const acceptsOf = (type: string) =>
+      shownRules(listRules(agentConfigSchema.parse({ sink: { type } }), { ip: "a" }));
+    assert.deepEqual(checkConfig(OF_FILES, acceptsOf("kafka")), []);
+    for (const type of ["kafkajs", "stdout"])
+      assert.throws(
+        () => checkConfig(OF_FILES, acceptsOf(type)),
+        new RegExp(`"delivery" .* has the sink "${type}"`),
+      );
+  });
+
+  test("is refused by logctl for an older agent", () => {
+    const agent = { ip: "10.0.0.1", version: "1.0.0", knownFields: [...LIST_FIELDS] };
+    checkKnownFields(OF_FILES, agent);
+    const knownFields = agent.knownFields.filter((name) => name !== "delivery");
+    assert.throws(() => checkKnownFields(OF_FILES, { ...agent, knownFields }), /has the field "delivery"/);
+  });
+});
+
+test("An entry of either mode is refused if its topic holds positions", () => {
+  const agentWith = (sink: object) => agentConfigSchema.parse({ sink });
+  const [usual, named] = [agentWith({}), agentWith({ transactions: { positionsTopic: "ours" } })];
+  for (const delivery of ["exactly-once", "at-least-once"]) {
+    for (const [config, topic, reason] of [
+      [usual, "logagent-positions-a", /"topic" begins with "logagent-positions-": .* takes no lines/],
+      [named, "ours", /"topic" is the agent's sink.transactions.positionsTopic: .* takes no lines/],
+    ] as const) {
+      const value = listOf({ path: "/var/log/app.log", topic, delivery });
+      assert.throws(
+        () => readLists({ lists: [{ group: undefined, value }], refusal: undefined }, config, { ip: "a" }),
+        reason,
+      );
+      assert.throws(() => checkConfig(value, shownRules(listRules(config, { ip: "a" }))), reason);
+    }
+  }
+  assert.deepEqual(checkConfig(OF_FILES, shownRules(listRules(named, { ip: "a" }))), []);
+});
+
+test("explained() names the timeout of a fenced producer before another agent", () => {
+  for (const code of ["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"])
+    assert.match(
+      explained(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
+      /\(the brokers have ended this producer\..*timeoutMs, 7 ms.*another agent has taken the transactional id a\)$/,
+    );
+});
+
+suite("judgeTransactions()", () => {
+  const context = { sink: agentConfigSchema.parse({}).sink, principal: "User:web1" };
+  const fit: TopicFacts = {
+    name: "p",
+    hasLinesWithoutKey: false,
+    error: undefined,
+    partitions: [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 }],
+    mayWrite: true,
+    mayRead: true,
+    settings: { "cleanup.policy": "compact" },
+  };
+  const mendsOf = (topic: Partial<TopicFacts>, code?: string) => {
+    const coordinatorTrouble = code === undefined ? undefined : { code, message: code };
+    return judgeTransactions({ id: "a", coordinatorTrouble, topics: [{ ...fit, ...topic }] }, context)
+      .filter(({ status }) => status === "failed")
+      .map(({ commands, text }) => commands?.join() ?? text)
+      .join("\n");
+  };
+
+  test("finds nothing in a cluster that is fit, or lacks only the topic", () => {
+    assert.equal(mendsOf({}), "");
+    assert.equal(mendsOf({ error: "UNKNOWN_TOPIC_OR_PARTITION" }), "");
+  });
+
+  test("gives the command for a missing right, and for a topic that deletes by age", () => {
+    assert.match(mendsOf({}, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"), /--transactional-id=a$/);
+    assert.match(mendsOf({ mayRead: false }), /--operation=Read .*--topic=p$/);
+    assert.match(mendsOf({ settings: { "cleanup.policy": "compact,delete" } }), /cleanup\.policy=compact$/);
+  });
+});

@@ -1,0 +1,149 @@
+import assert from "node:assert/strict";
+import { appendFileSync, cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pino } from "pino";
+import { type Clock, systemClock } from "../../../../../base/clock.ts";
+import type { Disk } from "../../../../../base/disk.ts";
+import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { systemRandom as random } from "../../../../../base/random.ts";
+import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
+import { entrySchema, type FileEntry } from "../../../../../conf/collect-config.ts";
+import { audit } from "../../../../../logagent/cli/audit/audit.ts";
+import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
+import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { Taps } from "../../../../../logagent/control/queries/taps.ts";
+import { ExactlyOnceOnDemand } from "../../../../../logagent/exactly-once-on-demand.ts";
+import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
+import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
+import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
+import { openSupervisor } from "../../../../../logagent/open-supervisor.ts";
+import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
+import { WrittenFiles } from "../../../../../logagent/runtime/own-files/written-files.ts";
+import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { MemorySink } from "../../../../support/memory-sink.ts";
+import { eventually } from "../../../../support/process.ts";
+import type { Logged } from "../../../../support/source-fixture.ts";
+import { MemoryBroker } from "../../outputs/transactions/memory-log.ts";
+
+export const IDENTITY = "10.0.0.1";
+export type Agent = Awaited<ReturnType<ExactlyOnceFixture["start"]>>;
+
+interface StartOptions {
+  /** The name of the data folder. */
+  readonly data?: string;
+  readonly drainMs?: number;
+  /** That of the data folder. */
+  readonly disk?: Disk;
+}
+
+/** The waits between sessions pass a hundred times as fast. */
+const hurriedClock: Clock = {
+  wallMs: () => systemClock.wallMs(),
+  monotonicMs: () => systemClock.monotonicMs(),
+  sleep: (ms, options) => systemClock.sleep(ms / 100, options),
+};
+
+/** Real files, and an agent's own supervisor, checkpoints and transactional sink. The broker is in memory. */
+export class ExactlyOnceFixture implements AsyncDisposable {
+  readonly folder = realpathSync(mkdtempSync(join(tmpdir(), "logagent-once-")));
+  readonly broker = new MemoryBroker();
+  /** The sink of the entries that ship at least once. */
+  readonly plain = new MemorySink();
+  readonly logged: Logged[] = [];
+  /** Every line that `write()` has written. */
+  readonly written: string[] = [];
+  readonly #agents = new AsyncDisposableStack();
+
+  constructor() {
+    mkdirSync(this.path(""));
+  }
+
+  path(name = "app.log"): string {
+    return join(this.folder, "logs", name);
+  }
+
+  write(count = 3, name = "app.log"): void {
+    const lines = Array.from({ length: count }, (_, at) => `line ${this.written.length + at} of a log`);
+    appendFileSync(this.path(name), `${lines.join("\n")}\n`);
+    this.written.push(...lines);
+  }
+
+  /** Waits until the topic has as many lines as expected, and compares them. */
+  async arrived(expected: readonly string[] = this.written): Promise<void> {
+    await eventually(() =>
+      assert.ok(this.broker.lines("t").length >= expected.length, this.broker.lines("t").join()),
+    );
+    assert.deepEqual(this.broker.lines("t"), expected);
+  }
+
+  /** Replaces one data folder by a copy of another, or by nothing. */
+  setFolder(name: string, from?: string): void {
+    rmSync(join(this.folder, name), { recursive: true, force: true });
+    if (from !== undefined) cpSync(join(this.folder, from), join(this.folder, name), { recursive: true });
+  }
+
+  /** What `logagent audit` says of a data folder. */
+  async audit(name = "data") {
+    const written = await readAccounts(join(this.folder, name, "checkpoints"));
+    const places = await findPlaces(written.checkpoints.records, new ScanQueue().folders);
+    return audit(written, { places, hasAgent: false });
+  }
+
+  /** Starts an agent with one entry. It ships app.log exactly once, unless `fields` says otherwise. */
+  async start(
+    fields: Partial<FileEntry> = {},
+    { data = "data", drainMs = 60_000, disk = nodeDisk }: StartOptions = {},
+  ) {
+    const dataDir = join(this.folder, data);
+    const config = agentConfigSchema.parse({ dataDir, allow: [this.path("**")], shutdown: { drainMs } });
+    const logger = pino({ base: null }, { write: (line) => void this.logged.push(JSON.parse(line)) });
+    const [scans, claims, taps] = [new ScanQueue(), new FileClaims(), new Taps()];
+    const deps = { clock: systemClock, random, logger };
+    const folder = join(dataDir, "checkpoints");
+    const checkpoints = await CheckpointStore.open({ ...deps, folder, disk, folders: scans.folders });
+    const limits = { lingerMs: 1, bytes: 1 << 20 };
+    const world = { isAlone: false, sender: { ip: IDENTITY, partitionBy: IDENTITY } };
+    const exactlyOnce = new ExactlyOnceOnDemand({
+      ...deps,
+      clock: hurriedClock,
+      disk,
+      checkpoints,
+      claims,
+      isAlone: () => world.isAlone,
+      loadSink: async () => (identity) =>
+        new TransactionSink({ identity, log: this.broker.connect(), limits, deps }),
+    });
+    const own = WrittenFiles.open(config, { isAgent: true });
+    const parts = { exactlyOnce, taps, claims, checkpoints, scans, own, log: logger };
+    const supervisor = openSupervisor(config, { ...parts, sink: this.plain, chunks: new ChunkPool() });
+    const apply = (...entries: readonly Partial<FileEntry>[]) => {
+      const usual = { path: this.path(), topic: "t", delivery: "exactly-once" };
+      supervisor.apply(
+        entries.map((entry) => entrySchema.parse({ ...usual, ...entry })),
+        world.sender,
+      );
+    };
+    const end = async (signal: AbortSignal) => {
+      await supervisor.close({ signal });
+      await exactlyOnce.close({ signal });
+      await checkpoints.close();
+    };
+    this.#agents.defer(() => end(AbortSignal.abort()));
+    apply(fields);
+    return {
+      ...parts,
+      supervisor,
+      world,
+      apply,
+      stop: () => end(new AbortController().signal),
+      abort: () => end(AbortSignal.abort()),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.broker.hooks = {};
+    await this.#agents.disposeAsync();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { root } from "../../../../scripts/build/dependency-cache.js";
+import { manualFiles } from "../../../../scripts/package/document-files.ts";
+
+test("manualFiles() has each file of docs/ byte for byte, the pictures too", () => {
+  const packed = new Map(manualFiles({ name: "logagent" }).map((file) => [file.path, file.content]));
+  const files = globSync("docs/**/*.*", { cwd: root });
+  assert.ok(files.includes("docs/console.png"));
+  for (const file of files)
+    assert.deepEqual(
+      packed.get(`/usr/share/doc/logagent/${file}`),
+      readFileSync(path.join(root, file)),
+      file,
+    );
+});

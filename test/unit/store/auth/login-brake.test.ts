@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { LoginBrake, TRIES_BEHIND_FAILURE_MAX } from "../../../../store/auth/login-brake.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+const NEVER = new AbortController().signal;
+
+function fixture() {
+  const clock = new ManualClock();
+  const brake = new LoginBrake({ clock, signal: NEVER });
+  const checkedAtMs: number[] = [];
+  const guess = (source: string, isRight: boolean, signal = NEVER) =>
+    brake.try(source, async () => checkedAtMs.push(clock.monotonicMs()) > 0 && isRight, { signal });
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 50) {
+      await nextTurn();
+      clock.advance(50);
+    }
+    await nextTurn();
+  };
+  return { brake, checkedAtMs, guess, pass };
+}
+
+test("LoginBrake checks the tries of a source one after the other, and waits longer after each wrong one", async () => {
+  const { checkedAtMs, guess, pass } = fixture();
+  const answers = [false, false, false, false, false, true, false, true].map((isRight) =>
+    guess("a", isRight),
+  );
+  await pass(7_000);
+  assert.deepEqual(checkedAtMs, [0, 250, 750, 1_750, 2_750, 3_750, 3_750, 4_000]);
+  assert.deepEqual(await Promise.all(answers), [false, false, false, false, false, true, false, true]);
+});
+
+test("LoginBrake does not hold up another source", async () => {
+  const { guess } = fixture();
+  void guess("a", false);
+  assert.equal(await guess("b", true), true);
+});
+
+test("LoginBrake holds up the line after a check that was given up", async () => {
+  const { brake, checkedAtMs, guess, pass } = fixture();
+  const left = assert.rejects(
+    brake.try("a", () => Promise.reject(new Error("left")), { signal: NEVER }),
+    /left/,
+  );
+  void guess("a", true);
+  await pass(500);
+  await left;
+  assert.deepEqual(checkedAtMs, [250]);
+});
+
+test("LoginBrake refuses a long line behind a wrong password, and frees the place of who leaves", async () => {
+  const { guess, pass } = fixture();
+  const leaving = new AbortController();
+  void guess("a", false);
+  await pass(50);
+  const waiting = Array.from({ length: TRIES_BEHIND_FAILURE_MAX }, () => guess("a", false, leaving.signal));
+  await assert.rejects(guess("a", true), { code: "TooManyRequests" });
+  leaving.abort();
+  await Promise.allSettled(waiting);
+  const right = guess("a", true);
+  await pass(250);
+  assert.equal(await right, true);
+});

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CodedError } from "../../../../base/errors.ts";
+import { seededRandom } from "../../../../base/random.ts";
+import { EtcdLog } from "../../../../store/backup/etcd-log.ts";
+import type { WalRecord } from "../../../../store/backup/etcd-wal.ts";
+import { entry, read, request, snapshot, state, walFiles } from "./etcd-wal-files.ts";
+import { below, damage } from "./files-in-memory.ts";
+
+/** The position behind a database that ends with entry 5 of term 2. */
+function positionOf(...records: readonly WalRecord[]): ReturnType<EtcdLog["position"]> {
+  const log = new EtcdLog({ index: 5, term: 2 });
+  for (const record of records) log.take(record);
+  return log.position({ hasLogins: false });
+}
+
+const LARGE = Array.from({ length: 12 }, (_, i) => entry(i + 1, 2, request(4, 2_000)));
+
+test("EtcdLog keeps the entries beyond the database, also those that are not committed", () => {
+  const { entries, hardState } = positionOf(entry(4, 2), entry(5, 2), entry(6, 2), entry(7, 2), state(2, 6));
+  assert.deepEqual(
+    entries,
+    [6, 7].map((index) => ({ kind: "normal", index, term: 2, data: request(4) })),
+  );
+  assert.deepEqual(hardState, { term: 2, vote: 9n, commit: 6 });
+});
+
+test("EtcdLog drops entries that a later leader replaced, by entries or by a snapshot", () => {
+  const ids = (...records: WalRecord[]) =>
+    positionOf(...records).entries.map(({ index, term }) => [index, term]);
+  assert.deepEqual(ids(entry(6, 2), entry(7, 2), entry(8, 2), entry(7, 3)), [
+    [6, 2],
+    [7, 3],
+  ]);
+  assert.deepEqual(ids(entry(5, 3), entry(6, 3), snapshot(5, 2)), []);
+  assert.deepEqual(ids(entry(5, 2), entry(6, 3), snapshot(5, 2)), [[6, 3]]);
+});
+
+test("EtcdLog raises a hard state that lags, and forgets a vote of an earlier term", () => {
+  assert.deepEqual(positionOf(state(2, 3), entry(6, 3)).hardState, { term: 3, vote: 0n, commit: 5 });
+});
+
+test("EtcdLog makes an empty entry of a login, so that no password reaches our log", () => {
+  assert.equal(positionOf(entry(6, 2, request(1012))).entries[0]?.data.length, 0);
+});
+
+test("EtcdLog refuses what it would lose", () => {
+  const code = "EETCDLOG";
+  assert.throws(() => positionOf(entry(6, 2, request(1100))), { code, message: /entry 6 .* changes users/ });
+  assert.throws(() => positionOf(entry(6, 2, request(4), 1)), {
+    code,
+    message: /entry 6 .* changes the members/,
+  });
+  assert.throws(() => positionOf(entry(9, 2)), { code, message: /lacks entry 6/ });
+  assert.throws(() => positionOf(snapshot(80, 3), state(3, 80)), { code, message: /lacks entry 6/ });
+});
+
+test("EtcdLog leaves a client's request to etcd when logins are enabled", () => {
+  const log = new EtcdLog({ index: 5, term: 2 });
+  log.take(entry(6, 2, request(1301)));
+  assert.equal(log.position({ hasLogins: true }).entries.length, 1);
+  log.take(entry(7, 2));
+  assert.throws(() => log.position({ hasLogins: true }), /entry 7 .* only etcd can judge the rights/);
+});
+
+test("EtcdWalReader reads over files, and finds one that is missing between them", async () => {
+  const [one, two, three] = walFiles(LARGE.slice(0, 4), LARGE.slice(4, 8), LARGE.slice(8)).map(
+    ({ bytes }) => bytes,
+  ) as [Buffer, Buffer, Buffer];
+  assert.deepEqual((await read(one, two, three)).records, LARGE);
+  assert.deepEqual((await read(two, three)).records, LARGE.slice(4));
+  await assert.rejects(read(one, three), /the record at byte 0 does not match its CRC/);
+});
+
+test("EtcdWalReader leaves out a torn last record, and refuses a hole before others", async () => {
+  const { bytes, starts } = walFiles(LARGE)[0] ?? assert.fail();
+  const [middle, last] = [starts[6], starts[12]] as [number, number];
+  assert.deepEqual(await read(Buffer.from(bytes).fill(0, last + 600)), {
+    records: LARGE.slice(0, -1),
+    tornAt: last,
+  });
+  for (const from of [middle, middle + 100]) {
+    await assert.rejects(
+      read(Buffer.from(bytes).fill(0, from, from + 1_200)),
+      /more data follows, expected zeros/,
+    );
+  }
+});
+
+test("EtcdWalReader answers a flipped bit with all the data or with EDAMAGED, and other damage with no other error", async () => {
+  const { bytes } = walFiles(LARGE)[0] ?? assert.fail();
+  const data = ({ data }: WalRecord) => data;
+  for (let seed = 1; seed <= 2_000; seed += 1) {
+    const random = seededRandom(seed);
+    const isFlip = seed % 2 === 0;
+    const spoiled = isFlip ? Buffer.from(bytes) : damage(bytes, random);
+    const at = below(random, 25_000);
+    if (isFlip) spoiled.writeUInt8(spoiled.readUInt8(at) ^ (1 << below(random, 8)), at);
+    try {
+      const { records } = await read(spoiled);
+      assert.deepEqual(records.map(data), LARGE.slice(0, isFlip ? undefined : records.length).map(data));
+    } catch (error) {
+      assert.ok(error instanceof CodedError && error.code === "EDAMAGED", `seed ${seed}: ${error}`);
+    }
+  }
+});
+
+test("EtcdWalReader does not take a record whose length has grown over the others for a torn one", async () => {
+  const { bytes, starts } = walFiles(LARGE)[0] ?? assert.fail();
+  bytes.writeUInt32LE(10_000, starts[10]);
+  await assert.rejects(read(bytes), { code: "EDAMAGED" });
+});

@@ -1,0 +1,82 @@
+import { once } from "node:events";
+import { setImmediate } from "node:timers/promises";
+import { Connection, type ConnectionOptions } from "../../../../store/http2/connection.ts";
+import { FrameWriter } from "../../../../store/http2/frame-writer.ts";
+import { router } from "../../../../store/server/grpc/route.ts";
+import type { Handler } from "../../../../store/server/service.ts";
+import { recordedLog } from "../../../support/recorded-log.ts";
+import { block, framesOf, HELLO, type SeenFrame } from "./client-frames.ts";
+
+export const ECHO = block("/echo");
+export const ECHOES = block("/echoes");
+/** It answers with as many bytes as the request's number says. */
+export const SIZED = block("/sized");
+/** It reads nothing, and ends with its call. */
+export const DEAF = block("/deaf");
+
+const ZEROS = Buffer.alloc(65 * 1024 * 1024);
+
+export const HANDLERS: Readonly<Record<string, Handler>> = {
+  "/echo": { kind: "unary", call: async (request) => request },
+  "/sized": {
+    kind: "unary",
+    call: async (request) => ZEROS.subarray(0, Buffer.from(request).readUInt32BE()),
+  },
+  "/echoes": {
+    kind: "stream",
+    call: async (requests, respond) => {
+      for await (const request of requests) await respond(request);
+    },
+  },
+  "/deaf": {
+    kind: "stream",
+    call: async (_requests, _respond, { signal }) => {
+      await once(signal, "abort");
+      throw signal.reason;
+    },
+  },
+};
+
+/** A connection with gRPC on it, and without socket or clock. It writes only when it has asked to, as in the server. */
+export function connectionFixture(options: Partial<ConnectionOptions> = {}, hello: Buffer = HELLO) {
+  const { log, lines } = recordedLog();
+  const handled: number[] = [];
+  const writes: Buffer[] = [];
+  const writer = new FrameWriter();
+  let isAwake = false;
+  const onRequest = router(
+    {
+      table: new Map(Object.entries(HANDLERS)),
+      answerHttp: async () => ({ status: 404, type: "text/plain", body: "" }),
+      logger: log,
+      requestBytesMax: 0,
+      concurrentStreamsMax: 0,
+      keepaliveIntervalMs: 0,
+      keepaliveTimeoutMs: 0,
+      onHandled: (_path, _kind, code) => handled.push(code),
+    },
+    { peer: "test", isSecure: false },
+  );
+  const wake = () => {
+    isAwake = true;
+  };
+  const connection = new Connection(
+    { onRequest, wake, wakeSoon: () => undefined },
+    { streamsMax: 65_536, keepalive: { intervalMs: 0, timeoutMs: 0 }, ...options },
+  );
+  connection.receive(hello);
+  connection.writeTo(new FrameWriter());
+
+  /** Gives the chunks to the connection, and returns all that it sends then. */
+  const send = async (...chunks: Buffer[]): Promise<SeenFrame[]> => {
+    const before = writes.length;
+    for (const chunk of chunks) connection.receive(chunk);
+    for (await setImmediate(); isAwake; await setImmediate()) {
+      isAwake = false;
+      connection.writeTo(writer);
+      if (writer.length > 0) writes.push(writer.take());
+    }
+    return writes.slice(before).flatMap(framesOf);
+  };
+  return { connection, send, handled, writes, lines };
+}

@@ -1,0 +1,259 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeHeaders } from "../../../../store/http2/hpack-encoder.ts";
+import { HTTP2_LIMITS as LIMITS } from "../../../../store/http2/http2-limits.ts";
+import { ERROR, FLAG, FRAME, SETTING } from "../../../../store/http2/protocol.ts";
+import { GRPC_CODE } from "../../../../store/proto/errors.ts";
+import { UNREAD_BYTES_MAX } from "../../../../store/server/grpc/call.ts";
+import {
+  block,
+  bodyOf,
+  cancel,
+  frame,
+  grow,
+  message,
+  open,
+  PING,
+  repeated,
+  request,
+  resetsOf,
+  setting,
+  uint32,
+} from "./client-frames.ts";
+import { connectionFixture, DEAF, ECHO, ECHOES, SIZED } from "./connection-fixture.ts";
+
+const TEXT = Buffer.from("some text");
+const FULL = message(Buffer.alloc(16_384 - 5));
+const FRAMES_PER_WINDOW = LIMITS.streamWindowBytes / FULL.length;
+const CALM = { code: ERROR.enhanceYourCalm };
+const windows = (bytes: number) => setting(SETTING.initialWindowSize, bytes);
+const fill = (id: number, frames: number) => repeated(frames, () => frame(FRAME.data, 0, id, FULL));
+
+test("Connection puts all answers of a turn into one write", async () => {
+  const { send, writes } = connectionFixture();
+  const frames = await send(repeated(100, (id) => request(id, ECHO, uint32(id))));
+  assert.equal(writes.length, 1);
+  for (let id = 1; id < 200; id += 2) assert.deepEqual(bodyOf(frames, id), message(uint32(id)));
+});
+
+test("Connection lets a small answer pass a large one, and keeps each write short", async () => {
+  const { send, writes } = connectionFixture();
+  const frames = await send(windows(1e7), grow(0, 1e7), request(1, SIZED, uint32(2e6)), request(3, ECHO));
+  assert.equal(frames.filter(({ type }) => type === FRAME.data)[1]?.id, 3);
+  assert.equal(bodyOf(frames, 1).length, 2e6 + 5);
+  assert.ok(writes.every(({ length }) => length < LIMITS.writeBytes + 17_000));
+});
+
+test("Connection holds a stream whose window fell below 0, and serves the others", async () => {
+  const { send } = connectionFixture();
+  assert.equal(bodyOf(await send(windows(100), request(1, SIZED, uint32(500))), 1).length, 100);
+  const frames = await send(windows(20), grow(1, 80), request(3, ECHO, TEXT));
+  assert.deepEqual([bodyOf(frames, 1).length, bodyOf(frames, 3)], [0, message(TEXT)]);
+  assert.equal(bodyOf(await send(grow(1, 1)), 1).length, 1);
+});
+
+test("Connection sends a status while its window is used up", async () => {
+  const { send } = connectionFixture();
+  await send(request(1, SIZED, uint32(1e6)));
+  const frames = await send(request(3, block("/nothing")));
+  assert.deepEqual(
+    frames.map(({ id, flags }) => [id, flags]),
+    [[3, FLAG.endStream | FLAG.endHeaders]],
+  );
+});
+
+test("Connection resets an open request after its trailers, and ignores frames that cross the reset (grpc-go#834)", async () => {
+  const { send } = connectionFixture();
+  const frames = await send(open(1, block("/nothing")));
+  assert.deepEqual(
+    frames.map(({ type }) => type),
+    [FRAME.headers, FRAME.reset],
+  );
+  assert.deepEqual(resetsOf(frames), [[1, ERROR.none]]);
+  const bytes = LIMITS.connectionWindowBytes / 2;
+  assert.deepEqual(await send(fill(1, bytes / FULL.length), grow(1, 1), cancel(1)), [
+    { type: FRAME.windowUpdate, flags: 0, id: 0, payload: uint32(bytes) },
+  ]);
+});
+
+test("Connection frees a stream that is reset while its trailers wait (grpc-go#2610)", async () => {
+  const { send } = connectionFixture({ streamsMax: 1 });
+  await send(request(1, SIZED, uint32(1e6)));
+  const frames = await send(grow(1, 100), cancel(1), grow(0, 100), request(3, ECHO, TEXT));
+  assert.ok(frames.every(({ id }) => id === 3));
+  assert.deepEqual(bodyOf(frames, 3), message(TEXT));
+});
+
+test("Connection keeps the header fields of a refused stream", async () => {
+  const { send } = connectionFixture({ streamsMax: 1 });
+  const adding = Buffer.concat([ECHO, Buffer.from("4001610131", "hex")]);
+  assert.deepEqual(resetsOf(await send(open(1, DEAF), request(3, adding))), [[3, ERROR.refusedStream]]);
+  const using = Buffer.concat([ECHO, Buffer.from([0xbe])]);
+  assert.deepEqual(bodyOf(await send(cancel(1), request(5, using, TEXT)), 5), message(TEXT));
+});
+
+test("Connection stops a client whose handler does not read, and resets one that goes on", async () => {
+  const { send, handled } = connectionFixture();
+  assert.ok((await send(open(1, DEAF), fill(1, FRAMES_PER_WINDOW))).every(({ id }) => id === 0));
+  assert.deepEqual(resetsOf(await send(fill(1, 1))), [[1, ERROR.flowControl]]);
+  assert.deepEqual(handled, [GRPC_CODE.canceled]);
+});
+
+test("Connection gives a stream's window back only when the client takes its answers", async () => {
+  const { send } = connectionFixture();
+  const held = await send(windows(0), open(1, ECHOES), fill(1, FRAMES_PER_WINDOW));
+  assert.ok(held.every(({ type, id }) => type !== FRAME.windowUpdate || id === 0));
+  const frames = await send(grow(0, 1e6), grow(1, 1e6));
+  assert.deepEqual(
+    frames.find(({ type }) => type === FRAME.windowUpdate)?.payload,
+    uint32(LIMITS.streamWindowBytes),
+  );
+});
+
+test("Call is refused when its connection has too many unread bytes, and they count no more after a reset", async () => {
+  const { send } = connectionFixture();
+  const data = frame(FRAME.data, 0, 0, FULL);
+  const isRefused = async (id: number) => {
+    data.writeUInt32BE(id, 5);
+    return resetsOf(await send(open(id, DEAF), ...Array(FRAMES_PER_WINDOW).fill(data))).length > 0;
+  };
+  // The largest message of this fixture is as long as two windows.
+  const count = UNREAD_BYTES_MAX / LIMITS.streamWindowBytes + 2;
+  for (let id = 1; id < 2 * count; id += 2) assert.equal(await isRefused(id), false);
+  assert.equal(await isRefused(2 * count + 1), true);
+  await send(cancel(1));
+  assert.equal(await isRefused(2 * count + 3), false);
+});
+
+test("Call drops an answer that is unsent at its deadline", async ({ mock }) => {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  const { send } = connectionFixture();
+  await send(windows(0), request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "2S" })])));
+  mock.timers.tick(1_999);
+  assert.deepEqual(await send(), []);
+  mock.timers.tick(1);
+  assert.deepEqual(resetsOf(await send()), [[1, ERROR.cancel]]);
+});
+
+test("Call sets no timer for a deadline that Node's timers would take for 1 ms", async ({ mock }) => {
+  const timers = mock.method(globalThis, "setTimeout");
+  const { send } = connectionFixture();
+  const frames = await send(
+    request(1, Buffer.concat([ECHO, encodeHeaders({ "grpc-timeout": "99999999H" })]), TEXT),
+  );
+  assert.deepEqual([bodyOf(frames, 1), timers.mock.callCount()], [message(TEXT), 0]);
+});
+
+test("Call does not take a request that ends inside a message for a whole one", async () => {
+  for (const method of [ECHO, ECHOES]) {
+    const { send, handled } = connectionFixture();
+    const [answer] = await send(open(1, method), frame(FRAME.data, FLAG.endStream, 1, FULL.subarray(0, 9)));
+    assert.ok(answer?.payload.includes(encodeHeaders({ "grpc-status": "13" })));
+    assert.ok(!handled.includes(GRPC_CODE.ok));
+  }
+});
+
+test("Connection refuses new streams of a client that takes none of many bytes, and later ends", async () => {
+  const { send, connection } = connectionFixture();
+  await send(windows(0), request(1, SIZED, uint32(LIMITS.stalledBytes + 10)));
+  connection.tick(LIMITS.stalledRefuseMs);
+  assert.deepEqual(resetsOf(await send(request(3, ECHO))), [[3, ERROR.refusedStream]]);
+  await send(grow(1, 1));
+  assert.deepEqual(resetsOf(await send(request(5, ECHO))), []);
+  connection.tick(LIMITS.stalledCloseMs - 1);
+  assert.throws(() => connection.tick(1), CALM);
+});
+
+test("Connection refuses new streams of a client that takes single bytes of far too many", async () => {
+  const { send, connection } = connectionFixture();
+  const count = LIMITS.connectionUnsentBytes / LIMITS.stalledBytes;
+  await send(
+    windows(0),
+    repeated(count, (id) => request(id, SIZED, uint32(LIMITS.stalledBytes))),
+  );
+  connection.tick(1);
+  await send(grow(1, 1));
+  assert.deepEqual(resetsOf(await send(request(99, ECHO))), [[99, ERROR.refusedStream]]);
+});
+
+test("Connection ends when a client pings slowly and never reads", () => {
+  const { connection } = connectionFixture();
+  for (let sent = 0; sent < LIMITS.controlFrames; sent += 1) {
+    connection.receive(PING);
+    connection.tick(1_000);
+  }
+  assert.throws(() => connection.receive(PING), CALM);
+});
+
+test("Connection takes a ping for each answer, and the end of many old streams, for no flood", async () => {
+  const { send, connection, handled } = connectionFixture();
+  const count = LIMITS.wastedFrames + 1_000;
+  await send(repeated(count, (id) => open(id, ECHOES)));
+  connection.tick(1);
+  await send(repeated(count, cancel));
+  for (let sent = count; sent < 2 * count; sent += 1_000)
+    await send(repeated(1_000, (id) => Buffer.concat([request(2 * sent + id, ECHO), PING])));
+  assert.equal(handled.length, 2 * count);
+});
+
+test("Connection stays open when a client gives up as many new calls as it may have open", async () => {
+  const { send } = connectionFixture();
+  await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, DEAF), cancel(id)])));
+  const id = 2 * LIMITS.streams + 1;
+  assert.deepEqual(bodyOf(await send(request(id, ECHO, TEXT)), id), message(TEXT));
+});
+
+test("Connection lets a burst of requests put no more before a later call than one stream may send", async () => {
+  const { connection, send } = connectionFixture();
+  connection.greet();
+  const frames = await send();
+  const grown = frames.filter(({ type, id }) => type === FRAME.windowUpdate && id === 0);
+  assert.deepEqual(
+    grown.map(({ payload }) => payload.readUInt32BE() + 65_535),
+    [LIMITS.streamWindowBytes],
+  );
+});
+
+test("Connection pings a silent client, and ends only if it stays silent", async () => {
+  const { send, connection } = connectionFixture({ keepalive: { intervalMs: 3_000, timeoutMs: 2_000 } });
+  const after = async (seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) connection.tick(1_000);
+    return (await send()).map(({ type }) => type);
+  };
+  assert.deepEqual(await after(3), []);
+  assert.deepEqual(await after(1), [FRAME.ping]);
+  await send(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
+  assert.deepEqual(await after(5), [FRAME.ping]);
+  await assert.rejects(after(1), /did not answer a ping/);
+});
+
+test("Connection ends when the client never finishes its preface", () => {
+  const { connection } = connectionFixture({}, Buffer.from("PRI"));
+  connection.tick(LIMITS.handshakeMs - 1);
+  assert.throws(() => connection.tick(1), /sent no settings/);
+});
+
+test("Connection.drain() finishes an answer, and never runs a call that crosses the GOAWAY (grpc-go#1387)", async () => {
+  const { send, connection, handled } = connectionFixture();
+  await send(windows(0), request(1, ECHO, TEXT));
+  connection.drain();
+  const frames = await send(request(3, ECHO));
+  assert.deepEqual(frames[0], {
+    type: FRAME.goAway,
+    flags: 0,
+    id: 0,
+    payload: Buffer.concat([uint32(1), uint32(0)]),
+  });
+  assert.deepEqual([resetsOf(frames), connection.isOver], [[[3, ERROR.refusedStream]], false]);
+  assert.deepEqual(bodyOf(await send(grow(1, 100)), 1), message(TEXT));
+  assert.deepEqual([handled, connection.isOver], [[GRPC_CODE.ok], true]);
+});
+
+test("Connection answers the ping behind an answer with its next write, and other pings at once", async () => {
+  const { send } = connectionFixture();
+  const acks = async (bytes: Buffer) => (await send(bytes)).filter(({ type }) => type === FRAME.ping).length;
+  const seen: number[] = [];
+  for (const bytes of [PING, request(1, ECHO), PING, request(3, ECHO), PING, PING])
+    seen.push(await acks(bytes));
+  assert.deepEqual(seen, [1, 0, 0, 1, 0, 2]);
+});

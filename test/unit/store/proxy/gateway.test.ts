@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { chooseTarget } from "../../../../store/proxy/choose-target.ts";
+import { type RunningProxy, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
+import { startDnsServer } from "../../../support/dns-server.ts";
+import { freePort } from "../../../support/process.ts";
+
+/** Answers with its name and all that it got, when the client has ended its side. */
+async function startEcho(name: string, port = 0) {
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    let got = "";
+    socket.on("data", (piece) => (got += piece)).on("error", () => socket.destroy());
+    socket.on("end", () => socket.end(name + got));
+  });
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  const bound = (server.address() as AddressInfo).port;
+  return { port: bound, address: `127.0.0.1:${bound}`, [Symbol.dispose]: () => void server.close() };
+}
+
+function talk({ address }: RunningProxy, words = ""): Promise<string> {
+  const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+  return text(socket.end(words)).catch(() => "");
+}
+
+test("the gateway takes the members in turn, and carries all bytes also after one side has ended", async () => {
+  using a = await startEcho("a");
+  using b = await startEcho("b");
+  await using gateway = await startProxy("gateway", [
+    `--endpoints=http://${a.address}`,
+    "--endpoints",
+    b.address,
+  ]);
+  assert.deepEqual([await talk(gateway), await talk(gateway), await talk(gateway)], ["a", "b", "a"]);
+  const long = "x".repeat(3_000_000);
+  assert.ok((await talk(gateway, long)) === `b${long}`);
+});
+
+test("the gateway passes over a member that failed for --retry-delay, unless no other is left", async () => {
+  const port = await freePort();
+  using b = await startEcho("b");
+  const endpoints = `--endpoints=127.0.0.1:${port},${b.address}`;
+  await using patient = await startProxy("gateway", [endpoints, "--retry-delay=1h"]);
+  await using eager = await startProxy("gateway", [endpoints, "--retry-delay=0"]);
+  assert.deepEqual([await talk(patient), await talk(eager)], ["b", "b"]);
+  using a = await startEcho("a", port);
+  assert.deepEqual([await talk(patient), await talk(patient)], ["b", "b"]);
+  assert.deepEqual([await talk(eager), await talk(eager)].sort(), ["a", "b"]);
+  b[Symbol.dispose]();
+  assert.equal(await talk(patient), "a");
+  a[Symbol.dispose]();
+  assert.equal(await talk(patient), "");
+});
+
+test("the gateway prefers the SRV records with the lowest priority", async () => {
+  using a = await startEcho("a");
+  using b = await startEcho("b");
+  await using names = await startDnsServer({
+    "_etcd-client._tcp.example.test": [
+      { host: "127.0.0.1", port: a.port, priority: 20 },
+      { host: "127.0.0.1", port: b.port, priority: 10 },
+    ],
+  });
+  dns.setServers([names.address]);
+  const flags = [`--endpoints=${a.address}`, "--insecure-discovery"];
+  await using gateway = await startProxy("gateway", [...flags, "--discovery-srv=example.test"]);
+  assert.deepEqual([await talk(gateway), await talk(gateway)], ["b", "b"]);
+  b[Symbol.dispose]();
+  assert.equal(await talk(gateway), "a");
+  await assert.rejects(
+    startProxy("gateway", [...flags, "--discovery-srv=other.test"]),
+    /Cannot use --discovery-srv other.test/,
+  );
+});
+
+test("a proxy refuses to be its own member, and names a port that is in use", async () => {
+  using a = await startEcho("a");
+  for (const kind of ["gateway", "grpc-proxy"] as const) {
+    const listen = `--listen-addr=${a.address}`;
+    await assert.rejects(
+      startProxy(kind, [listen, `--endpoints=localhost:${a.port}`]),
+      /the proxy's own address/,
+    );
+    await assert.rejects(
+      startProxy(kind, [listen, `--endpoints=127.0.0.1:${await freePort()}`]),
+      /--listen-addr .*in use/,
+    );
+  }
+});
+
+test("chooseTarget() follows the weights, and gives a weight of 0 a small chance", () => {
+  const targets = [1, 3, 0].map((weight) => ({ priority: 5, weight }));
+  const weights = [0, 0.24, 0.26, 0.99, 0.999].map(
+    (chance) => chooseTarget(targets, { turn: 0, chance })?.weight,
+  );
+  assert.deepEqual(weights, [1, 1, 3, 3, 0]);
+  assert.equal(chooseTarget([], { turn: 0, chance: 0 }), undefined);
+});

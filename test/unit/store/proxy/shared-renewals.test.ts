@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import { pino } from "pino";
+import { systemClock } from "../../../../base/clock.ts";
+import { seededRandom } from "../../../../base/random.ts";
+import { GRPC_CODE } from "../../../../store/proto/errors.ts";
+import { LeaseKeepAliveRequest } from "../../../../store/proto/gen/rpc.ts";
+import { unavailable } from "../../../../store/proxy/member-call.ts";
+import type { Members } from "../../../../store/proxy/members.ts";
+import { PROXY_LIMITS } from "../../../../store/proxy/proxy-limits.ts";
+import { SharedRenewals } from "../../../../store/proxy/shared-renewals.ts";
+import { CallError } from "../../../../store/server/service.ts";
+import { eventually } from "../../../support/process.ts";
+
+/** Renewals before a member that answers only when the test says so. */
+function fixture() {
+  const streams: { readonly ids: bigint[]; readonly answers: PassThrough }[] = [];
+  const call = async (_plan: unknown, _options: unknown, use: (call: object) => Promise<void>) => {
+    const stream = { ids: [] as bigint[], answers: new PassThrough({ objectMode: true }) };
+    streams.push(stream);
+    await Promise.resolve();
+    return use({
+      send: (bytes: Uint8Array) => stream.ids.push(LeaseKeepAliveRequest.decode(bytes).ID),
+      answers: () => stream.answers,
+      endRequests: () => stream.answers.end(),
+    });
+  };
+  const time = { ms: 0 };
+  const renewals = new SharedRenewals(undefined, {
+    members: { call } as unknown as Members,
+    clock: { ...systemClock, monotonicMs: () => time.ms },
+    random: seededRandom(1),
+    logger: pino({ level: "silent" }),
+    onIdle: () => undefined,
+  });
+  const renew = (id: number, signal = new AbortController().signal) =>
+    renewals.renew(BigInt(id), { signal }).then(
+      ([byte]) => byte,
+      (error: Error) => error.message,
+    );
+  const sent = (expected: readonly (readonly number[])[]) =>
+    eventually(() =>
+      assert.deepEqual(
+        streams.map(({ ids }) => ids.map(Number)),
+        expected,
+      ),
+    );
+  return { streams, time, renew, sent, [Symbol.dispose]: () => renewals.close() };
+}
+
+test("SharedRenewals joins what waits, drops it when its client is gone, and opens a stream when one is too slow", async () => {
+  using member = fixture();
+  const first = Array.from({ length: PROXY_LIMITS.renewalsUnderWay }, (_, id) => id);
+  for (const id of first) void member.renew(id);
+  await member.sent([first]);
+  const gone = new AbortController();
+  void member.renew(100, gone.signal);
+  // Lease 0 is on its way already. That renewal was made before this one was asked for, so it does not count.
+  const answers = [member.renew(101), member.renew(101), member.renew(0)];
+  gone.abort();
+  member.time.ms += PROXY_LIMITS.renewalWaitMs;
+  await member.sent([first, [101, 0]]);
+  for (const byte of [7, 8]) member.streams[1]?.answers.write(Buffer.of(byte));
+  assert.deepEqual(await Promise.all(answers), [7, 7, 8]);
+});
+
+test("SharedRenewals sends again after a break, blames a refusal on one renewal, and gives up in an outage", async () => {
+  using member = fixture();
+  const answers = [member.renew(1), member.renew(2), member.renew(3)];
+  await member.sent([[1, 2, 3]]);
+  member.streams[0]?.answers.destroy(unavailable("gone"));
+  await member.sent([
+    [1, 2, 3],
+    [1, 2, 3],
+  ]);
+  member.streams[1]?.answers.destroy(new CallError(GRPC_CODE.permissionDenied, "denied"));
+  await member.sent([
+    [1, 2, 3],
+    [1, 2, 3],
+    [2, 3],
+  ]);
+  member.streams[2]?.answers.write(Buffer.of(2));
+  assert.equal(await answers[1], 2);
+  member.time.ms += PROXY_LIMITS.outageMs;
+  member.streams[2]?.answers.destroy(new CallError(GRPC_CODE.unavailable, "no leader"));
+  await eventually(async () =>
+    assert.deepEqual(await Promise.race([Promise.all(answers), systemClock.sleep(25)]), [
+      "denied",
+      2,
+      "no leader",
+    ]),
+  );
+});

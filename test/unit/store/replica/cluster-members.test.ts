@@ -1,0 +1,169 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { ConfChange } from "../../../../store/raft/conf-change.ts";
+import { ClusterFixture, ELECTION_MS, type Member, TICK_MS } from "./cluster-fixture.ts";
+import { put, read } from "./replica-fixture.ts";
+
+function votersOf({ state }: Member): readonly bigint[] {
+  return state.confState.voters;
+}
+
+suite("ReadyLoop.proposeConfChange()", () => {
+  test("a follower is removed: the others go on, and it disturbs nobody", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [removed, other] = fixture.followers;
+    assert.ok(removed !== undefined && other !== undefined);
+    await fixture.result(leader.change({ kind: "remove", id: removed.id }));
+    assert.deepEqual(votersOf(leader), [leader.id, other.id].sort());
+    const { term } = leader.replica.status;
+    assert.deepEqual([...leader.replica.progress().keys()], votersOf(leader));
+    await fixture.run(5 * ELECTION_MS);
+    assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
+    await fixture.result(put(other.replica, "a"));
+    assert.deepEqual(leader.state.values, ["a"]);
+    await fixture.result(removed.close());
+  });
+
+  test("asked of a follower, it takes effect there and everywhere", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [asked, removed] = fixture.followers;
+    assert.ok(asked !== undefined && removed !== undefined);
+    await fixture.result(asked.change({ kind: "remove", id: removed.id }));
+    assert.deepEqual(votersOf(asked), [asked.id, leader.id].sort());
+    removed.crash();
+    await fixture.result(put(asked.replica, "a"));
+  });
+
+  test("a leader that removes itself answers, and another one leads before an election would be due", async () => {
+    for (const seed of [1, 2, 3]) {
+      await using fixture = await ClusterFixture.open({ seed });
+      const leader = await fixture.elected();
+      const others = fixture.followers;
+      const sinceMs = fixture.clock.monotonicMs();
+      await fixture.result(leader.change({ kind: "remove", id: leader.id }));
+      await assert.rejects(put(leader.replica, "too late"), { code: "Stopped" });
+      await fixture.until("another leads", () => others.includes(fixture.leader as Member));
+      const tookMs = fixture.clock.monotonicMs() - sinceMs;
+      assert.ok(tookMs <= 3 * TICK_MS, `seed ${seed}: ${tookMs} ms`);
+      for (const member of others) await fixture.result(put(member.replica, `at ${member.id}`));
+      const { term } = (fixture.leader as Member).replica.status;
+      await fixture.run(3 * ELECTION_MS);
+      assert.equal((fixture.leader as Member).replica.status.term, term);
+      assert.deepEqual(votersOf(others[0] as Member), others.map(({ id }) => id).sort());
+      await fixture.result(leader.close(), 3 * ELECTION_MS);
+    }
+  });
+
+  test("down to one: who is left leads at once", async () => {
+    await using fixture = await ClusterFixture.open();
+    const first = await fixture.elected();
+    const [second, third] = fixture.followers;
+    assert.ok(second !== undefined && third !== undefined);
+    await fixture.result(first.change({ kind: "remove", id: third.id }));
+    await fixture.result(first.change({ kind: "remove", id: first.id }));
+    await fixture.until("the last one leads", () => second.replica.status.role === "leader", 3 * TICK_MS);
+    first.crash();
+    third.crash();
+    await fixture.result(put(second.replica, "alone"));
+    await fixture.result(read(second.replica));
+    await fixture.until("it is flushed", () => second.state.flushedIndex === second.replica.status.applied);
+    second.crash();
+    await second.start();
+    assert.deepEqual(
+      [second.replica.status.role, second.state.values],
+      ["leader", ["alone"]],
+      "it is awaited",
+    );
+  });
+
+  for (const isSnapshot of [false, true]) {
+    test(`a learner joins by ${isSnapshot ? "a snapshot" : "the log"}, does not vote, and is promoted`, async () => {
+      const kept = isSnapshot ? { keptEntries: 2, flushBytes: 1 } : {};
+      await using fixture = await ClusterFixture.open({ limits: kept });
+      const leader = await fixture.elected();
+      for (let i = 0; i < 20; i += 1) await fixture.result(put(leader.replica, `v${i}`));
+      await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+      await fixture.result(leader.change({ kind: "addLearner", id: 4n }));
+      const joined = await fixture.join(4n);
+      await fixture.settled();
+      assert.equal(fixture.network.snapshots, isSnapshot ? 1 : 0);
+      assert.deepEqual(joined.state.confState.learners, [4n]);
+      assert.equal(joined.replica.status.isLearner, true);
+      await fixture.result(put(joined.replica, "by the learner"));
+      await fixture.result(read(joined.replica));
+
+      // It does not count: with one voter of three nothing is committed, and it does not lead.
+      const [a, b] = fixture.followers.filter((member) => member !== joined);
+      assert.ok(a !== undefined && b !== undefined);
+      fixture.isolate(a);
+      fixture.isolate(b);
+      const waiting = put(joined.replica, "later");
+      let isAnswered = false;
+      waiting.then(
+        () => {
+          isAnswered = true;
+        },
+        () => undefined,
+      );
+      await fixture.run(ELECTION_MS / 2);
+      assert.equal(isAnswered, false);
+      fixture.network.heal();
+      await fixture.result(waiting);
+
+      const now = await fixture.elected();
+      await fixture.result(now.change({ kind: "addVoter", id: 4n }));
+      assert.deepEqual([...votersOf(now)].sort(), [1n, 2n, 3n, 4n]);
+      await fixture.settled();
+      assert.equal(joined.replica.status.isLearner, false);
+      // Three of four are a majority only with the new one.
+      a.crash();
+      await fixture.elected();
+      await fixture.result(put(joined.replica, "of three"));
+      const { signal } = new AbortController();
+      await fixture.result((fixture.leader as Member).replica.transferLeader(4n, { signal }));
+      assert.equal(fixture.leader, joined);
+    });
+  }
+
+  test("several at once go through a joint configuration, which is left by itself", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [removed] = fixture.followers;
+    assert.ok(removed !== undefined);
+    const change: ConfChange["changes"] = [
+      { kind: "remove", id: removed.id },
+      { kind: "addVoter", id: 4n },
+    ];
+    const joined = await fixture.join(4n);
+    await fixture.result(leader.change(...change));
+    await fixture.until("it is left", () => leader.state.confState.votersOutgoing.length === 0);
+    await fixture.result(put(joined.replica, "by the new one"));
+    assert.deepEqual(
+      [...votersOf(joined)].sort(),
+      [1n, 2n, 3n, 4n].filter((id) => id !== removed.id),
+    );
+    await fixture.result(removed.close());
+  });
+
+  test("a member that was away over the changes, and over its log, comes to know of them", async () => {
+    await using fixture = await ClusterFixture.open({ limits: { keptEntries: 2, flushBytes: 1 } });
+    const leader = await fixture.elected();
+    const [away, other] = fixture.followers;
+    assert.ok(away !== undefined && other !== undefined);
+    away.crash();
+    const joined = await fixture.join(4n);
+    await fixture.result(leader.change({ kind: "addVoter", id: 4n }));
+    await fixture.result(leader.change({ kind: "remove", id: other.id }));
+    await fixture.result(other.close());
+    for (let i = 0; i < 20; i += 1) await fixture.result(put(joined.replica, `v${i}`));
+    await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+    await away.start();
+    await fixture.settled();
+    assert.deepEqual([...votersOf(away)].sort(), [leader.id, away.id, 4n].sort());
+    leader.crash();
+    await fixture.elected();
+    await fixture.result(put(away.replica, "on"));
+  });
+});

@@ -1,0 +1,427 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { ListState } from "../../../support/list-state.ts";
+import { ClusterFixture, ELECTION_MS, type Member, TICK_MS } from "./cluster-fixture.ts";
+import { put, read } from "./replica-fixture.ts";
+
+suite("ReadyLoop, three of them", () => {
+  test("a proposal anywhere is answered there and is applied everywhere", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    for (const member of fixture.members) {
+      assert.equal(await fixture.result(put(member.replica, `at ${member.id}`)), `at ${member.id}`);
+      assert.ok(member.state.values.includes(`at ${member.id}`), "who answers has applied it");
+    }
+    assert.deepEqual(await fixture.settled(), ["at 1", "at 2", "at 3"]);
+    assert.equal(fixture.leader, leader);
+  });
+
+  test("proposals of followers reach the leader in the order they were made, many a turn", async () => {
+    await using fixture = await ClusterFixture.open();
+    await fixture.elected();
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    const values = Array.from({ length: 200 }, (_, i) => `v${i}`);
+    await fixture.result(Promise.all(values.map((value) => put(follower.replica, value))));
+    assert.deepEqual(await fixture.settled(), values);
+  });
+
+  test("a proposal before there is a leader waits for one", async () => {
+    await using fixture = await ClusterFixture.open();
+    assert.equal(fixture.leader, undefined);
+    const answers = fixture.members.map((member) => put(member.replica, `at ${member.id}`));
+    await fixture.result(Promise.all(answers));
+    assert.deepEqual([...(await fixture.settled())].sort(), ["at 1", "at 2", "at 3"]);
+  });
+
+  test("nobody leads alone while its first entries are applied one at a time", async () => {
+    // Each names one voter: with the first of them alone, a member would be a cluster of its own.
+    await using fixture = await ClusterFixture.open({
+      limits: { applyMs: 1 },
+      prepare: (member, { clock }) => {
+        member.prepareState = (state) => {
+          state.onApply = () => clock.advance(1);
+        };
+      },
+    });
+    for (const { replica } of fixture.members) assert.equal(replica.status.term, 1);
+    await fixture.elected();
+    assert.equal(fixture.members.filter(({ replica }) => replica.status.role === "leader").length, 1);
+  });
+
+  test("a read on any member sees what was acknowledged before it, anywhere", async () => {
+    await using fixture = await ClusterFixture.open({ seed: 5 });
+    await fixture.elected();
+    for (let i = 0; i < 20; i += 1) {
+      const writer = fixture.members[i % 3];
+      const reader = fixture.members[(i * 7 + 1) % 3];
+      assert.ok(writer !== undefined && reader !== undefined);
+      await fixture.result(put(writer.replica, `v${i}`));
+      await fixture.result(read(reader.replica));
+      assert.equal(reader.state.values.at(-1), `v${i}`);
+    }
+  });
+
+  test("a read whose question or answer got lost is asked again", async () => {
+    await using fixture = await ClusterFixture.open();
+    await fixture.elected();
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    for (const lost of ["readIndex", "readIndexResponse"]) {
+      let count = 0;
+      fixture.network.filter = ({ kind }) => {
+        if (kind !== lost || count > 0) return true;
+        count += 1;
+        return false;
+      };
+      const sinceMs = fixture.clock.monotonicMs();
+      await fixture.result(read(follower.replica));
+      assert.equal(count, 1);
+      const tookMs = fixture.clock.monotonicMs() - sinceMs;
+      assert.ok(tookMs >= 500 && tookMs < 800, `${lost}: ${tookMs} ms`);
+    }
+  });
+
+  test("a leader that is cut off answers no read, and no proposal", async () => {
+    await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 3000 } });
+    const old = await fixture.elected();
+    fixture.isolate(old);
+    const reads = assert.rejects(read(old.replica), { code: "Timeout" });
+    const late = assert.rejects(put(old.replica, "late"), { code: "Timeout" });
+    await fixture.until("another leader", () => fixture.leader !== undefined && fixture.leader !== old);
+    const [member] = fixture.running.filter((one) => one !== old);
+    assert.ok(member !== undefined);
+    await fixture.result(put(member.replica, "new"));
+    assert.deepEqual(old.state.values, []);
+    await fixture.result(Promise.all([reads, late]));
+    fixture.network.heal();
+    await fixture.elected();
+    assert.deepEqual(await fixture.settled(), ["new"], "what no quorum took is gone");
+  });
+
+  test("a read that the old leader was asked goes to the new one", async () => {
+    await using fixture = await ClusterFixture.open();
+    const old = await fixture.elected();
+    const [reader] = fixture.followers;
+    assert.ok(reader !== undefined);
+    fixture.isolate(old);
+    const answer = read(reader.replica);
+    await fixture.result(answer, 5000);
+    assert.notEqual(fixture.leader, old);
+  });
+});
+
+suite("ReadyLoop.propose() while leaders change", () => {
+  test("what was sent to a leader that fails runs into its deadline, and is put down to that", async () => {
+    await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 2500 } });
+    const old = await fixture.elected();
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    fixture.isolate(old);
+    const sinceMs = fixture.clock.monotonicMs();
+    const expected = {
+      code: "TimeoutLeaderFail",
+      message: "etcdserver: request timed out, possibly due to previous leader failure",
+    };
+    const rejected = assert.rejects(put(follower.replica, "sent"), expected);
+    await fixture.until("another leader", () => fixture.leader !== undefined && fixture.leader !== old);
+    assert.equal(await fixture.result(put(follower.replica, "to the new one")), "to the new one");
+    await fixture.result(rejected);
+    const tookMs = fixture.clock.monotonicMs() - sinceMs;
+    assert.ok(tookMs >= 2500 && tookMs < 2500 + 2 * TICK_MS, `${tookMs} ms`);
+    fixture.network.heal();
+    await fixture.elected();
+    assert.deepEqual(await fixture.settled(), ["to the new one"], "it was never sent a second time");
+  });
+
+  test("what comes once the leader is known to be away waits, and goes to the next one, in order", async () => {
+    await using fixture = await ClusterFixture.open();
+    const old = await fixture.elected();
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    fixture.isolate(old);
+    await fixture.run(400);
+    assert.equal(follower.replica.status.leader, old.id, "there is no election yet");
+    const answers = ["a", "b", "c"].map((value) => put(follower.replica, value));
+    assert.deepEqual(await fixture.result(Promise.all(answers), 3 * ELECTION_MS), ["a", "b", "c"]);
+    assert.notEqual(fixture.leader, old);
+    fixture.network.heal();
+    await fixture.elected();
+    assert.deepEqual(await fixture.settled(), ["a", "b", "c"]);
+  });
+
+  test("what a leader has taken and not committed when it is deposed is put down to the failure", async () => {
+    await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 2500 } });
+    const old = await fixture.elected();
+    fixture.isolate(old);
+    const rejected = assert.rejects(put(old.replica, "taken"), { code: "TimeoutLeaderFail" });
+    await fixture.until("another leader", () => fixture.leader !== undefined && fixture.leader !== old);
+    fixture.network.heal();
+    await fixture.elected();
+    await fixture.result(rejected);
+    assert.deepEqual(await fixture.settled(), []);
+  });
+
+  test("what a member without a leader was asked goes to the leader that comes, also in another's reign", async () => {
+    await using fixture = await ClusterFixture.open();
+    const old = await fixture.elected();
+    fixture.isolate(old);
+    await fixture.until("it steps down", () => old.replica.status.role !== "leader", 3 * ELECTION_MS);
+    const waiting = [put(old.replica, "a"), put(old.replica, "b")];
+    fixture.network.heal();
+    assert.deepEqual(await fixture.result(Promise.all(waiting), 3 * ELECTION_MS), ["a", "b"]);
+    assert.deepEqual(await fixture.settled(), ["a", "b"]);
+  });
+
+  test("a leader that crashes loses nothing of what it acknowledged, and is no hindrance when it is back", async () => {
+    await using fixture = await ClusterFixture.open();
+    const acknowledged: string[] = [];
+    for (let round = 0; round < 4; round += 1) {
+      const leader = await fixture.elected();
+      for (let i = 0; i < 5; i += 1)
+        acknowledged.push(await fixture.result(put(leader.replica, `${round} ${i}`)));
+      leader.crash();
+      await fixture.elected();
+      const [member] = fixture.running;
+      assert.ok(member !== undefined);
+      acknowledged.push(await fixture.result(put(member.replica, `${round} without`)));
+      await leader.start();
+    }
+    await fixture.elected();
+    assert.deepEqual(await fixture.settled(), acknowledged);
+  });
+});
+
+suite("ReadyLoop.propose() for a leader of a term", () => {
+  test("is taken by that leader in that term, and by nobody else", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const { term: leaderTerm } = leader.replica.status;
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    assert.equal(await fixture.result(put(leader.replica, "a", { leaderTerm })), "a");
+    await assert.rejects(put(follower.replica, "b", { leaderTerm }), { code: "NotLeader" });
+    await assert.rejects(put(leader.replica, "c", { leaderTerm: leaderTerm + 1 }), { code: "NotLeader" });
+    const { signal } = new AbortController();
+    for (const to of [follower, leader]) {
+      await fixture.result((fixture.leader as Member).replica.transferLeader(to.id, { signal }));
+    }
+    await fixture.elected();
+    await assert.rejects(put(leader.replica, "d", { leaderTerm }), { code: "NotLeader" });
+    assert.deepEqual(await fixture.settled(), ["a"]);
+  });
+
+  test("does not wait while leadership is handed over to somebody else", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const { term: leaderTerm } = leader.replica.status;
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    const { signal } = new AbortController();
+    const transfer = leader.replica.transferLeader(follower.id, { signal });
+    const refused = assert.rejects(put(leader.replica, "a", { leaderTerm }), { code: "NotLeader" });
+    await fixture.result(Promise.all([transfer, refused]));
+    assert.deepEqual(await fixture.settled(), []);
+  });
+});
+
+suite("ReadyLoop.onLeadership()", () => {
+  test("tells of each leader after it has come about, and of none after its end", async () => {
+    await using fixture = await ClusterFixture.open();
+    const [member] = fixture.members;
+    assert.ok(member !== undefined);
+    const told: bigint[] = [];
+    const end = member.replica.onLeadership(({ leader, term, role }) => {
+      const { status } = member.replica;
+      assert.deepEqual([leader, term, role], [status.leader, status.term, status.role]);
+      if (leader !== 0n) told.push(leader);
+    });
+    const { signal } = new AbortController();
+    const first = await fixture.elected();
+    const [next] = fixture.followers;
+    assert.ok(next !== undefined);
+    await fixture.result(first.replica.transferLeader(next.id, { signal }));
+    await fixture.elected();
+    assert.deepEqual(told, [first.id, next.id]);
+    end();
+    await fixture.result(next.replica.transferLeader(first.id, { signal }));
+    await fixture.elected();
+    assert.equal(told.length, 2);
+  });
+});
+
+suite("ReadyLoop.transferLeader()", () => {
+  test("lets another one lead at once, asked of anybody", async () => {
+    await using fixture = await ClusterFixture.open();
+    const { signal } = new AbortController();
+    for (let i = 0; i < 6; i += 1) {
+      const leader = await fixture.elected();
+      const to = fixture.followers[i % 2];
+      const at = [leader, ...fixture.followers][i % 3];
+      assert.ok(to !== undefined && at !== undefined);
+      const sinceMs = fixture.clock.monotonicMs();
+      await fixture.result(at.replica.transferLeader(to.id, { signal }));
+      assert.ok(fixture.clock.monotonicMs() - sinceMs <= 2 * TICK_MS);
+      assert.equal(fixture.leader, to);
+    }
+  });
+
+  test("rejects with TimeoutLeaderTransfer when that one does not come, and proposals go on then", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const [to] = fixture.followers;
+    assert.ok(to !== undefined);
+    fixture.isolate(to);
+    const { signal } = new AbortController();
+    const refused = assert.rejects(leader.replica.transferLeader(to.id, { signal }), {
+      code: "TimeoutLeaderTransfer",
+    });
+    await fixture.run(TICK_MS);
+    const waiting = put(leader.replica, "meanwhile");
+    await fixture.result(refused);
+    assert.equal(await fixture.result(waiting, 3 * TICK_MS), "meanwhile");
+    assert.equal(fixture.leader, leader);
+  });
+});
+
+suite("ReadyLoop.close() among others", () => {
+  test("a leader hands over, and nobody waits for an election", async () => {
+    for (const seed of [1, 2, 3]) {
+      await using fixture = await ClusterFixture.open({ seed });
+      const leader = await fixture.elected();
+      const [follower] = fixture.followers;
+      assert.ok(follower !== undefined);
+      const accepted = put(leader.replica, "accepted");
+      const sinceMs = fixture.clock.monotonicMs();
+      const closing = leader.close();
+      const elsewhere = put(follower.replica, "elsewhere");
+      await fixture.result(closing);
+      assert.equal(await accepted, "accepted");
+      const { leader: next } = fixture;
+      assert.ok(next !== undefined && next !== leader);
+      await fixture.result(put(next.replica, "next"));
+      const tookMs = fixture.clock.monotonicMs() - sinceMs;
+      assert.ok(tookMs < ELECTION_MS / 2, `seed ${seed}: ${tookMs} ms`);
+      assert.equal(await fixture.result(elsewhere), "elsewhere");
+      assert.deepEqual([...(await fixture.settled())].sort(), ["accepted", "elsewhere", "next"]);
+    }
+  });
+
+  test("a follower leaves without a word, and nobody notices", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const { term } = leader.replica.status;
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    await fixture.result(follower.close());
+    await fixture.result(put(leader.replica, "a"));
+    await fixture.run(5 * ELECTION_MS);
+    assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
+    await follower.start();
+    assert.deepEqual(await fixture.settled(), ["a"]);
+  });
+
+  test("a leader whose quorum is gone closes without waiting for what it has sent", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    for (const follower of fixture.followers) follower.crash();
+    const sent = assert.rejects(put(leader.replica, "a"), { code: "Stopped" });
+    await fixture.run(TICK_MS);
+    await fixture.result(leader.close(), 2 * ELECTION_MS + TICK_MS);
+    await sent;
+    for (const member of fixture.members) await member.start();
+    await fixture.elected();
+  });
+
+  test("one that waits for a leader in vain closes all the same, and says so to its callers", async () => {
+    await using fixture = await ClusterFixture.open();
+    await fixture.elected();
+    const [a, b, c] = fixture.members;
+    assert.ok(a !== undefined && b !== undefined && c !== undefined);
+    b.crash();
+    c.crash();
+    await fixture.until("nobody leads", () => a.replica.status.leader === 0n, 5 * ELECTION_MS);
+    const refused = [put(a.replica, "a"), read(a.replica)].map((call) =>
+      assert.rejects(call, { code: "Stopped" }),
+    );
+    await fixture.result(a.close(), TICK_MS);
+    await Promise.all(refused);
+    for (const member of fixture.members) await member.start();
+    await fixture.elected();
+  });
+});
+
+suite("ReadyLoop on a disk that hangs", () => {
+  test("the quorum goes on, and the leader's own callers are answered when its disk is back", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    const { term } = leader.replica.status;
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    const gate = Promise.withResolvers<void>();
+    const { turn } = leader.disk;
+    leader.disk.turn = (operation) => gate.promise.then(() => turn(operation));
+    let isAnswered = false;
+    const own = put(leader.replica, "own").then(() => {
+      isAnswered = true;
+    });
+    const answers = ["a", "b", "c"].map((value) => put(follower.replica, value));
+    await fixture.result(Promise.all(answers));
+    await fixture.run(2 * ELECTION_MS);
+    assert.deepEqual(follower.state.values, ["own", "a", "b", "c"]);
+    assert.deepEqual([isAnswered, leader.state.values], [false, []], "it applies only what it has itself");
+    assert.deepEqual([fixture.leader, leader.replica.status.term], [leader, term]);
+    await fixture.result(read(follower.replica));
+    leader.disk.turn = turn;
+    gate.resolve();
+    await fixture.result(own);
+    assert.deepEqual(await fixture.settled(), ["own", "a", "b", "c"]);
+  });
+});
+
+suite("ReadyLoop on a disk that hangs, under load", () => {
+  test("the leader takes no more from others than it may hold, though a quorum commits it", async () => {
+    const uncommittedBytes = 2000;
+    await using fixture = await ClusterFixture.open({ limits: { uncommittedBytes, requestTimeoutMs: 1000 } });
+    const leader = await fixture.elected();
+    const [follower] = fixture.followers;
+    assert.ok(follower !== undefined);
+    const gate = Promise.withResolvers<void>();
+    const { turn } = leader.disk;
+    leader.disk.turn = (operation) => gate.promise.then(() => turn(operation));
+    const answers = Array.from({ length: 50 }, (_, i) => put(follower.replica, `${i}`.padEnd(492, ".")));
+    const outcomes = await fixture.result(Promise.allSettled(answers));
+    const taken = outcomes.filter(({ status }) => status === "fulfilled").length;
+    assert.equal(taken, uncommittedBytes / 500);
+    leader.disk.turn = turn;
+    gate.resolve();
+    assert.equal((await fixture.settled()).length, taken);
+    await fixture.result(put(follower.replica, "on"));
+  });
+});
+
+suite("ReadyLoop whose disk fails", () => {
+  test("a leader with an error is gone for the others, which elect another one", async () => {
+    await using fixture = await ClusterFixture.open();
+    const leader = await fixture.elected();
+    leader.disk.failNth("sync", 1, "EIO");
+    await fixture.result(assert.rejects(put(leader.replica, "a"), { code: "Stopped" }));
+    assert.equal(leader.fatal.length, 1);
+    leader.crash();
+    await fixture.elected();
+    const [member] = fixture.running;
+    assert.ok(member !== undefined);
+    await fixture.result(put(member.replica, "b"));
+    await leader.start();
+    await fixture.elected();
+    assert.equal((await fixture.settled()).at(-1), "b");
+  });
+});
+
+test("ListState.install() takes over what another one has", () => {
+  const state = new ListState();
+  const image = { ...state.image, index: 7, term: 2, values: ["a"] };
+  state.install(image);
+  assert.deepEqual([state.appliedIndex, state.flushedIndex, state.values], [7, 7, ["a"]]);
+  assert.throws(() => state.install(image), /installed 7 over 7/);
+});

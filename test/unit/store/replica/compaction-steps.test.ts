@@ -1,0 +1,96 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { CompactionSteps } from "../../../../store/replica/compaction-steps.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+import { ClusterFixture } from "./cluster-fixture.ts";
+import { put } from "./replica-fixture.ts";
+
+const { signal } = new AbortController();
+const pace = { clock: new ManualClock(), onRested: () => undefined };
+
+suite("CompactionSteps", () => {
+  test("holding() lets no step be done, keeps who waits waiting, and is followed by one", async () => {
+    let left = 2;
+    const steps = new CompactionSteps(() => {
+      left -= 1;
+      return left > 0;
+    }, pace);
+    let isDone = false;
+    const done = steps.done({ signal }).then(() => {
+      isDone = true;
+    });
+    assert.equal(steps.isDue, true);
+    const work = Promise.withResolvers<void>();
+    const held = steps.holding(() => work.promise);
+    assert.equal(steps.isDue, false);
+    work.resolve();
+    await held;
+    assert.deepEqual([steps.isDue, isDone], [true, false]);
+    assert.equal(steps.step(), true);
+    assert.equal(steps.step(), false);
+    await done;
+    assert.equal(steps.isDue, false);
+    await steps.holding(async () => undefined);
+    assert.equal(steps.isDue, true);
+  });
+
+  for (const [stepMs, restMs] of [
+    [2, 4],
+    [5000, 10],
+  ] as const) {
+    test(`step() of ${stepMs} ms is followed by a rest of ${restMs} ms, whatever is applied`, async ({
+      mock,
+    }) => {
+      const clock = new ManualClock();
+      const sleep = mock.method(clock, "sleep");
+      const rested = Promise.withResolvers<void>();
+      const step = () => {
+        clock.advance(stepMs);
+        return true;
+      };
+      const steps = new CompactionSteps(step, { clock, onRested: rested.resolve });
+      steps.step();
+      steps.applied();
+      assert.equal(steps.isDue, false);
+      assert.deepEqual(sleep.mock.calls[0]?.arguments, [restMs]);
+      clock.advance(restMs);
+      await rested.promise;
+      assert.equal(steps.isDue, true);
+    });
+  }
+
+  test("holding() ends with its work, also when that fails", async () => {
+    const steps = new CompactionSteps(() => false, pace);
+    steps.step();
+    await assert.rejects(
+      steps.holding(() => Promise.reject(new Error("no disk"))),
+      /no disk/,
+    );
+    assert.equal(steps.isDue, true);
+  });
+});
+
+test("ReadyLoop goes on with the compaction that a snapshot brings", async () => {
+  const limits = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
+  await using fixture = await ClusterFixture.open({ limits });
+  const leader = await fixture.elected();
+  const [away] = fixture.followers;
+  assert.ok(away !== undefined);
+  away.crash();
+  for (let i = 0; i < 10; i += 1) await fixture.result(put(leader.replica, `${i}`.padEnd(200, ".")));
+  await fixture.until("it is flushed", () => leader.state.flushedIndex === leader.replica.status.applied);
+  let lastInstalled = 0;
+  away.prepareState = (state) => {
+    const install = state.install.bind(state);
+    state.install = (image) => {
+      install(image);
+      state.compactSteps = 3;
+      lastInstalled = image.index;
+    };
+  };
+  await away.start();
+  await fixture.until("the snapshot is installed", () => lastInstalled > 0);
+  await fixture.until("the compaction is done", () => away.state.compactSteps === 0);
+  // Nothing that was applied behind it has done it.
+  assert.equal(away.replica.status.applied, lastInstalled);
+});

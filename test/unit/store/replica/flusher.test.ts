@@ -1,0 +1,183 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { KeptEntries, RaftStatus } from "../../../../store/raft/types.ts";
+import { Flusher } from "../../../../store/replica/flusher.ts";
+import { turns } from "./replica-fixture.ts";
+
+/** A state whose flushes end when the test says so, a core that forgets what it is told to, and a log that is cut. */
+class Fixture {
+  readonly events: string[] = [];
+  readonly errors: unknown[] = [];
+  readonly flusher: Flusher;
+  appliedByState = 10;
+  appliedInCore = 10;
+  flushedIndex = 0;
+  #flushing: PromiseWithResolvers<void> | undefined;
+
+  constructor() {
+    const fixture = this;
+    this.flusher = new Flusher({
+      state: {
+        get flushedIndex() {
+          return fixture.flushedIndex;
+        },
+        flush: () => this.#flush(),
+      },
+      core: {
+        get status(): RaftStatus {
+          return { applied: fixture.appliedInCore } as RaftStatus;
+        },
+        compact: (index: number, keep: KeptEntries) => {
+          this.events.push(`compact ${index} keeping ${keep.entries}, ${keep.bytes} B`);
+          return index - keep.entries;
+        },
+      },
+      wal: { cut: async (index) => void this.events.push(`cut ${index}`) },
+      limits: { flushBytes: 1000, flushMs: 100, unflushedBytes: 5000, keptEntries: 3, keptBytes: 77 },
+      onError: (error) => this.errors.push(error),
+    });
+  }
+
+  /** What happened since the last call. */
+  take(): readonly string[] {
+    return this.events.splice(0);
+  }
+
+  async finish(error?: Error): Promise<void> {
+    const flushing = this.#flushing;
+    this.#flushing = undefined;
+    assert.ok(flushing !== undefined, "a flush is under way");
+    if (error === undefined) flushing.resolve();
+    else flushing.reject(error);
+    await turns(1);
+  }
+
+  async #flush(): Promise<void> {
+    assert.equal(this.#flushing, undefined, "one flush at a time");
+    const index = this.appliedByState;
+    this.events.push(`flush ${index}`);
+    this.#flushing = Promise.withResolvers();
+    await this.#flushing.promise;
+    this.flushedIndex = index;
+  }
+}
+
+const CUT = ["compact 10 keeping 3, 77 B", "cut 7"];
+
+suite("Flusher", () => {
+  test("flushIfDue() begins by bytes, or by the age of the oldest change, and then lets go of the log", async () => {
+    const fixture = new Fixture();
+    fixture.flusher.flushIfDue(1e6);
+    fixture.flusher.changed(999, 50);
+    fixture.flusher.changed(0, 120);
+    fixture.flusher.flushIfDue(149);
+    assert.deepEqual(fixture.take(), []);
+    fixture.flusher.flushIfDue(150);
+    assert.deepEqual(fixture.take(), ["flush 10"], "and not before the flush is done");
+    await fixture.finish();
+    assert.deepEqual(fixture.take(), CUT);
+    fixture.flusher.flushIfDue(1e6);
+    assert.deepEqual(fixture.take(), [], "nothing has changed");
+    fixture.flusher.changed(1000, 200);
+    fixture.flusher.flushIfDue(200);
+    assert.deepEqual(fixture.take(), ["flush 10"]);
+    await fixture.finish();
+  });
+
+  test("one flush is under way at a time, and what changes meanwhile is for the next", async () => {
+    const fixture = new Fixture();
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    fixture.flusher.changed(1000, 1);
+    fixture.flusher.flushIfDue(1);
+    assert.deepEqual(fixture.take(), ["flush 10"]);
+    await fixture.finish();
+    fixture.take();
+    fixture.flusher.flushIfDue(1);
+    assert.deepEqual(fixture.take(), ["flush 10"]);
+    await fixture.finish();
+  });
+
+  test("isBehind counts what is being flushed until it is", async () => {
+    const fixture = new Fixture();
+    fixture.flusher.changed(3000, 0);
+    fixture.flusher.flushIfDue(0);
+    fixture.flusher.changed(2000, 0);
+    assert.equal(fixture.flusher.isBehind, false);
+    fixture.flusher.changed(1, 0);
+    assert.equal(fixture.flusher.isBehind, true);
+    await fixture.finish();
+    assert.equal(fixture.flusher.isBehind, false);
+  });
+
+  test("the log is let go of no further than the core knows to be applied", async () => {
+    const fixture = new Fixture();
+    fixture.appliedByState = 50;
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    await fixture.finish();
+    assert.deepEqual(fixture.take(), ["flush 50", ...CUT]);
+  });
+
+  test("holding() waits for the flush under way, and none begins before its work is done", async () => {
+    const fixture = new Fixture();
+    const work = Promise.withResolvers<void>();
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    const held = fixture.flusher.holding(() => {
+      fixture.events.push("work");
+      return work.promise;
+    });
+    await turns(1);
+    assert.deepEqual(fixture.take(), ["flush 10"]);
+    fixture.flusher.changed(1000, 1);
+    await fixture.finish();
+    fixture.flusher.flushIfDue(1);
+    await turns(1);
+    assert.deepEqual(fixture.take(), [...CUT, "work"]);
+    fixture.flusher.flushIfDue(500);
+    assert.deepEqual(fixture.take(), []);
+    work.resolve();
+    await held;
+    fixture.flusher.flushIfDue(500);
+    assert.deepEqual(fixture.take(), ["flush 10"], "what changed before is not forgotten");
+    await fixture.finish();
+  });
+
+  test("holding() flushes again after work that failed", async () => {
+    const fixture = new Fixture();
+    const error = new Error("cannot install");
+    await assert.rejects(
+      fixture.flusher.holding(() => Promise.reject(error)),
+      error,
+    );
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    assert.deepEqual(fixture.take(), ["flush 10"]);
+    await fixture.finish();
+  });
+
+  test("an error ends it: it is told once, nothing is cut, and nothing is flushed any more", async () => {
+    const fixture = new Fixture();
+    const error = new Error("cannot flush");
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    await fixture.finish(error);
+    fixture.flusher.changed(1000, 1);
+    fixture.flusher.flushIfDue(1000);
+    assert.deepEqual([fixture.take(), fixture.errors], [["flush 10"], [error]]);
+    await fixture.flusher.settled();
+  });
+
+  test("flushAll() waits for the flush under way, and flushes once more", async () => {
+    const fixture = new Fixture();
+    fixture.flusher.changed(1000, 0);
+    fixture.flusher.flushIfDue(0);
+    const all = fixture.flusher.flushAll();
+    await fixture.finish();
+    assert.deepEqual(fixture.take(), ["flush 10", ...CUT, "flush 10"]);
+    await fixture.finish();
+    await all;
+    assert.deepEqual(fixture.take(), CUT);
+  });
+});

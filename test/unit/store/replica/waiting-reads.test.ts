@@ -1,0 +1,159 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { WaitingReads } from "../../../../store/replica/waiting-reads.ts";
+
+const options = { deadlineMs: 100, caller: new AbortController() };
+
+/** Reads, and a core that takes every question. */
+class Fixture {
+  readonly asked: bigint[] = [];
+  readonly served: string[] = [];
+  readonly reads: WaitingReads;
+  #context = 0n;
+
+  constructor() {
+    this.reads = new WaitingReads(() => {
+      this.#context += 1n;
+      return this.#context;
+    });
+  }
+
+  ask(nowMs = 0): void {
+    this.reads.ask((context) => {
+      this.asked.push(context);
+      return "accepted";
+    }, nowMs);
+  }
+
+  /** A reader whose name is noted when it is served. */
+  add(name: string, signal?: AbortSignal): Promise<void> {
+    const reader = this.reads.add({ ...options, caller: signal === undefined ? options.caller : { signal } });
+    return reader.then(() => void this.served.push(name));
+  }
+}
+
+suite("WaitingReads", () => {
+  test("a reader that comes after the batch was asked for is not served by its index", async () => {
+    const fixture = new Fixture();
+    const { reads } = fixture;
+    const early = fixture.add("early");
+    fixture.ask();
+    const late = fixture.add("late");
+    fixture.ask();
+    assert.deepEqual(fixture.asked, [1n], "one batch at a time");
+    reads.answered({ context: 1n, index: 5 });
+    reads.appliedTo(4);
+    assert.equal(reads.size, 2);
+    reads.appliedTo(5);
+    await early;
+    assert.deepEqual(fixture.served, ["early"]);
+    fixture.ask();
+    reads.answered({ context: 2n, index: 5 });
+    reads.appliedTo(5);
+    await late;
+    assert.deepEqual([fixture.asked, reads.size], [[1n, 2n], 0]);
+  });
+
+  for (const refusal of ["noLeader", "tooMany"] as const) {
+    test(`ask() keeps the batch gathered after "${refusal}", and asks with a new context`, async () => {
+      const fixture = new Fixture();
+      const reader = fixture.add("reader");
+      fixture.reads.ask(() => refusal, 0);
+      const joined = fixture.add("joined");
+      fixture.ask();
+      assert.deepEqual(fixture.asked, [2n]);
+      fixture.reads.answered({ context: 2n, index: 1 });
+      fixture.reads.appliedTo(1);
+      await Promise.all([reader, joined]);
+    });
+  }
+
+  test("ask() asks for nobody", () => {
+    const fixture = new Fixture();
+    fixture.ask();
+    assert.deepEqual(fixture.asked, []);
+  });
+
+  test("askAgain() asks for what has waited since before the time it is given, and for nothing younger", () => {
+    const fixture = new Fixture();
+    void fixture.add("reader");
+    fixture.ask(100);
+    fixture.reads.askAgain(100);
+    fixture.ask(150);
+    assert.deepEqual(fixture.asked, [1n]);
+    fixture.reads.askAgain(101);
+    fixture.ask(150);
+    assert.deepEqual(fixture.asked, [1n, 2n]);
+    fixture.reads.askAgain(150);
+    fixture.ask(200);
+    assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
+  });
+
+  test("askAgain() takes in who has gathered meanwhile, and a late answer to the old question is none", async () => {
+    const fixture = new Fixture();
+    const first = fixture.add("first");
+    fixture.ask();
+    const second = fixture.add("second");
+    fixture.reads.askAgain();
+    fixture.ask();
+    fixture.reads.answered({ context: 1n, index: 1 });
+    fixture.reads.appliedTo(1);
+    assert.equal(fixture.reads.size, 2, "an answer to the lost question counts no more");
+    fixture.reads.answered({ context: 2n, index: 3 });
+    fixture.reads.answered({ context: 2n, index: 9 });
+    fixture.reads.appliedTo(3);
+    await Promise.all([first, second]);
+    assert.deepEqual([fixture.asked, fixture.reads.size], [[1n, 2n], 0]);
+  });
+
+  test("askAgain() leaves those alone whose index is known", async () => {
+    const fixture = new Fixture();
+    const reader = fixture.add("reader");
+    fixture.ask();
+    fixture.reads.answered({ context: 1n, index: 4 });
+    fixture.reads.askAgain();
+    fixture.ask();
+    assert.deepEqual(fixture.asked, [1n]);
+    fixture.reads.appliedTo(4);
+    await reader;
+  });
+
+  for (const state of ["gathering", "asked", "indexed", "merged", "merged and asked"] as const) {
+    test(`a reader that gives up while it is ${state} leaves nothing behind`, async () => {
+      const fixture = new Fixture();
+      const controller = new AbortController();
+      const reason = new Error("gone");
+      if (state.startsWith("merged")) {
+        void fixture.add("of the older batch");
+        fixture.ask();
+      }
+      const reader = fixture.add("quitter", controller.signal);
+      if (state.startsWith("merged")) fixture.reads.askAgain();
+      if (state === "asked" || state === "indexed" || state === "merged and asked") fixture.ask();
+      if (state === "indexed") fixture.reads.answered({ context: 1n, index: 9 });
+      const others = state.startsWith("merged") ? 1 : 0;
+      assert.equal(fixture.reads.size, others + 1);
+      controller.abort(reason);
+      await assert.rejects(reader, reason);
+      assert.equal(fixture.reads.size, others);
+    });
+  }
+
+  test("expire() rejects with Timeout what has waited long enough, in every state", async () => {
+    const { reads } = new Fixture();
+    const indexed = reads.add(options);
+    reads.ask(() => "accepted", 0);
+    reads.answered({ context: 1n, index: 9 });
+    const asked = reads.add({ ...options, deadlineMs: 200 });
+    reads.ask(() => "accepted", 0);
+    const gathering = reads.add({ ...options, deadlineMs: 300 });
+    reads.expire(99);
+    assert.equal(reads.size, 3);
+    reads.expire(250);
+    await assert.rejects(indexed, { code: "Timeout" });
+    await assert.rejects(asked, { code: "Timeout" });
+    assert.equal(reads.size, 1);
+    reads.expire(300);
+    await assert.rejects(gathering, { code: "Timeout" });
+  });
+});

@@ -1,0 +1,278 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { Entry, HardState, SnapshotMeta, Write } from "../../../../store/raft/types.ts";
+import { WalWriter } from "../../../../store/replica/wal-writer.ts";
+
+const CONF_STATE = { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
+
+/** A round that is to be synced. */
+function round(
+  entries: readonly (readonly [index: number, term: number])[],
+  more: Partial<Pick<Write, "hardState" | "snapshot" | "mustSync">> = {},
+): Write {
+  return {
+    hardState: undefined,
+    entries: entries.map(([index, term]) => ({ index, term, kind: "normal", data: Buffer.alloc(10) })),
+    snapshot: undefined,
+    mustSync: true,
+    responses: [],
+    upTo: undefined,
+    term: 1,
+    ...more,
+  };
+}
+
+/** A round in which at most the commit moved. */
+function idle(hardState?: HardState): Write {
+  return round([], { hardState, mustSync: false });
+}
+
+function at(index: number): SnapshotMeta {
+  return { index, term: 1, confState: CONF_STATE };
+}
+
+interface Batch {
+  readonly hardState: HardState | undefined;
+  readonly entries: readonly Entry[];
+}
+
+/** A log whose writes end when the test says so. */
+class Fixture {
+  readonly batches: Batch[] = [];
+  /** What was begun, in order: entries as "1 2", an installation as "install 5". */
+  readonly begun: string[] = [];
+  readonly installed: { readonly snapshot: SnapshotMeta; readonly hardState: HardState }[] = [];
+  readonly persisted: (readonly Write[])[] = [];
+  readonly errors: unknown[] = [];
+  readonly writer: WalWriter;
+  mayInstall = true;
+  #pending: PromiseWithResolvers<void> | undefined;
+
+  constructor(batchBytes = 1000) {
+    this.writer = new WalWriter({
+      wal: {
+        append: (batch) => {
+          this.batches.push(batch);
+          return this.#begin(batch.entries.map(({ index }) => index).join(" "));
+        },
+      },
+      batchBytes,
+      mayInstall: () => this.mayInstall,
+      install: (snapshot, hardState) => {
+        this.installed.push({ snapshot, hardState });
+        return this.#begin(`install ${snapshot.index}`);
+      },
+      onPersisted: (writes) => {
+        this.persisted.push(writes);
+        this.start();
+      },
+      onError: (error) => this.errors.push(error),
+    });
+  }
+
+  /** Adds rounds, each in a turn of its own; returns those that were done at once. */
+  add(...writes: readonly Write[]): readonly Write[] {
+    const done: Write[] = [];
+    for (const write of writes) {
+      this.writer.add(write);
+      done.push(...this.start());
+    }
+    return done;
+  }
+
+  /** As Rounds does: while something is done at once, there may be more. */
+  start(): readonly Write[] {
+    const all: Write[] = [];
+    for (let done = this.writer.start(); done.length > 0; done = this.writer.start()) all.push(...done);
+    return all;
+  }
+
+  async finish(error?: Error): Promise<void> {
+    const pending = this.#pending;
+    this.#pending = undefined;
+    assert.ok(pending !== undefined, "something is under way");
+    if (error === undefined) pending.resolve();
+    else pending.reject(error);
+    for (let i = 0; i < 6; i += 1) await Promise.resolve();
+  }
+
+  get indexes(): readonly (readonly number[])[] {
+    return this.batches.map(({ entries }) => entries.map(({ index }) => index));
+  }
+
+  #begin(what: string): Promise<void> {
+    assert.equal(this.#pending, undefined, "one at a time");
+    this.begun.push(what);
+    this.#pending = Promise.withResolvers();
+    return this.#pending.promise;
+  }
+}
+
+suite("WalWriter", () => {
+  test("start() writes one batch at a time, and what came meanwhile goes into the next", async () => {
+    const fixture = new Fixture();
+    const hardState = { term: 2, vote: 1n, commit: 1 };
+    const writes = [round([[1, 1]]), round([[2, 1]]), round([], { hardState }), round([[3, 2]])] as const;
+    fixture.add(...writes);
+    assert.deepEqual(fixture.indexes, [[1]]);
+    await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3]]);
+    assert.deepEqual(fixture.batches[1]?.hardState, hardState);
+    assert.deepEqual(fixture.persisted, [[writes[0]]]);
+    await fixture.finish();
+    assert.deepEqual(
+      fixture.persisted,
+      [[writes[0]], [writes[1], writes[2], writes[3]]],
+      "in the order of rounds",
+    );
+    assert.equal(fixture.writer.isIdle, true);
+  });
+
+  test("start() begins a new batch with a round that replaces a tail", async () => {
+    const fixture = new Fixture();
+    fixture.add(
+      round([[1, 1]]),
+      round([
+        [2, 1],
+        [3, 1],
+      ]),
+      round([[2, 2]]),
+    );
+    await fixture.finish();
+    await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3], [2]]);
+  });
+
+  test("start() takes rounds into a batch until it has its bytes", async () => {
+    const fixture = new Fixture(20);
+    fixture.add(round([[1, 1]]));
+    for (let index = 2; index <= 6; index += 1) fixture.add(round([[index, 1]]));
+    for (let i = 0; i < 3; i += 1) await fixture.finish();
+    assert.deepEqual(fixture.indexes, [[1], [2, 3], [4, 5], [6]]);
+  });
+
+  test("rounds that need no sync are done at once, without a write", () => {
+    const fixture = new Fixture();
+    const writes = [idle(), idle({ term: 1, vote: 1n, commit: 3 })];
+    for (const write of writes) fixture.writer.add(write);
+    assert.deepEqual(fixture.writer.start(), writes);
+    assert.deepEqual([fixture.begun, fixture.persisted, fixture.writer.isIdle], [[], [], true]);
+  });
+
+  test("rounds that need no sync are never done ahead of an earlier one", async () => {
+    const fixture = new Fixture();
+    const [first, second, third] = [round([[1, 1]]), idle(), idle()];
+    assert.deepEqual(fixture.add(first, second, third), []);
+    assert.deepEqual(fixture.persisted, []);
+    let doneAtOnce: readonly Write[] = [];
+    const start = fixture.start.bind(fixture);
+    fixture.start = () => {
+      doneAtOnce = start();
+      return doneAtOnce;
+    };
+    await fixture.finish();
+    assert.deepEqual([fixture.persisted, doneAtOnce], [[[first]], [second, third]]);
+    assert.deepEqual(fixture.begun, ["1"]);
+  });
+
+  test("the hard state of rounds that need no sync rides with the next that does, the newest of them", async () => {
+    const fixture = new Fixture();
+    fixture.add(idle({ term: 1, vote: 1n, commit: 3 }), idle({ term: 1, vote: 1n, commit: 4 }), idle());
+    fixture.add(round([[5, 1]]));
+    assert.deepEqual(fixture.batches[0]?.hardState, { term: 1, vote: 1n, commit: 4 });
+    fixture.add(idle({ term: 1, vote: 1n, commit: 5 }));
+    fixture.add(round([[6, 1]], { hardState: { term: 2, vote: 1n, commit: 5 } }));
+    await fixture.finish();
+    assert.deepEqual(fixture.batches[1]?.hardState, { term: 2, vote: 1n, commit: 5 });
+    fixture.add(round([[7, 1]]));
+    await fixture.finish();
+    assert.equal(fixture.batches[2]?.hardState, undefined, "it is there already");
+  });
+
+  test("a snapshot waits until it may be installed, and so does what follows it", async () => {
+    const fixture = new Fixture();
+    const hardState = { term: 3, vote: 0n, commit: 9 };
+    const snapshot = round([], { snapshot: at(9), hardState });
+    const idleBehind = idle();
+    fixture.mayInstall = false;
+    assert.deepEqual(fixture.add(snapshot, idleBehind), []);
+    assert.deepEqual([fixture.begun, fixture.writer.isIdle], [[], false]);
+    fixture.mayInstall = true;
+    fixture.start();
+    assert.deepEqual(fixture.installed, [{ snapshot: at(9), hardState }]);
+    assert.deepEqual(fixture.persisted, []);
+    await fixture.finish();
+    assert.deepEqual(fixture.persisted, [[snapshot]]);
+    assert.equal(fixture.writer.isIdle, true);
+  });
+
+  test("a snapshot is a batch of its own, behind what came before and ahead of what came after", async () => {
+    const fixture = new Fixture();
+    const hardState = { term: 3, vote: 0n, commit: 9 };
+    const writes = [
+      round([[1, 1]]),
+      round([[2, 1]]),
+      round([], { snapshot: at(9), hardState }),
+      round([[10, 3]]),
+    ];
+    fixture.add(...writes);
+    for (let i = 0; i < 4; i += 1) await fixture.finish();
+    assert.deepEqual(fixture.begun, ["1", "2", "install 9", "10"]);
+    assert.deepEqual(
+      fixture.persisted,
+      writes.map((write) => [write]),
+    );
+  });
+
+  test("a snapshot's hard state is the newest there is", async () => {
+    const fixture = new Fixture();
+    fixture.add(idle({ term: 3, vote: 2n, commit: 9 }), round([], { snapshot: at(9) }));
+    assert.deepEqual(fixture.installed[0]?.hardState, { term: 3, vote: 2n, commit: 9 });
+    await fixture.finish();
+    fixture.add(idle({ term: 3, vote: 2n, commit: 10 }));
+    fixture.add(round([], { snapshot: at(20), hardState: { term: 4, vote: 0n, commit: 20 } }));
+    assert.deepEqual(fixture.installed[1]?.hardState, { term: 4, vote: 0n, commit: 20 });
+    await fixture.finish();
+    fixture.add(round([[21, 4]]));
+    assert.equal(fixture.batches[0]?.hardState, undefined, "an older one must not come behind it");
+  });
+
+  test("the entries of a snapshot's round follow it, before the round is done", async () => {
+    const fixture = new Fixture();
+    const write = round([[10, 3]], { snapshot: at(9), hardState: { term: 3, vote: 0n, commit: 9 } });
+    fixture.add(write);
+    await fixture.finish();
+    assert.deepEqual([fixture.begun, fixture.persisted], [["install 9", "10"], []]);
+    await fixture.finish();
+    assert.deepEqual(fixture.persisted, [[write]]);
+  });
+
+  test("start() writes nothing after an error of a write or of an installation", async () => {
+    for (const first of [
+      round([[1, 1]]),
+      round([], { snapshot: at(9), hardState: { term: 1, vote: 0n, commit: 9 } }),
+    ]) {
+      const fixture = new Fixture();
+      const error = new Error("EIO");
+      fixture.add(first, round([[10, 1]]), idle());
+      await fixture.finish(error);
+      assert.deepEqual(fixture.start(), []);
+      assert.deepEqual([fixture.begun.length, fixture.errors, fixture.persisted], [1, [error], []]);
+      await fixture.writer.stop();
+    }
+  });
+
+  test("stop() waits for the write under way, and begins no other", async () => {
+    const fixture = new Fixture();
+    fixture.add(round([[1, 1]]), round([[2, 1]]));
+    let stopped = false;
+    const stopping = fixture.writer.stop().then(() => {
+      stopped = true;
+    });
+    await Promise.resolve();
+    assert.equal(stopped, false);
+    await fixture.finish();
+    await stopping;
+    assert.deepEqual(fixture.indexes, [[1]]);
+  });
+});

@@ -1,0 +1,18 @@
+import { ElectionDefinition } from "../../../../../store/proto/gen/election.ts";
+import { LockDefinition } from "../../../../../store/proto/gen/lock.ts";
+import { type Message, type Method, method as methodOfRpc } from "../../auth/methods.ts";
+
+/** A method of Lock, of Election or of rpc.proto, by its name without the service: "Campaign". */
+export function method(name: string): Method {
+  for (const { fullName, methods } of [LockDefinition, ElectionDefinition]) {
+    const found = Object.values(methods).find((candidate) => candidate.name === name);
+    if (found === undefined) continue;
+    return {
+      path: `/${fullName}/${name}`,
+      isStream: found.responseStream,
+      encode: (request) => found.requestType.encode(found.requestType.fromPartial(request)).finish(),
+      decode: (bytes): Message => found.responseType.decode(bytes),
+    };
+  }
+  return methodOfRpc(name);
+}

@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request as requestHttp1 } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import type { Readable, Writable } from "node:stream";
+import { describe, test } from "node:test";
+import { OwnAdapter } from "../../../../../store/server/grpc/own-adapter.ts";
+import { type AnswerHttp, readBody, textAnswer } from "../../../../../store/server/http/exchange.ts";
+import { eventually } from "../../../../support/process.ts";
+import { MIB, withAdapterOf } from "../adapter-fixture.ts";
+
+interface Asking {
+  readonly upload: Writable;
+  readonly answer: Promise<{ status: number; headers: Record<string, unknown>; body: Readable }>;
+  readonly leave: () => void;
+}
+
+const VERSIONS: Record<string, (port: number) => Asking> = {
+  "HTTP/1": (port) => {
+    const upload = requestHttp1({ host: "127.0.0.1", port, method: "POST", path: "/a?b", agent: false });
+    upload.on("error", () => undefined).flushHeaders();
+    const answer = once(upload, "response").then(([body]) => {
+      body.on("error", () => undefined);
+      return { status: body.statusCode, headers: body.headers, body };
+    });
+    return { upload, answer, leave: () => upload.destroy() };
+  },
+  "HTTP/2": (port) => {
+    const session = connectHttp2(`http://127.0.0.1:${port}`).on("error", () => undefined);
+    const upload = session.request({ ":method": "POST", ":path": "/a?b" }).on("error", () => undefined);
+    const answer = once(upload, "response").then(([headers]) => ({
+      status: headers[":status"],
+      headers,
+      body: upload,
+    }));
+    return { upload, answer, leave: () => session.destroy() };
+  },
+};
+
+for (const [version, ask] of Object.entries(VERSIONS)) {
+  const asking = (answerHttp: AnswerHttp, use: (asked: Asking, port: number) => Promise<void>) =>
+    withAdapterOf(
+      OwnAdapter,
+      {},
+      async ({ port }) => {
+        const asked = ask(port);
+        await use(asked, port).finally(asked.leave);
+      },
+      { answerHttp },
+    );
+
+  describe(`an exchange in ${version}`, () => {
+    const measure: AnswerHttp = async (request) => {
+      const body = await readBody(request, MIB);
+      if (body === undefined) return textAnswer(413, "too large");
+      const told = `${request.url} ${request.headers.get("host")} ${body.length}`;
+      return { ...textAnswer(201, told), headers: { "X-Kind": "size" } };
+    };
+
+    test("carries a body that is larger than a window, and the headers of both sides", () =>
+      asking(measure, async ({ upload, answer }, port) => {
+        upload.end(Buffer.alloc(MIB));
+        const { status, headers, body } = await answer;
+        assert.deepEqual(
+          [status, headers["x-kind"], (await body.toArray()).join("")],
+          [201, "size", `/a?b 127.0.0.1:${port} ${MIB}\n`],
+        );
+      }));
+
+    test("answers a body above the limit before it has ended", () =>
+      asking(measure, async ({ upload, answer }) => {
+        upload.write(Buffer.alloc(2 * MIB));
+        assert.equal((await answer).status, 413);
+      }));
+
+    test("takes the rest of a request that it refuses, so that the client can finish it", () =>
+      asking(measure, async ({ upload, answer }) => {
+        const sent = once(upload.end(Buffer.alloc(2 * MIB)), "finish");
+        assert.equal((await answer).status, 413);
+        await sent;
+      }));
+
+    test("streams both ways, and tells the handler when the client has left", () => {
+      let signal: AbortSignal | undefined;
+      const echo: AnswerHttp = async (request) => {
+        signal = request.signal;
+        const pieces = async function* () {
+          for await (const piece of request.body) yield Buffer.from(piece).toString().toUpperCase();
+        };
+        return { status: 200, type: "text/plain", body: pieces() };
+      };
+      return asking(echo, async ({ upload, answer, leave }) => {
+        const { body } = await answer;
+        for (const word of ["one", "two"]) {
+          upload.write(word);
+          assert.equal(String(await once(body, "data")), word.toUpperCase());
+        }
+        assert.equal(signal?.aborted, false);
+        leave();
+        await eventually(() => assert.equal(signal?.aborted, true));
+      });
+    });
+
+    test("takes no more from a stream than the client has room for, and lets go of it at the end", () => {
+      let pieces = 0;
+      let hasEnded = false;
+      const endless = async function* () {
+        try {
+          for (; pieces < 1_000; pieces += 1) yield "x".repeat(MIB);
+        } finally {
+          hasEnded = true;
+        }
+      };
+      return asking(
+        async () => ({ status: 200, type: "text/plain", body: endless() }),
+        async ({ upload, answer, leave }) => {
+          upload.end();
+          await answer;
+          leave();
+          await eventually(() => assert.ok(hasEnded));
+          assert.ok(pieces < 100, `${pieces} MiB were made for a client that read nothing`);
+        },
+      );
+    });
+  });
+}
+
+test("an answer in HTTP/2 whose headers do not fit into a frame fails, and its connection goes on", () =>
+  withAdapterOf(
+    OwnAdapter,
+    {},
+    async ({ port }) => {
+      const session = connectHttp2(`http://127.0.0.1:${port}`).on("error", () => undefined);
+      const statusOf = async (path: string) =>
+        (await once(session.request({ ":path": path }).resume(), "response"))[0][":status"];
+      try {
+        assert.deepEqual([await statusOf("/".repeat(6_000)), await statusOf("/")], [500, 301]);
+      } finally {
+        session.destroy();
+      }
+    },
+    {
+      answerHttp: async ({ url }) => ({ ...textAnswer(301, "moved"), headers: { location: url.repeat(3) } }),
+    },
+  ));

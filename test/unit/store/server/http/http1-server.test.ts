@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { test } from "node:test";
+import { OwnAdapter } from "../../../../../store/server/grpc/own-adapter.ts";
+import { type AnswerHttp, textAnswer } from "../../../../../store/server/http/exchange.ts";
+import { Http1Server, PIPELINED_REQUESTS_MAX } from "../../../../../store/server/http/http1-server.ts";
+import { eventually } from "../../../../support/process.ts";
+import { withAdapterOf } from "../adapter-fixture.ts";
+
+const REQUEST = "GET /wait HTTP/1.1\r\nHost: store\r\n\r\n";
+
+/** Each request waits until its signal is aborted, as one for a lock does. */
+function withWaiters(use: (socket: Socket, signals: readonly AbortSignal[]) => Promise<void>): Promise<void> {
+  const signals: AbortSignal[] = [];
+  const answerHttp: AnswerHttp = async ({ signal }) => {
+    signals.push(signal);
+    await once(signal, "abort");
+    return textAnswer(200, "late");
+  };
+  const dial = (port: number) => connect(port, "127.0.0.1").on("error", () => undefined);
+  return withAdapterOf(OwnAdapter, {}, ({ port }) => use(dial(port).resume(), signals), { answerHttp });
+}
+
+test("Http1Server tells each pipelined request that its client has left", () =>
+  withWaiters(async (socket, signals) => {
+    socket.write(REQUEST.repeat(3));
+    await eventually(() => assert.equal(signals.length, 3));
+    socket.destroy();
+    await eventually(() => assert.ok(signals.every(({ aborted }) => aborted)));
+  }));
+
+test("Http1Server ends a connection with too many requests that wait for their answers", () =>
+  withWaiters(async (socket, signals) => {
+    socket.write(REQUEST.repeat(PIPELINED_REQUESTS_MAX + 10));
+    await eventually(() => assert.ok(socket.destroyed && signals.every(({ aborted }) => aborted)));
+    assert.equal(signals.length, PIPELINED_REQUESTS_MAX);
+  }));
+
+test("Http1Server ends a connection whose headers trickle in without end", async () => {
+  const http = new Http1Server(async () => textAnswer(200, "ok"), { headersMs: 100 });
+  await using listener = createServer((socket) => http.accept(socket, { peer: "test", isSecure: false }));
+  await once(listener.listen(0, "127.0.0.1"), "listening");
+  const socket = connect((listener.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+  socket.resume().write("GET / HTTP/1.1\r\nX: ");
+  await eventually(() => {
+    socket.write("x");
+    assert.ok(socket.destroyed);
+  }).finally(() => http.destroy());
+});

@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemClock } from "../../../../../base/clock.ts";
+import { LocalCalls } from "../../../../../store/server/local-calls.ts";
+import type { AsUser } from "../../../../../store/server/v2/basic-logins.ts";
+import { parseForm } from "../../../../../store/server/v2/core/form.ts";
+import { changeJson, listingJson } from "../../../../../store/server/v2/core/json.ts";
+import { type KeyMethod, parseKeyRequest } from "../../../../../store/server/v2/core/key-request.ts";
+import { WHOLE_PREFIX } from "../../../../../store/server/v2/core/layout.ts";
+import { planExpiry, planWrite } from "../../../../../store/server/v2/core/plan.ts";
+import { V2Error } from "../../../../../store/server/v2/core/v2-error.ts";
+import { Tree } from "../../../../../store/server/v2/tree.ts";
+import { MemberFixture } from "../member-fixture.ts";
+
+const NOW_MS = 1_000_000;
+const OPTIONS = { clock: { ...systemClock, wallMs: () => NOW_MS }, txnOpsMax: 128 };
+const STARTS = ["PUT /other", "PUT /x value=old&ttl=0", "PUT /x dir=true&ttl=0"];
+const WRITES = [
+  "PUT /x value=new",
+  "PUT /x dir=true",
+  "PUT /x value=swapped&prevValue=old",
+  "PUT /x prevExist=true&refresh=true&ttl=9",
+  "PUT /x refresh=true&ttl=8",
+  "PUT /x/y value=below",
+  "POST /x value=next",
+  "DELETE /x dir=true",
+  "DELETE /x recursive=true",
+  "EXPIRE /x",
+];
+
+/** Gives the answer. An expiry has none. */
+async function carryOut(line: string, asUser: AsUser): Promise<string> {
+  const [method, path = "", query = ""] = line.split(" ");
+  const tree = new Tree(asUser, OPTIONS);
+  const writing = { path, needsChildren: true, deadlineMs: Number.POSITIVE_INFINITY };
+  if (method === "EXPIRE") {
+    await tree.write({ ...writing, plan: (view) => planExpiry({ path, expiresMs: NOW_MS }, view, NOW_MS) });
+    return "";
+  }
+  const request = parseKeyRequest(method as KeyMethod, path, parseForm([query]));
+  assert.ok(request.kind !== "get" && request.kind !== "wait");
+  try {
+    return changeJson(await tree.write({ ...writing, plan: (view) => planWrite(request, view, NOW_MS) }));
+  } catch (error) {
+    if (error instanceof V2Error) return error.code;
+    throw error;
+  }
+}
+
+test("Tree.write() with another write between its read and its transaction does what it does after that write", async () => {
+  await using fixture = await MemberFixture.open();
+  const calls = new LocalCalls(fixture.services.table, {
+    metadata: new Map(),
+    peer: "test",
+    signal: new AbortController().signal,
+  });
+  const plain: AsUser = (call) => call(calls);
+  /** The answer and the tree after it, with indexes that count from the start. */
+  const outcomeOf = async (start: string, play: () => Promise<string>) => {
+    const base = (await calls.deleteRange(WHOLE_PREFIX)).header?.revision ?? 0;
+    await carryOut(start, plain);
+    const answer = await play();
+    const listing = await new Tree(plain, OPTIONS).get({
+      kind: "get",
+      path: "",
+      isRecursive: true,
+      needsQuorum: false,
+    });
+    return `${answer}${listingJson(listing, NOW_MS)}`
+      .replace(/\d{20}/g, "name")
+      .replace(/(?<=Index":)\d+/g, (index) => `${Number(index) - base}`);
+  };
+  let races = 0;
+  for (const start of STARTS) {
+    for (const [slow, quick] of WRITES.flatMap((one) => WRITES.map((other) => [one, other] as const))) {
+      let count = 0;
+      const overtaken: AsUser = async (call) => {
+        count += 1;
+        if (count === 2) await carryOut(quick, plain);
+        return call(calls);
+      };
+      const raced = await outcomeOf(start, () => carryOut(slow, overtaken));
+      // It was refused after its read, and never came to a transaction.
+      if (count === 1) continue;
+      races += 1;
+      const serial = await outcomeOf(start, () => carryOut(quick, plain).then(() => carryOut(slow, plain)));
+      assert.equal(raced, serial, `after ${start}, ${quick} overtakes ${slow}`);
+    }
+  }
+  assert.equal(races, 190);
+});

@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import type { Disk } from "../../../../base/disk.ts";
+import { nodeDisk } from "../../../../base/node-disk.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import { placeLog } from "../../../../store/wal/place-log.ts";
+import { temporaryFolder } from "../../../support/process.ts";
+
+const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));
+
+function fixture() {
+  const root = realpathSync(temporaryFolder("place"));
+  const path = join(root, "member", "wal");
+  mkdirSync(path, { recursive: true });
+  writeFileSync(join(path, "segment"), "first");
+  const place = (walDir: string | undefined, disk: Disk = nodeDisk) =>
+    placeLog(path, { walDir: walDir && join(root, walDir), disk, random: systemRandom });
+  return { root, path, place, segment: join(path, "segment") };
+}
+
+test("placeLog() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
+  const { root, path, place, segment } = fixture();
+  await place("a");
+  const first = realpathSync(path);
+  assert.equal(dirname(first), join(root, "a"));
+  for (const walDir of ["a", undefined]) await place(walDir);
+  assert.equal(realpathSync(path), first);
+  await place("b");
+  assert.deepEqual(
+    [readdirSync(first), readdirSync(join(root, "member")), readFileSync(segment, "utf8")],
+    [["segment"], ["wal"], "first"],
+  );
+});
+
+test("placeLog() removes no folder that an operator has linked the log to", async () => {
+  const { root, path, place, segment } = fixture();
+  const own = join(root, "logstore-db");
+  renameSync(path, own);
+  symlinkSync(own, path);
+  mkdirSync(join(own, "backups"));
+  await place("a");
+  assert.deepEqual(
+    [readdirSync(own).sort(), readFileSync(segment, "utf8")],
+    [["backups", "segment"], "first"],
+  );
+});
+
+test("placeLog() gives a new member a new folder, whatever is in --wal-dir", async () => {
+  const { root, path, place } = fixture();
+  await place("a");
+  rmSync(path);
+  await place("a");
+  assert.deepEqual([readdirSync(path), logsIn(join(root, "a")).length], [[], 2]);
+});
+
+test("placeLog() refuses to go on without the disk of the log", async () => {
+  const { root, place } = fixture();
+  await place("a");
+  rmSync(join(root, "a"), { recursive: true });
+  for (const walDir of ["a", "b", undefined])
+    await assert.rejects(place(walDir), /which is not there. Mount that disk/);
+});
+
+test("placeLog() refuses to move a log into itself", async () => {
+  const { place, segment } = fixture();
+  await assert.rejects(place("member/wal/below"), /it lies inside the folder of the log/);
+  assert.equal(readFileSync(segment, "utf8"), "first");
+});
+
+test("placeLog() keeps the log when it is stopped at any step, and when the member then runs without the flag", async () => {
+  let hasFinished = false;
+  for (let steps = 0; !hasFinished; steps += 1) {
+    const { root, place, segment } = fixture();
+    let left = steps;
+    const step = () => (left-- === 0 ? Promise.reject(new Error("stopped")) : Promise.resolve());
+    const dying: Disk = {
+      ...nodeDisk,
+      rename: (from, to) => step().then(() => nodeDisk.rename(from, to)),
+      syncFolder: (folder) => step().then(() => nodeDisk.syncFolder(folder)),
+    };
+    await place("a", dying).catch((error: Error) => assert.equal(error.message, "stopped"));
+    hasFinished = left >= 0;
+    await place(undefined);
+    writeFileSync(segment, ", second", { flag: "a" });
+    await place("a");
+    assert.deepEqual(
+      [readFileSync(segment, "utf8"), readdirSync(join(root, "member")), logsIn(join(root, "a")).length],
+      ["first, second", ["wal"], 1],
+      `stopped at step ${steps}`,
+    );
+  }
+});
+
+test("placeLog() lets no copy of a data folder use or move the original's log", async () => {
+  const { root, path, place } = fixture();
+  await place("a");
+  cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
+  const placeCopy = (walDir?: string) =>
+    placeLog(join(root, "copy", "wal"), {
+      walDir: walDir && join(root, walDir),
+      disk: nodeDisk,
+      random: systemRandom,
+    });
+  for (const walDir of ["a", "b", undefined])
+    await assert.rejects(placeCopy(walDir), /belongs to another data folder/);
+  await place("a");
+
+  rmSync(`${realpathSync(path)}.owner`);
+  await placeCopy("a");
+  await assert.rejects(place("a"), /belongs to another data folder/);
+});
+
+test("placeLog() finds the log when both folders have new paths", async () => {
+  const { root, place } = fixture();
+  await place("a");
+  renameSync(join(root, "a"), join(root, "b"));
+  renameSync(join(root, "member"), join(root, "moved"));
+  await placeLog(join(root, "moved", "wal"), {
+    walDir: join(root, "b"),
+    disk: nodeDisk,
+    random: systemRandom,
+  });
+  assert.equal(readFileSync(join(root, "moved", "wal", "segment"), "utf8"), "first");
+});
