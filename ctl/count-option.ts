@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
-import { parseCount } from "./go-text.ts";
-import { UsageError } from "./usage-error.ts";
+import { UsageError } from "./errors.ts";
+import { parseCount } from "./format/go-text.ts";
 
 /** Reads the number of an option; what is wrong with it is told together with the option's name. */
 export function countOption(text: string): number {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Session } from "./session.ts";
+import type { Session } from "./cli/session.ts";
 
 /** The endpoints that a verb asks one by one: those that were named, or with `--cluster` those of the member list. */
 export async function endpointsOf(session: Session, command: Command): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 import { printableLines } from "../base/printable.ts";
 import { redactLoginFlags, redactUrls } from "../base/redact.ts";
-import type { Io } from "./io.ts";
+import type { Io } from "./cli/io.ts";
 
 /**
  * Escapes control characters in all text that a command prints, so text from the store or an agent cannot control the terminal. Data

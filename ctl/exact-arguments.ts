@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { UsageError } from "./usage-error.ts";
+import { UsageError } from "./errors.ts";
 
 /** Adds a verb that takes just these arguments. Any other number of them is wrong usage, told by `otherwise`. */
 export function verbWithArguments(

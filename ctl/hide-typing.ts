@@ -1,4 +1,4 @@
-import { CommandFailed } from "./usage-error.ts";
+import { CommandFailed } from "./errors.ts";
 
 /**
  * Turns the terminal's echo off, until the result is disposed of. Undefined: the input is no terminal. Throws CommandFailed.

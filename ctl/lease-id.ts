@@ -1,5 +1,5 @@
-import { parseInt64 } from "./go-text.ts";
-import { UsageError } from "./usage-error.ts";
+import { UsageError } from "./errors.ts";
+import { parseInt64 } from "./format/go-text.ts";
 
 /** A lease id in hexadecimal. Throws UsageError in etcdctl's words, which start with `what`. */
 export function parseLeaseId(text: string, what: "bad lease ID" | "bad lease ID arg"): bigint {

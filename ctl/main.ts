@@ -1,12 +1,12 @@
 import { CommanderError } from "commander";
-import { arrangeArguments } from "./arguments.ts";
-import { arrangeHelp } from "./help-words.ts";
+import { arrangeArguments } from "./cli/arguments.ts";
+import { arrangeHelp } from "./cli/help.ts";
+import { type Io, processIo } from "./cli/io.ts";
+import { Session } from "./cli/session.ts";
+import { CommandFailed, UsageError } from "./errors.ts";
 import { Interrupted } from "./interrupted.ts";
-import { type Io, processIo } from "./io.ts";
 import { printedError } from "./printed-error.ts";
 import { addVerbs, createProgram } from "./program.ts";
-import { Session } from "./session.ts";
-import { CommandFailed, UsageError } from "./usage-error.ts";
 
 const DONE = 0;
 const FAILED = 1;

@@ -1,6 +1,6 @@
-import type { Io } from "./io.ts";
-import type { SharedInput } from "./shared-input.ts";
-import { UsageError } from "./usage-error.ts";
+import type { SharedInput } from "./cli/input.ts";
+import type { Io } from "./cli/io.ts";
+import { UsageError } from "./errors.ts";
 
 /** Where a question goes, and where its answer comes from. */
 interface Dialogue {

@@ -1,7 +1,7 @@
 import { errorMessage } from "../base/errors.ts";
 import type { TlsOptions } from "../store/client/connection.ts";
-import type { GlobalOptions } from "./global-options.ts";
-import { UsageError } from "./usage-error.ts";
+import type { GlobalOptions } from "./cli/global-options.ts";
+import { UsageError } from "./errors.ts";
 
 const FLAGS = { ca: "cacert", cert: "cert", key: "key" } as const;
 

@@ -1,11 +1,11 @@
 import { Command, CommanderError } from "commander";
 import type { Compare, Operation } from "../store/client/operations.ts";
-import { arrangeArguments } from "./arguments.ts";
+import { arrangeArguments } from "./cli/arguments.ts";
 import { delRequest, describeDel } from "./commands/del.ts";
 import { describeGet, getRequest } from "./commands/get.ts";
 import { describePut, putRequest } from "./commands/put.ts";
-import { goUnquote, parseCount, parseInt64 } from "./go-text.ts";
-import { UsageError } from "./usage-error.ts";
+import { UsageError } from "./errors.ts";
+import { goUnquote, parseCount, parseInt64 } from "./format/go-text.ts";
 
 /** A Go string, as `%q` reads it: double quotes with escapes, or back quotes. */
 const QUOTED = '"(?:[^"\\\\]|\\\\.)*"|`[^`]*`';

@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { ClientError, WatchRefused } from "../store/client/client-error.ts";
 import type { WatchEvent, WatchItem } from "../store/client/types.ts";
+import type { Session } from "./cli/session.ts";
+import { CommandFailed } from "./errors.ts";
 import { NO_HEADER, type WatchAnswer } from "./format/format.ts";
-import { goQuote } from "./go-text.ts";
-import type { Session } from "./session.ts";
-import { CommandFailed } from "./usage-error.ts";
+import { goQuote } from "./format/go-text.ts";
 
 export interface WatchWanted {
   readonly key: string;

@@ -3,24 +3,24 @@ import { systemClock } from "../../base/clock.ts";
 import { hostKeys } from "../../conf/fleet/keys.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
-import { agentPage } from "../agents/agent-page.ts";
-import { agentsWriter } from "../agents/agents-format.ts";
-import { type AgentsOptions, addAgentsOptions, FLEET_OPTIONS } from "../agents/agents-options.ts";
-import { checkText, failingAgents } from "../agents/check.ts";
-import { countGroups, countsLine, groupsTable } from "../agents/counts.ts";
-import { groupHint } from "../agents/group-findings.ts";
-import { noSuchAgent, readAgent, readFleet, unknownAgent } from "../agents/read-fleet.ts";
-import type { AgentReport } from "../agents/report.ts";
-import { hasProblem, isInGroup, selectAgents } from "../agents/selection.ts";
-import { watchAgents } from "../agents/watch-agents.ts";
-import { changesView, type Overview, overviewView, screenView } from "../agents/watch-views.ts";
+import { canRedraw } from "../cli/screen.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
+import { agentPage } from "../fleet/agents/agent-page.ts";
+import { agentsWriter } from "../fleet/agents/agents-format.ts";
+import { checkText, failingAgents } from "../fleet/agents/check.ts";
+import { countGroups, countsLine, groupsTable } from "../fleet/agents/counts.ts";
+import { groupHint } from "../fleet/agents/group-findings.ts";
+import { type AgentsOptions, addAgentsOptions, FLEET_OPTIONS } from "../fleet/agents/options.ts";
+import { noSuchAgent, readAgent, readFleet, unknownAgent } from "../fleet/agents/read-fleet.ts";
+import type { AgentReport } from "../fleet/agents/report.ts";
+import { hasProblem, isInGroup, selectAgents } from "../fleet/agents/selection.ts";
+import { watchAgents } from "../fleet/agents/watch-agents.ts";
+import { changesView, type Overview, overviewView, screenView } from "../fleet/agents/watch-views.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
 import { goJson } from "../format/go-json.ts";
 import { oneLine } from "../one-line.ts";
 import { printedError } from "../printed-error.ts";
-import { canRedraw } from "../screen.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
 
 /** Where to look: all agents below a prefix (without a slash at its end), or one of them. */
 interface Wanted extends AgentsOptions {

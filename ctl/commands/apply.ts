@@ -1,10 +1,12 @@
 import { type Command, Option } from "commander";
 import { printable } from "../../base/printable.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
 import { fleetHosts } from "../fleet/hosts.ts";
-import { planJson } from "../plan/plan-json.ts";
-import { planText } from "../plan/plan-text.ts";
-import { readPlan } from "../plan/read-plan.ts";
-import { foresee } from "../rollout/terminal/foresee.ts";
+import { planJson } from "../fleet/plan/plan-json.ts";
+import { planText } from "../fleet/plan/plan-text.ts";
+import { readPlan } from "../fleet/plan/read-plan.ts";
+import { clearLeftovers, makeChange, waitIfAsked } from "../fleet/rollout/cli/make-change.ts";
 import {
   addFileOptions,
   addMessageOption,
@@ -15,11 +17,9 @@ import {
   type PaceFlags,
   paceOf,
   type WaitFlags,
-} from "../rollout/terminal/options.ts";
-import { changingVerb, type Run } from "../rollout/terminal/run.ts";
-import { clearLeftovers, makeChange, waitIfAsked } from "../rollout/terminal/terminal.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
+} from "../fleet/rollout/cli/options.ts";
+import { foresee } from "../fleet/rollout/cli/preflight.ts";
+import { changingVerb, type Run } from "../fleet/rollout/cli/run.ts";
 
 interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly message: string;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import type { CheckFlags } from "../check/check-run.ts";
-import { loadOf } from "../check/loads.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../cli/session.ts";
+import type { CheckFlags } from "../maintenance/check/check-run.ts";
+import { loadOf } from "../maintenance/check/loads.ts";
 
 type Flags = CheckFlags & { readonly load: string };
 
@@ -22,12 +22,12 @@ export function addCheck(program: Command, session: Session): void {
       .option("--auto-defrag", "defragment each endpoint at the end", false);
   verb("perf", "Writes for a minute, and judges throughput and latency").action(async (flags: Flags) => {
     const load = loadOf(flags.load);
-    await (await import("../check/perf.ts")).checkPerf(session, load, flags);
+    await (await import("../maintenance/check/perf.ts")).checkPerf(session, load, flags);
   });
   verb("datascale", "Writes many keys, and tells how much memory the first endpoint needs for them").action(
     async (flags: Flags) => {
       const load = loadOf(flags.load);
-      await (await import("../check/datascale.ts")).checkDatascale(session, load, flags);
+      await (await import("../maintenance/check/datascale.ts")).checkDatascale(session, load, flags);
     },
   );
 }

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import type { Session } from "../cli/session.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
-import { parseCount } from "../go-text.ts";
-import type { Session } from "../session.ts";
+import { parseCount } from "../format/go-text.ts";
 
 /** `compaction [options] <revision>` */
 export function addCompaction(program: Command, session: Session): void {

@@ -1,8 +1,8 @@
 import { type Command, Option } from "commander";
-import { offersFor } from "../completion/offers.ts";
+import { offersFor } from "../cli/completion.ts";
+import type { Session } from "../cli/session.ts";
 import { SCRIPTS } from "../completion/scripts.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../errors.ts";
 
 /** `completion bash | zsh | fish | powershell` */
 export function addCompletion(program: Command, session: Session): void {

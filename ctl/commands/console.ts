@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
-import { addOpposites } from "../flags.ts";
+import { addOpposites } from "../cli/flags.ts";
+import type { Session } from "../cli/session.ts";
 import { addPrefixOption } from "../prefix-option.ts";
-import type { Session } from "../session.ts";
 
 export function addConsole(program: Command, session: Session): void {
   const command = program

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import type { DeleteOptions } from "../../store/client/operations.ts";
-import { tellNearMiss } from "../guards/near-miss.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
+import { tellNearMiss } from "../fleet/guards/near-miss.ts";
 import { checkRange } from "./get.ts";
 
 interface DelFlags {

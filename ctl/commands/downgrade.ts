@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { DowngradeAction } from "../../store/client/results.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
 
 /** `downgrade validate | enable | cancel`. They are for an etcd: `logstore` refuses every version. */
 export function addDowngrade(program: Command, session: Session): void {

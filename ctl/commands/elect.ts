@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import type { Session } from "../cli/session.ts";
 import { leaders } from "../concurrency/queue.ts";
 import { DEFAULT_TTL_SECONDS, holdUntilStopped, takeTurn } from "../concurrency/take-turn.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../errors.ts";
 
 const EXPIRED = "elect: session expired";
 

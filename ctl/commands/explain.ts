@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { readIdentity, unknownAgent } from "../agents/read-fleet.ts";
-import { explain } from "../explain/explanation.ts";
-import { explanationText } from "../explain/explanation-text.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
+import { readIdentity, unknownAgent } from "../fleet/agents/read-fleet.ts";
+import { explain } from "../fleet/explain/explanation.ts";
+import { explanationText } from "../fleet/explain/explanation-text.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
 import { addPrefixOption } from "../prefix-option.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
 
 /** `explain <ip> [--prefix /logagent]` */
 export function addExplain(program: Command, session: Session): void {

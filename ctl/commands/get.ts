@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { RangeOptions, SortTarget } from "../../store/client/operations.ts";
+import type { Session } from "../cli/session.ts";
 import { countOption } from "../count-option.ts";
-import { tellNearMiss } from "../guards/near-miss.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../errors.ts";
+import { tellNearMiss } from "../fleet/guards/near-miss.ts";
 
 interface GetFlags {
   readonly consistency: string;

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
+import type { Session } from "../cli/session.ts";
 import { runCommand } from "../concurrency/run-command.ts";
 import { DEFAULT_TTL_SECONDS, holdUntilStopped, type Turn, takeTurn } from "../concurrency/take-turn.ts";
 import { countOption } from "../count-option.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../errors.ts";
 
 const TTL_SECONDS = 10;
 const EXPIRED = "session expired";

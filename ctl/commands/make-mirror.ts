@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import type { StoreClient } from "../../store/client/client.ts";
+import { addOpposites, flagWithNo } from "../cli/flags.ts";
+import { clientOptions, endpointList } from "../cli/global-options.ts";
+import type { Session } from "../cli/session.ts";
 import { countOption } from "../count-option.ts";
+import { UsageError } from "../errors.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
-import { addOpposites, flagWithNo } from "../flags.ts";
-import { clientOptions, endpointList } from "../global-options.ts";
-import { runMirror } from "../mirror/mirror.ts";
+import { runMirror } from "../maintenance/mirror.ts";
 import { askPassword } from "../password.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
 
 interface MirrorFlags {
   readonly prefix: string;

@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import { parsePeerUrls } from "../../conf/peer-urls.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { MemberListResult } from "../../store/client/results.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
 import type { MemberChanged } from "../format/format.ts";
-import { parseUint64 } from "../go-text.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
+import { parseUint64 } from "../format/go-text.ts";
 import { isSerializable } from "./get.ts";
 
 /** `member list | add | remove | update | promote` */

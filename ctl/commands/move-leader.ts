@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { parseUint64 } from "../go-text.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
+import { parseUint64 } from "../format/go-text.ts";
 
 /** `move-leader <transferee-member-id>`: asks the one of the endpoints that leads. */
 export function addMoveLeader(program: Command, session: Session): void {

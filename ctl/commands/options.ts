@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Session } from "../session.ts";
+import type { Session } from "../cli/session.ts";
 
 /** `options` */
 export function addOptions(program: Command, session: Session): void {

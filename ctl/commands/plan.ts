@@ -1,15 +1,15 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { parseGoDuration } from "../../conf/go-duration.ts";
-import { answerLines } from "../plan/answers-text.ts";
-import { askHosts } from "../plan/ask-hosts.ts";
-import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../plan/choose-questions.ts";
-import { planJson } from "../plan/plan-json.ts";
-import { planText } from "../plan/plan-text.ts";
-import { readPlan } from "../plan/read-plan.ts";
-import { foresee } from "../rollout/terminal/foresee.ts";
-import { addFileOptions, type FileFlags } from "../rollout/terminal/options.ts";
-import { fleetVerb, type Run } from "../rollout/terminal/run.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../cli/session.ts";
+import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
+import { answerLines } from "../fleet/plan/matches-text.ts";
+import { planJson } from "../fleet/plan/plan-json.ts";
+import { planText } from "../fleet/plan/plan-text.ts";
+import { askHosts } from "../fleet/plan/query-hosts.ts";
+import { readPlan } from "../fleet/plan/read-plan.ts";
+import { addFileOptions, type FileFlags } from "../fleet/rollout/cli/options.ts";
+import { foresee } from "../fleet/rollout/cli/preflight.ts";
+import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 
 interface Options extends FileFlags {
   readonly exitCode: boolean;

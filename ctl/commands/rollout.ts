@@ -1,33 +1,9 @@
 import type { Command } from "commander";
 import { printable } from "../../base/printable.ts";
+import type { Session } from "../cli/session.ts";
 import { countOption } from "../count-option.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
-import { addPrefixOption } from "../prefix-option.ts";
-import { pauseRollout, resumeRollout, undoRollout } from "../rollout/engine/engine.ts";
-import { readHistory } from "../rollout/history/history.ts";
-import {
-  type Difference,
-  differenceJson,
-  differenceText,
-  historyJson,
-  historyText,
-} from "../rollout/history/history-text.ts";
-import { momentsOf, type Owner, ownerName, timelineOf } from "../rollout/history/timeline.ts";
-import { refuseUnusable, wayBack } from "../rollout/history/way-back.ts";
-import { editOf, textOf } from "../rollout/keys/edits.ts";
-import type { Ports } from "../rollout/keys/ports.ts";
-import {
-  addMessageOption,
-  addPaceOptions,
-  addWaitOptions,
-  checkWaitFlags,
-  type PaceFlags,
-  paceOf,
-  type WaitFlags,
-} from "../rollout/terminal/options.ts";
-import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../rollout/terminal/owners.ts";
-import { changingVerb, fleetVerb, type Run } from "../rollout/terminal/run.ts";
-import { readRolloutStatus, statusJson, statusText } from "../rollout/terminal/status.ts";
 import {
   clearLeftovers,
   endingLine,
@@ -36,9 +12,33 @@ import {
   noteEnding,
   waitIfAsked,
   writing,
-} from "../rollout/terminal/terminal.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
+} from "../fleet/rollout/cli/make-change.ts";
+import {
+  addMessageOption,
+  addPaceOptions,
+  addWaitOptions,
+  checkWaitFlags,
+  type PaceFlags,
+  paceOf,
+  type WaitFlags,
+} from "../fleet/rollout/cli/options.ts";
+import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../fleet/rollout/cli/owners.ts";
+import { changingVerb, fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
+import { readRolloutStatus, statusJson, statusText } from "../fleet/rollout/cli/status.ts";
+import { pauseRollout, resumeRollout, undoRollout } from "../fleet/rollout/engine.ts";
+import { readHistory } from "../fleet/rollout/history/history.ts";
+import {
+  type Difference,
+  differenceJson,
+  differenceText,
+  historyJson,
+  historyText,
+} from "../fleet/rollout/history/history-text.ts";
+import { momentsOf, type Owner, ownerName, timelineOf } from "../fleet/rollout/history/timeline.ts";
+import { refuseUnusable, wayBack } from "../fleet/rollout/history/undo.ts";
+import type { Ports } from "../fleet/rollout/storage/context.ts";
+import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
+import { addPrefixOption } from "../prefix-option.ts";
 
 /** Each verb has some of them. */
 interface Flags extends WaitFlags, PaceFlags {

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError } from "commander";
+import type { Session } from "../cli/session.ts";
 import { countOption } from "../count-option.ts";
-import type { Session } from "../session.ts";
-import type { RestoreFlags } from "../snapshot/restore.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../errors.ts";
+import type { RestoreFlags } from "../maintenance/snapshot/restore.ts";
 
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
@@ -18,7 +18,7 @@ export function addSnapshot(program: Command, session: Session): void {
     .argument("[filename...]")
     .action(async (words: readonly string[]) => {
       const path = onlyFile(words, "snapshot save expects one argument <filename>");
-      const { save } = await import("../snapshot/save.ts");
+      const { save } = await import("../maintenance/snapshot/save.ts");
       // A large state takes long. So the default of --command-timeout does not count.
       const hasDeadline = () => program.getOptionValueSource("commandTimeout") !== "default";
       await save(session, { path, hasDeadline });
@@ -30,7 +30,7 @@ export function addSnapshot(program: Command, session: Session): void {
     .argument("[filename...]")
     .action(async (words: readonly string[]) => {
       const path = onlyFile(words, "snapshot status requires exactly one argument");
-      await (await import("../snapshot/status.ts")).status(session, path);
+      await (await import("../maintenance/snapshot/status.ts")).status(session, path);
     });
   snapshot
     .command("restore")
@@ -58,7 +58,7 @@ export function addSnapshot(program: Command, session: Session): void {
     )
     .action(async (words: readonly string[], flags: RestoreFlags) => {
       const path = onlyFile(words, "snapshot restore requires exactly one argument");
-      await (await import("../snapshot/restore.ts")).restore(session, path, flags);
+      await (await import("../maintenance/snapshot/restore.ts")).restore(session, path, flags);
     });
 }
 

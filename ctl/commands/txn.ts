@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { Operation } from "../../store/client/operations.ts";
+import { readLines } from "../cli/io.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
-import { guardKey, guardPlace } from "../guards/guard-put.ts";
-import { readLines } from "../io.ts";
-import type { Session } from "../session.ts";
+import { guardKey, guardPlace } from "../fleet/guards/guard-put.ts";
 import { parseCompare, parseOperation } from "../txn-lines.ts";
-import { UsageError } from "../usage-error.ts";
 
 interface TxnFlags {
   readonly interactive: boolean;

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
+import { addOpposites, flagWithNo } from "../cli/flags.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
 import { verbWithArguments } from "../exact-arguments.ts";
-import { addOpposites, flagWithNo } from "../flags.ts";
 import { newPassword } from "../password.ts";
-import type { Session } from "../session.ts";
-import { UsageError } from "../usage-error.ts";
 
 interface AddFlags {
   readonly interactive: boolean;

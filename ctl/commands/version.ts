@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { packageVersion } from "../../base/version.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../cli/session.ts";
 
 /** Of the etcd interface that is spoken. */
 const API_VERSION = "3.7";

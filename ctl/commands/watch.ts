@@ -1,10 +1,10 @@
 import { Command } from "commander";
-import { arrangeArguments } from "../arguments.ts";
+import { arrangeArguments } from "../cli/arguments.ts";
+import { readLines } from "../cli/io.ts";
+import type { Session } from "../cli/session.ts";
 import { countOption } from "../count-option.ts";
-import { readLines } from "../io.ts";
-import type { Session } from "../session.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
 import { splitWords } from "../txn-lines.ts";
-import { CommandFailed, UsageError } from "../usage-error.ts";
 import { followWatch, type WatchWanted } from "../watch-output.ts";
 
 interface WatchFlags {

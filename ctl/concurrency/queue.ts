@@ -2,7 +2,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import type { CallOptions } from "../../store/client/operations.ts";
 import type { RangeResult } from "../../store/client/results.ts";
 import type { Header, KeyValue } from "../../store/client/types.ts";
-import { persist } from "../persist.ts";
+import { persist } from "../retry.ts";
 
 /**
  * A lock and an election are the same queue, in the form that all clients of etcd share. Each one who waits has a key

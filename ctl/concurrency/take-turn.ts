@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { systemClock } from "../../base/clock.ts";
 import type { RangeResult } from "../../store/client/results.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed } from "../errors.ts";
 import { printedError } from "../printed-error.ts";
-import type { Session } from "../session.ts";
-import { CommandFailed } from "../usage-error.ts";
 import { KeptLease } from "./kept-lease.ts";
 import { waitForTurn } from "./queue.ts";
 

@@ -1,7 +1,7 @@
 import { groupsFolder, type HostKeys, seenKey } from "../../conf/fleet/keys.ts";
 import { prefixEnd } from "../../store/client/key-range.ts";
 import type { Permission } from "../../store/client/results.ts";
-import { statusKeyOf } from "../fleet/agent-key.ts";
+import { statusKeyOf } from "../fleet/key-names.ts";
 
 /** All that the agent with these keys does in the store. Its leases need no permission of their own. */
 export function agentRights({ prefix, list, groups, questions }: HostKeys): readonly Permission[] {

@@ -7,9 +7,9 @@ import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
 import { readUntrusted } from "../../conf/fleet/untrusted-json.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 import type { KeyValue } from "../../store/client/types.ts";
-import { STATUS_KEY } from "./agent-key.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
-import { statusProblem } from "./status-problem.ts";
+import { STATUS_KEY } from "./key-names.ts";
+import { statusProblem } from "./validate-status.ts";
 
 /** An identity that has a key of its own in the store. */
 export interface FleetHost {

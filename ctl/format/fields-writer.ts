@@ -1,6 +1,6 @@
 import type { Header, KeyValue } from "../../store/client/types.ts";
-import { goQuote } from "../go-text.ts";
 import { type FormatOptions, leaseHex } from "./format.ts";
+import { goQuote } from "./go-text.ts";
 
 /** Writes the lines of `fields`. */
 export interface FieldsWriter {

@@ -1,4 +1,3 @@
-import { formatDuration, goQuote } from "../go-text.ts";
 import { type FieldsWriter, fieldsWriter } from "./fields-writer.ts";
 import {
   type EndpointHash,
@@ -7,6 +6,7 @@ import {
   type FormatOptions,
   NO_HEADER,
 } from "./format.ts";
+import { formatDuration, goQuote } from "./go-text.ts";
 import { writeResponse } from "./txn-responses.ts";
 
 type KeyFormat = Pick<Format, "get" | "put" | "del" | "txn" | "watch">;

@@ -11,9 +11,9 @@ import type {
   TxnResult,
 } from "../../store/client/results.ts";
 import type { Header, KeyValue, WatchEvent } from "../../store/client/types.ts";
-import { formatDuration } from "../go-text.ts";
 import type { AuthFormat, Format, FormatOptions } from "./format.ts";
 import { goJson, type Json, omitEmpty } from "./go-json.ts";
+import { formatDuration } from "./go-text.ts";
 
 type JsonObject = { readonly [name: string]: Json };
 

@@ -1,6 +1,6 @@
 import type { MemberListResult } from "../../store/client/results.ts";
-import { formatBytes, formatDuration } from "../go-text.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "./format.ts";
+import { formatBytes, formatDuration } from "./go-text.ts";
 
 /** A table: what `table` draws and `simple` joins with commas. */
 export interface Rows {

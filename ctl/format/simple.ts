@@ -1,6 +1,6 @@
 import type { KeyValue } from "../../store/client/types.ts";
-import { formatDuration, goQuote } from "../go-text.ts";
 import { type Format, type FormatOptions, leaseHex } from "./format.ts";
+import { formatDuration, goQuote } from "./go-text.ts";
 import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
 import { simpleAuth } from "./simple-auth.ts";
 import { writeResponse } from "./txn-responses.ts";

@@ -1,17 +1,17 @@
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import { type FleetKeys, readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import type { Change } from "../../../ctl/plan/changes.ts";
-import { applyChanges, type ChangeRequest, finishLeftovers } from "../../../ctl/rollout/engine/engine.ts";
-import { DEFAULT_GATES } from "../../../ctl/rollout/gates/gates.ts";
+import type { Change } from "../../../ctl/fleet/plan/changes.ts";
+import { applyChanges, type ChangeRequest, finishLeftovers } from "../../../ctl/fleet/rollout/engine.ts";
+import { DEFAULT_GATES } from "../../../ctl/fleet/rollout/gates/gates.ts";
 import {
   bakeWarning,
   EXPECTED_DURATION,
   EXPECTED_STEPS,
   readDuration,
   readSteps,
-} from "../../../ctl/rollout/gates/pace.ts";
-import { digestOrNull } from "../../../ctl/rollout/keys/edits.ts";
-import type { Pace } from "../../../ctl/rollout/keys/records.ts";
+} from "../../../ctl/fleet/rollout/gates/pace.ts";
+import { digestOrNull } from "../../../ctl/fleet/rollout/storage/edits.ts";
+import type { Pace } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import type { Applied, Apply } from "../../protocol/change.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";

@@ -1,11 +1,11 @@
 /** The topic and the actions of the view Change. */
 import { z } from "zod";
 import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/question.ts";
-import { askHosts } from "../../../ctl/plan/ask-hosts.ts";
-import { DEFAULT_SAMPLE, type Subject } from "../../../ctl/plan/choose-questions.ts";
-import { identityField } from "../../../ctl/plan/fleet-file.ts";
-import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/rollout/engine/engine.ts";
-import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/rollout/history/history.ts";
+import { DEFAULT_SAMPLE, type Subject } from "../../../ctl/fleet/plan/choose-queries.ts";
+import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
+import { askHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
+import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/fleet/rollout/engine.ts";
+import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/fleet/rollout/history/history.ts";
 import type { Draft, FileMatches, Review } from "../../protocol/change.ts";
 import { action, type Part, type Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";

@@ -4,7 +4,7 @@ import { Wakeable } from "../../../base/wakeable.ts";
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { HostChanges } from "../../../ctl/fleet/host-changes.ts";
-import { digestOrNull, textOf } from "../../../ctl/rollout/keys/edits.ts";
+import { digestOrNull, textOf } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { ChangeMessage, Target, Version } from "../../protocol/change.ts";
 import type { ViewParams, Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";

@@ -1,5 +1,5 @@
 import { counted } from "../../../base/counted.ts";
-import { type Difference, differenceText } from "../../../ctl/rollout/history/history-text.ts";
+import { type Difference, differenceText } from "../../../ctl/fleet/rollout/history/history-text.ts";
 
 const LINES_MAX = 200;
 const LINE_CHARACTERS_MAX = 1_000;

@@ -4,9 +4,9 @@ import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { readEntries } from "../../../conf/parse-collect-config.ts";
 import { isSection, pathOf } from "../../../conf/written-entry.ts";
 import { readYaml } from "../../../conf/yaml-text.ts";
-import { orProblem } from "../../../ctl/lists/entries.ts";
-import { flowYaml } from "../../../ctl/plan/flow-yaml.ts";
-import type { SettingWish } from "../../../ctl/plan/plan-setting.ts";
+import { orProblem } from "../../../ctl/fleet/lists/entries.ts";
+import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
+import type { SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
 import type { Draft, Finding, Target } from "../../protocol/change.ts";
 import { settingOf } from "./target.ts";
 

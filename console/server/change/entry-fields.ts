@@ -2,7 +2,7 @@
 import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect-config.ts";
 import { fieldTree, type TreeField } from "../../../conf/schema-fields.ts";
 import { MESSAGE_SOURCES } from "../../../conf/written-entry.ts";
-import { flowYaml } from "../../../ctl/plan/flow-yaml.ts";
+import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import type { Field } from "../../protocol/change.ts";
 
 const TAKES: Readonly<Record<TreeField["kind"], string>> = {

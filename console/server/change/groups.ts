@@ -1,8 +1,8 @@
 import { ALL, groupListKey, groupsFolder, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { pathOf } from "../../../conf/written-entry.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import { validEntriesIn } from "../../../ctl/plan/stored-settings.ts";
-import { byName } from "../../../ctl/words.ts";
+import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
+import { byName } from "../../../ctl/format/text.ts";
 import type { Group } from "../../protocol/change.ts";
 import type { Member } from "./members.ts";
 

@@ -1,10 +1,10 @@
 /** What the plan says of a draft. */
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import type { Change } from "../../../ctl/plan/changes.ts";
-import type { Findings as Sentences } from "../../../ctl/plan/check-changes.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/plan/choose-questions.ts";
-import { checkSetting, judgeSetting, type SettingWish } from "../../../ctl/plan/plan-setting.ts";
-import { diffLines } from "../../../ctl/plan/plan-text.ts";
+import type { Change } from "../../../ctl/fleet/plan/changes.ts";
+import type { Findings as Sentences } from "../../../ctl/fleet/plan/check-changes.ts";
+import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/fleet/plan/choose-queries.ts";
+import { checkSetting, judgeSetting, type SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
+import { diffLines } from "../../../ctl/fleet/plan/plan-text.ts";
 import type { Checked, Draft, Findings, Review } from "../../protocol/change.ts";
 import { someLines } from "./differences.ts";
 import { findingOf, readDraft } from "./draft.ts";

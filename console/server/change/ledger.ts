@@ -1,11 +1,11 @@
 import { keyOfSetting, settingOfKey } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { mayTouch } from "../../../ctl/fleet/live-keys.ts";
-import { Observer, shownHosts } from "../../../ctl/rollout/gates/observer.ts";
-import { type History, readEdits, readHistory } from "../../../ctl/rollout/history/history.ts";
-import type { Ports } from "../../../ctl/rollout/keys/ports.ts";
-import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/rollout/keys/records.ts";
-import { readStanding, type Standing } from "../../../ctl/rollout/keys/seat.ts";
+import { Observer, shownHosts } from "../../../ctl/fleet/rollout/gates/observer.ts";
+import { type History, readEdits, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
+import type { Ports } from "../../../ctl/fleet/rollout/storage/context.ts";
+import { readStanding, type Standing } from "../../../ctl/fleet/rollout/storage/lock.ts";
+import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { ChangeMessage, Rollout, Target } from "../../protocol/change.ts";
 import { differenceLines } from "./differences.ts";

@@ -1,8 +1,8 @@
 import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { type HostStanding, standingOf } from "../../../ctl/fleet/apply-state.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import { type HostStanding, standingOf } from "../../../ctl/fleet/host-standing.ts";
 import { fleetHost, fleetHosts, listsMeantFor } from "../../../ctl/fleet/hosts.ts";
-import { byName } from "../../../ctl/words.ts";
+import { byName } from "../../../ctl/format/text.ts";
 import type { Uptake } from "../../protocol/change.ts";
 import { someHosts } from "./target.ts";
 

@@ -1,13 +1,13 @@
 import { keyOfSetting, settingOfKey } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import type { History } from "../../../ctl/rollout/history/history.ts";
-import { factsOf } from "../../../ctl/rollout/history/history-text.ts";
+import type { History } from "../../../ctl/fleet/rollout/history/history.ts";
+import { factsOf } from "../../../ctl/fleet/rollout/history/history-text.ts";
 import {
   type HandEdit,
   momentsOf,
   type Moment as Past,
   timelineOf,
-} from "../../../ctl/rollout/history/timeline.ts";
+} from "../../../ctl/fleet/rollout/history/timeline.ts";
 import type { ChangeMessage, Moment, Target } from "../../protocol/change.ts";
 import { differenceLines } from "./differences.ts";
 import { draftText } from "./draft.ts";

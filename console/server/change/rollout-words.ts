@@ -1,6 +1,7 @@
 /** The store keeps what a rollout says in the words of a terminal. The page has no word "bake", and no times such as "2m0s". */
-import type { RolloutState } from "../../../ctl/rollout/keys/records.ts";
-import { PHASES } from "../../../ctl/rollout/terminal/status.ts";
+
+import { PHASES } from "../../../ctl/fleet/rollout/cli/status.ts";
+import type { RolloutState } from "../../../ctl/fleet/rollout/storage/schema.ts";
 
 /** Only where the engine writes a time: the rest of a reason may be a person's text, or a path. */
 const TIME = /(?<=baking for |no word after |a line has waited for )(?:(\d+)h)?(?:(\d+)m)?(\d+)s\b/g;

@@ -1,10 +1,10 @@
 /** Joins the engine to a page. What is begun goes on when the page is closed. */
 import { hostname } from "node:os";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { unlessDenied } from "../../../ctl/agents/read-fleet.ts";
-import { setKey } from "../../../ctl/rollout/keys/batches.ts";
-import { type Ports, type RolloutClient, withTxn } from "../../../ctl/rollout/keys/ports.ts";
-import { rolloutKeys } from "../../../ctl/rollout/keys/records.ts";
+import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
+import { setKey } from "../../../ctl/fleet/rollout/storage/batches.ts";
+import { type Ports, type RolloutClient, withTxn } from "../../../ctl/fleet/rollout/storage/context.ts";
+import { rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
 import type { Rights } from "../../protocol/change.ts";

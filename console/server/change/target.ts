@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
 import type { Setting } from "../../../conf/fleet/keys.ts";
-import { identityField } from "../../../ctl/plan/fleet-file.ts";
+import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
 import type { Hosts, Target } from "../../protocol/change.ts";
 
 const NAMES_MAX = 8;

@@ -1,5 +1,5 @@
-import type { AgentReport } from "../../../ctl/agents/report.ts";
-import { JudgedAgents } from "../../../ctl/agents/watch-agents.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
+import { JudgedAgents } from "../../../ctl/fleet/agents/watch-agents.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import {
   countHealths,

@@ -1,7 +1,7 @@
 /** What the list of the fleet says of one host. */
 
-import { isToActOn } from "../../../ctl/agents/findings.ts";
-import type { AgentReport } from "../../../ctl/agents/report.ts";
+import { isToActOn } from "../../../ctl/fleet/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { healthOf, lagOf } from "../host/health.ts";

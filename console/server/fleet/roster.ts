@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AgentReport } from "../../../ctl/agents/report.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { hostRow } from "./host-row.ts";
 

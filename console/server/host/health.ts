@@ -2,9 +2,9 @@
 
 import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
 import { problem } from "../../../conf/problems.ts";
-import { type Finding, finding } from "../../../ctl/agents/findings.ts";
-import type { AgentReport } from "../../../ctl/agents/report.ts";
-import { formatBytes, formatSeconds } from "../../../ctl/go-text.ts";
+import { type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
+import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";
 import type { Health } from "../../protocol/fleet.ts";
 
 /** A host is behind when a line waits so long, or when it needs so long for what it has not shipped. */

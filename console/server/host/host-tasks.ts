@@ -5,12 +5,12 @@ import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-ques
 import { severityRank } from "../../../conf/problems.ts";
 import { fillIn } from "../../../conf/variables-in-text.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
-import { agentTasks } from "../../../ctl/agents/agent-tasks.ts";
-import { type Finding, missingFiles, taskFindings, worstFirst } from "../../../ctl/agents/findings.ts";
-import type { AgentReport } from "../../../ctl/agents/report.ts";
-import type { ExplainedEntry } from "../../../ctl/explain/explanation.ts";
+import { agentTasks } from "../../../ctl/fleet/agents/agent-tasks.ts";
+import { type Finding, missingFiles, taskFindings, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
+import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 import { shownVariables } from "../../../ctl/fleet/hosts.ts";
-import { formatBytes } from "../../../ctl/go-text.ts";
+import { formatBytes } from "../../../ctl/format/go-text.ts";
 import type { HostTask } from "../../protocol/host.ts";
 import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
 import type { Asked } from "./keep-asking.ts";

@@ -1,9 +1,9 @@
 import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { groupsFolder } from "../../../conf/fleet/keys.ts";
-import { readIdentity, unlessDenied } from "../../../ctl/agents/read-fleet.ts";
-import { type AgentReport, identityReports, joinedReports } from "../../../ctl/agents/report.ts";
-import { explain } from "../../../ctl/explain/explanation.ts";
+import { readIdentity, unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
+import { type AgentReport, identityReports, joinedReports } from "../../../ctl/fleet/agents/report.ts";
+import { explain } from "../../../ctl/fleet/explain/explanation.ts";
 import type { FleetKeys, KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost, fleetHosts } from "../../../ctl/fleet/hosts.ts";
 import { hostHint, namesOf } from "../../../ctl/fleet/known-names.ts";

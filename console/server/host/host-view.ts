@@ -2,9 +2,9 @@
 
 import type { AgentStatus } from "../../../conf/agent-status.ts";
 import { problem } from "../../../conf/problems.ts";
-import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/agents/findings.ts";
-import type { AgentReport } from "../../../ctl/agents/report.ts";
-import type { Explanation } from "../../../ctl/explain/explanation.ts";
+import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
+import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
+import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
 import { healthOf, lagOf } from "./health.ts";

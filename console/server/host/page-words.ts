@@ -1,4 +1,4 @@
-import { definitionFor, type Finding } from "../../../ctl/agents/findings.ts";
+import { definitionFor, type Finding } from "../../../ctl/fleet/agents/findings.ts";
 
 /** A finding as the console shows it. The page has an editor and a history where the terminal has logctl commands. */
 export function inPageWords(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {

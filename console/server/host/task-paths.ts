@@ -6,7 +6,7 @@ import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import { parseEntry } from "../../../conf/parse-entry.ts";
 import { fillIn, type Variables, variablesIn } from "../../../conf/variables-in-text.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
-import type { ExplainedEntry } from "../../../ctl/explain/explanation.ts";
+import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 
 /** No path has this character. */
 const HIDDEN = "\0";

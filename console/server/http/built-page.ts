@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { errorCode } from "../../../base/errors.ts";
-import { CommandFailed } from "../../../ctl/usage-error.ts";
+import { CommandFailed } from "../../../ctl/errors.ts";
 import { builtPageFile, isCurrent } from "./page-sources.js";
 
 /** What scripts/build/build-page.js makes of page/. */

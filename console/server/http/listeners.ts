@@ -7,7 +7,7 @@ import { type HostPort, hostPortText, isLoopback } from "../../../base/host-port
 import { listenOn, whyNotListening } from "../../../base/listen.ts";
 import type { Logger } from "../../../base/log.ts";
 import { readNamedTlsFiles, type TlsFiles } from "../../../base/tls-files.ts";
-import { CommandFailed, UsageError } from "../../../ctl/usage-error.ts";
+import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 
 export const CONNECTIONS_MAX = 2_048;
 const CERTIFICATE_READ_EVERY_MS = 10_000;

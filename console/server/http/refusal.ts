@@ -1,6 +1,6 @@
 import { ZodError } from "zod";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { CommandFailed, UsageError } from "../../../ctl/usage-error.ts";
+import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Problem, ProblemCode } from "../../protocol/wire.ts";
 

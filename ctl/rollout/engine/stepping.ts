@@ -6,15 +6,21 @@ import { readSwitch } from "../../../conf/fleet/staging.ts";
 import type { FleetKeys } from "../../fleet/fleet-keys.ts";
 import { readFleetKeys } from "../../fleet/fleet-keys.ts";
 import { LiveKeys } from "../../fleet/live-keys.ts";
-import { toleratedTrouble } from "../gates/gates.ts";
-import { Lookout } from "../gates/lookout.ts";
-import { type Move, nextMove, reachText, type Subject, type Timers } from "../gates/next-move.ts";
-import { readFleetAt } from "../gates/observer.ts";
-import { readEdits } from "../history/history.ts";
-import { settlingBegins, stepBegins, sweepingBegins } from "../keys/phase-writes.ts";
-import { type PatientPorts, timeNow } from "../keys/ports.ts";
-import type { Pace, RolloutState } from "../keys/records.ts";
-import type { Seat } from "../keys/seat.ts";
+import { toleratedTrouble } from "../../fleet/rollout/gates/gates.ts";
+import { Lookout } from "../../fleet/rollout/gates/host-tracker.ts";
+import { readFleetAt } from "../../fleet/rollout/gates/observer.ts";
+import {
+  type Move,
+  nextMove,
+  reachText,
+  type Subject,
+  type Timers,
+} from "../../fleet/rollout/gates/step-or-roll-back.ts";
+import { readEdits } from "../../fleet/rollout/history/history.ts";
+import { type PatientPorts, timeNow } from "../../fleet/rollout/storage/context.ts";
+import type { Seat } from "../../fleet/rollout/storage/lock.ts";
+import { settlingBegins, stepBegins, sweepingBegins } from "../../fleet/rollout/storage/phase-writes.ts";
+import type { Pace, RolloutState } from "../../fleet/rollout/storage/schema.ts";
 
 /** Between two looks; a large fleet takes longer to look at, and is looked at more seldom. */
 const LOOK_MS_MIN = 250;

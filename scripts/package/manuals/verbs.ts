@@ -3,9 +3,9 @@ import { z } from "zod";
 import { BOOLEAN_FLAGS } from "../../../conf/etcd-flags.ts";
 import { gatewayFlagsSchema, grpcProxyFlagsSchema } from "../../../conf/proxy-flags.ts";
 import { COMMAND_FLAGS, storeFlagsSchema } from "../../../conf/store-config.ts";
-import type { Io } from "../../../ctl/io.ts";
+import type { Io } from "../../../ctl/cli/io.ts";
+import { Session } from "../../../ctl/cli/session.ts";
 import { addVerbs, createProgram as createLogctl } from "../../../ctl/program.ts";
-import { Session } from "../../../ctl/session.ts";
 import { createProgram as createLogagent } from "../../../logagent/main.ts";
 import type { CommandName } from "../programs.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { nearMiss, nearMissOfConfig } from "../../../ctl/guards/near-miss.ts";
+import { nearMiss, nearMissOfConfig } from "../../../ctl/fleet/guards/near-miss.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { type RunningStore, STORES } from "../../unit/store/client/stores.ts";
 

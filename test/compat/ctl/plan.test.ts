@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
-import { FILE_BYTES_MAX } from "../../../ctl/plan/fleet-file.ts";
+import { FILE_BYTES_MAX } from "../../../ctl/fleet/plan/fleet-file.ts";
 import { AGENT_IP, type HarnessAgent, type HarnessStore, STORES, startAgent } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
 import { alive } from "../../unit/ctl/plan/planned-fleet.ts";

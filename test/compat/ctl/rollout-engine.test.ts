@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { errorCode } from "../../../base/errors.ts";
+import { readRolloutStatus, statusText } from "../../../ctl/fleet/rollout/cli/status.ts";
 import {
   applyChanges,
   finishLeftovers,
   pauseRollout,
   resumeRollout,
   undoRollout,
-} from "../../../ctl/rollout/engine/engine.ts";
-import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/rollout/history/history.ts";
-import { readStanding, Seat } from "../../../ctl/rollout/keys/seat.ts";
-import { readRolloutStatus, statusText } from "../../../ctl/rollout/terminal/status.ts";
+} from "../../../ctl/fleet/rollout/engine.ts";
+import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
+import { readStanding, Seat } from "../../../ctl/fleet/rollout/storage/lock.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { openClient, STORES } from "../../support/harness.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
-import { waitForHosts } from "../../../ctl/rollout/terminal/wait.ts";
-import { WaitView } from "../../../ctl/rollout/terminal/wait-view.ts";
+import { waitForHosts } from "../../../ctl/fleet/rollout/cli/wait.ts";
+import { WaitView } from "../../../ctl/fleet/rollout/cli/wait-view.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { ManualClock } from "../../support/manual-clock.ts";

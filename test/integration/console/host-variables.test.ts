@@ -6,7 +6,7 @@ import type { TailMessage } from "../../../console/protocol/tail.ts";
 import { Boards } from "../../../console/server/fleet/board.ts";
 import { hostRow } from "../../../console/server/fleet/host-row.ts";
 import { hostPart } from "../../../console/server/host/host-part.ts";
-import { fleetReport } from "../../../ctl/agents/report.ts";
+import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { freePort } from "../../support/process.ts";
 import { PREFIX, serve, Viewer } from "../../unit/console/host/fixture.ts";

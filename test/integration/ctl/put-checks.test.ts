@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
-import { checkConfig } from "../../../ctl/lists/check-config.ts";
+import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import { readLists } from "../../../logagent/control/config/entry-checks.ts";
 import { shownRules } from "../../../logagent/control/status/shown-rules.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

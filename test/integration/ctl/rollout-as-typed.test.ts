@@ -1,7 +1,7 @@
 /** `plan`, `apply` and `rollout` as pipelines type them, and hands that know kubectl. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { applyChanges } from "../../../ctl/rollout/engine/engine.ts";
+import { applyChanges } from "../../../ctl/fleet/rollout/engine.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { Fixture, HOUR_MS, list, paceOf } from "../../unit/ctl/rollout/fixture.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readFleet } from "../../../ctl/agents/read-fleet.ts";
+import { readFleet } from "../../../ctl/fleet/agents/read-fleet.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { CallOptions } from "../../../store/client/operations.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";

@@ -7,7 +7,7 @@ import { NESTING_MAX, TOO_DEEP } from "../../../conf/nesting.ts";
 import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
 import { readYaml } from "../../../conf/yaml-text.ts";
 import { readDraft } from "../../../console/server/change/draft.ts";
-import { parseFleetFile } from "../../../ctl/plan/fleet-file.ts";
+import { parseFleetFile } from "../../../ctl/fleet/plan/fleet-file.ts";
 
 const brackets = (levels: number) => `${"[".repeat(levels)}1${"]".repeat(levels)}`;
 const SHAPES: Readonly<Record<string, (levels: number) => string>> = {

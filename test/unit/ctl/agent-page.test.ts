@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { StatusTask } from "../../../conf/agent-status.ts";
-import { agentPage } from "../../../ctl/agents/agent-page.ts";
-import { readAgent } from "../../../ctl/agents/read-fleet.ts";
+import { agentPage } from "../../../ctl/fleet/agents/agent-page.ts";
+import { readAgent } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { RangeResult } from "../../../store/client/results.ts";
 import type { KeyValue } from "../../../store/client/types.ts";

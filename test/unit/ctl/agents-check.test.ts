@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { STATUS_AGE_MAX_MS } from "../../../conf/agent-status.ts";
-import { checkText, failingAgents } from "../../../ctl/agents/check.ts";
-import { fleetReport } from "../../../ctl/agents/report.ts";
+import { checkText, failingAgents } from "../../../ctl/fleet/agents/check.ts";
+import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { freePort } from "../../support/process.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";

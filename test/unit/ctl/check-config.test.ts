@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { isConfigKey, statusKeyOf } from "../../../ctl/fleet/agent-key.ts";
-import { checkKnownFields } from "../../../ctl/lists/check-config.ts";
+import { isConfigKey, statusKeyOf } from "../../../ctl/fleet/key-names.ts";
+import { checkKnownFields } from "../../../ctl/fleet/lists/check-config.ts";
 
 suite("the check of a collect config", () => {
   test("isConfigKey() and statusKeyOf() go by the last name of the key", () => {

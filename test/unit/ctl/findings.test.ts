@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus, StatusLoss, StatusTask } from "../../../conf/agent-status.ts";
-import { agentRows } from "../../../ctl/agents/agent-rows.ts";
-import { statusFindings } from "../../../ctl/agents/findings.ts";
-import { fleetReport } from "../../../ctl/agents/report.ts";
+import { agentRows } from "../../../ctl/fleet/agents/agent-format.ts";
+import { statusFindings } from "../../../ctl/fleet/agents/findings.ts";
+import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 
 const task = (more: Partial<StatusTask>): StatusTask => ({

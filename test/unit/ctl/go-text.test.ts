@@ -10,7 +10,7 @@ import {
   parseCount,
   parseDuration,
   parseInt64,
-} from "../../../ctl/go-text.ts";
+} from "../../../ctl/format/go-text.ts";
 import { splitWords } from "../../../ctl/txn-lines.ts";
 
 suite("Go's texts", () => {

@@ -1,4 +1,4 @@
-import type { Io } from "../../../ctl/io.ts";
+import type { Io } from "../../../ctl/cli/io.ts";
 import { run } from "../../../ctl/main.ts";
 
 export interface LogctlResult {

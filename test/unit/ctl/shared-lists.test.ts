@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
-import { fleetReport } from "../../../ctl/agents/report.ts";
+import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 
 const PREFIX = "/logagent";
 const NOTHING = { bytesRead: 0, bytesAcked: 0, linesAcked: 0, bytesBehind: 0, bytesLost: 0 };

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { fleetReport } from "../../../ctl/agents/report.ts";
-import { readLag } from "../../../ctl/agents/selection.ts";
-import { changesView, screenView, type View } from "../../../ctl/agents/watch-views.ts";
+import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
+import { readLag } from "../../../ctl/fleet/agents/selection.ts";
+import { changesView, screenView, type View } from "../../../ctl/fleet/agents/watch-views.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 
 function show(view: View, statuses: readonly Partial<AgentStatus>[], storeAway?: string): void {

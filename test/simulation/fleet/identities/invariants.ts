@@ -1,5 +1,5 @@
-import type { AgentReport } from "../../../../ctl/agents/report.ts";
-import { fleetReport } from "../../../../ctl/agents/report.ts";
+import type { AgentReport } from "../../../../ctl/fleet/agents/report.ts";
+import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
 import { hold } from "../../../support/violation.ts";
 import { configKey } from "./events.ts";

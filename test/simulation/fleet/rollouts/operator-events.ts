@@ -7,11 +7,11 @@ import {
   pauseRollout,
   resumeRollout,
   undoRollout,
-} from "../../../../ctl/rollout/engine/engine.ts";
-import { DEFAULT_GATES } from "../../../../ctl/rollout/gates/gates.ts";
-import type { Ending } from "../../../../ctl/rollout/history/history.ts";
-import type { Ports } from "../../../../ctl/rollout/keys/ports.ts";
-import type { Pace } from "../../../../ctl/rollout/keys/records.ts";
+} from "../../../../ctl/fleet/rollout/engine.ts";
+import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
+import type { Ending } from "../../../../ctl/fleet/rollout/history/history.ts";
+import type { Ports } from "../../../../ctl/fleet/rollout/storage/context.ts";
+import type { Pace } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import { hold } from "../../../support/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
 import { badList, FAULTS, type Fault, GROUPS, goodList, memberList } from "./lists.ts";

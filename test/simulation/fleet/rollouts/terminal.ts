@@ -1,5 +1,5 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import type { Ports } from "../../../../ctl/rollout/keys/ports.ts";
+import type { Ports } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { PREFIX } from "./oracle.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noteOf, withPageTimes } from "../../../../console/server/change/rollout-words.ts";
-import { DEFAULT_GATES } from "../../../../ctl/rollout/gates/gates.ts";
-import { nextMove, type Subject } from "../../../../ctl/rollout/gates/next-move.ts";
+import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
+import { nextMove, type Subject } from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
 
 const reaches = [{ step: 0, percent: 50, revision: 1, at: "" }];
 

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import type { AgentStatus, StatusTask } from "../../../../conf/agent-status.ts";
 import { hostRow } from "../../../../console/server/fleet/host-row.ts";
 import { Roster } from "../../../../console/server/fleet/roster.ts";
-import { fleetReport } from "../../../../ctl/agents/report.ts";
+import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { keyValue, NOW_MS, statusOf } from "../../ctl/fleet-keys.ts";
 
 const reports = (keys: Record<string, unknown>) =>

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { exportFleet, exportJson, exportText } from "../../../../ctl/plan/export-fleet.ts";
+import { exportFleet, exportJson, exportText } from "../../../../ctl/fleet/plan/export-fleet.ts";
 import { entry, fleetOf, type Keys, planOf } from "./planned-fleet.ts";
 
 const exported = (keys: Keys) => exportFleet(fleetOf(keys));

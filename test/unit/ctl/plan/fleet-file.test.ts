@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { parseFleetFile } from "../../../../ctl/plan/fleet-file.ts";
+import { parseFleetFile } from "../../../../ctl/fleet/plan/fleet-file.ts";
 import { planOf, writesOf } from "./planned-fleet.ts";
 
 const EXAMPLE = readFileSync(new URL("../../../../conf/examples/fleet.yaml", import.meta.url), "utf8");

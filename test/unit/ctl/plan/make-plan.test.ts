@@ -1,10 +1,10 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { judgePut } from "../../../../ctl/guards/judge-put.ts";
-import { VALUE_BYTES_MAX } from "../../../../ctl/plan/check-changes.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/plan/choose-questions.ts";
-import { planText } from "../../../../ctl/plan/plan-text.ts";
+import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { VALUE_BYTES_MAX } from "../../../../ctl/fleet/plan/check-changes.ts";
+import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
+import { planText } from "../../../../ctl/fleet/plan/plan-text.ts";
 import { alive, applied, entry, fleetOf, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
 
 const plan = (file: object, keys: Keys = {}, prune = false) => planOf(JSON.stringify(file), keys, prune);

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { LIST_FIELDS } from "../../../../conf/parse-collect-config.ts";
-import { listedEntries } from "../../../../ctl/agents/agent-tasks.ts";
-import { judgePut } from "../../../../ctl/guards/judge-put.ts";
-import { checkKnownFields } from "../../../../ctl/lists/check-config.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/plan/choose-questions.ts";
-import { exportFleet, exportText } from "../../../../ctl/plan/export-fleet.ts";
-import { planText } from "../../../../ctl/plan/plan-text.ts";
+import { listedEntries } from "../../../../ctl/fleet/agents/agent-tasks.ts";
+import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { checkKnownFields } from "../../../../ctl/fleet/lists/check-config.ts";
+import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
+import { exportFleet, exportText } from "../../../../ctl/fleet/plan/export-fleet.ts";
+import { planText } from "../../../../ctl/fleet/plan/plan-text.ts";
 import { alive, applied, entry, fleetOf, type Keys, planOf, writesOf } from "./planned-fleet.ts";
 
 const json = (value: unknown) => Buffer.from(JSON.stringify(value));

@@ -1,8 +1,8 @@
 import type { AgentStatus } from "../../../../conf/agent-status.ts";
 import { LIST_FIELDS } from "../../../../conf/parse-collect-config.ts";
 import { byKey, type FleetKeys } from "../../../../ctl/fleet/fleet-keys.ts";
-import { parseFleetFile } from "../../../../ctl/plan/fleet-file.ts";
-import { makePlan, type Plan } from "../../../../ctl/plan/make-plan.ts";
+import { parseFleetFile } from "../../../../ctl/fleet/plan/fleet-file.ts";
+import { makePlan, type Plan } from "../../../../ctl/fleet/plan/make-plan.ts";
 import { keyValue, statusOf } from "../fleet-keys.ts";
 
 /** Values by their keys, without the prefix. What is no text is written as JSON. */

@@ -7,14 +7,14 @@ import {
   type Trend,
   toleratedTrouble,
   trendWith,
-} from "../../../../ctl/rollout/gates/gates.ts";
+} from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import {
   type Move,
   nextMove,
   RETURN_MS,
   type Situation,
   type Subject,
-} from "../../../../ctl/rollout/gates/next-move.ts";
+} from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
 import { statusOf } from "../fleet-keys.ts";
 
 const MB = 1_000_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { checkConfig } from "../../../../../ctl/lists/check-config.ts";
+import { checkConfig } from "../../../../../ctl/fleet/lists/check-config.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
 import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { textsOfFile } from "../../../../../logagent/pipeline/rules/file-texts.ts";

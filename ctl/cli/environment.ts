@@ -1,0 +1,45 @@
+import type { Option } from "commander";
+import { isOneSlipAway } from "../../conf/nearest.ts";
+import { variableText, withoutLineEnd } from "../../conf/variable-text.ts";
+import { UsageError } from "../errors.ts";
+import { parseBoolean } from "../format/go-text.ts";
+import type { Io } from "./io.ts";
+
+const PREFIX = "ETCDCTL_";
+/** Variables that no global option stands for. */
+const OTHERS = ["ETCDCTL_API", "ETCDCTL_CLUSTER", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
+/** These hold any text: blanks and quotes may be part of them. */
+const SECRETS = ["--user", "--password"];
+
+/** `ETCDCTL_DIAL_TIMEOUT` for `--dial-timeout`. */
+export function variableOf(option: Option): string {
+  return `${PREFIX}${option.long?.slice(2).toUpperCase().replaceAll("-", "_")}`;
+}
+
+/** What a variable says for its option, without a line's end or quotes around it. Throws UsageError. */
+export function valueOfVariable(option: Option, raw: string): string | boolean {
+  if (SECRETS.includes(option.long ?? "")) return withoutLineEnd(raw);
+  const text = variableText(raw);
+  if (!option.isBoolean()) return text;
+  try {
+    return parseBoolean(text);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(
+      `invalid argument ${JSON.stringify(raw)} for ${variableOf(option)}: expected true or false`,
+    );
+  }
+}
+
+/** Says on stderr which variable was most likely meant by one that nothing reads: `ETCDCTL_ENDPOINT`. */
+export function tellMistypedVariables(
+  options: readonly Option[],
+  { env, err }: Pick<Io, "env" | "err">,
+): void {
+  const known = [...options.filter((option) => !option.negate).map(variableOf), ...OTHERS];
+  for (const name of Object.keys(env)) {
+    if (!name.startsWith(PREFIX) || known.includes(name)) continue;
+    const meant = known.find((one) => isOneSlipAway(one.replaceAll("_", ""), name.replaceAll("_", "")));
+    if (meant !== undefined) err(`Warning: nothing reads ${name}, did you mean ${meant}?\n`);
+  }
+}

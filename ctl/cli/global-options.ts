@@ -1,0 +1,201 @@
+import type { Command } from "commander";
+import type { StoreClientOptions } from "../../store/client/client.ts";
+import { parseEndpoint } from "../../store/client/endpoint.ts";
+import { UsageError } from "../errors.ts";
+import { formatDuration, parseCount, parseDuration } from "../format/go-text.ts";
+import { tlsOptions } from "../tls-options.ts";
+import { tellMistypedVariables, valueOfVariable, variableOf } from "./environment.ts";
+import { addOpposites } from "./flags.ts";
+import type { Io } from "./io.ts";
+
+/** Names, meanings and defaults are etcdctl's; each can come from `ETCDCTL_<NAME>` too, where the flag wins. */
+export interface GlobalOptions {
+  readonly endpoints: string;
+  readonly discoverySrv: string;
+  readonly discoverySrvName: string;
+  readonly insecureDiscovery: boolean;
+  readonly writeOut: string;
+  readonly hex: boolean;
+  readonly debug: boolean;
+  readonly dialTimeout: string;
+  readonly commandTimeout: string;
+  readonly keepaliveTime: string;
+  readonly keepaliveTimeout: string;
+  readonly insecureTransport: boolean;
+  readonly insecureSkipTlsVerify: boolean;
+  readonly cacert: string;
+  readonly cert: string;
+  readonly key: string;
+  readonly user: string;
+  readonly password: string;
+  readonly authJwtToken: string;
+  readonly maxRequestBytes: string;
+  readonly maxRecvBytes: string;
+}
+
+/** etcd cuts off a client that asks more often than its limit; Go's clients ask no more often than this. */
+const KEEP_ALIVE_MIN_MS = 10_000;
+
+/** A person waits: within the command's few seconds it tries often. */
+const BACKOFF_MAX_MS = 500;
+
+export function addGlobalOptions(program: Command): void {
+  program
+    .option("--endpoints <list>", "gRPC endpoints, separated by commas", "127.0.0.1:2379")
+    .option("-d, --discovery-srv <domain>", "find the endpoints by the SRV records of this domain", "")
+    .option(
+      "--discovery-srv-name <name>",
+      "the suffix of those records, where a domain has several clusters",
+      "",
+    )
+    .option("--insecure-discovery", "also take the endpoints without TLS that SRV records name", true)
+    .option("-w, --write-out <format>", "output format (fields, json, protobuf, simple, table)", "simple")
+    .option("--hex", "print byte strings and ids in hexadecimal", false)
+    .option("--debug", "tell on stderr how the connection fares", false)
+    .option("--dial-timeout <duration>", "time to reach one endpoint", "2s")
+    .option("--command-timeout <duration>", "time for a command with all its tries", "5s")
+    .option(
+      "--keepalive-time <duration>",
+      "silence after which a connection is asked whether it lives (at least 10s)",
+      "2s",
+    )
+    .option("--keepalive-timeout <duration>", "time for its answer", "6s")
+    .option("--insecure-transport", "no TLS where an endpoint names no scheme", true)
+    .option("--insecure-skip-tls-verify", "do not verify the store's certificate (for tests)", false)
+    .option("--cacert <file>", "verify the store's certificate with this CA bundle", "")
+    .option("--cert <file>", "the client's TLS certificate", "")
+    .option("--key <file>", "the client's TLS key", "")
+    .option("--user <name[:password]>", "sign in as this user; a password that is not given is asked for", "")
+    .option("--password <password>", "the user's password", "")
+    .option("--auth-jwt-token <token>", "sign in with this token, in place of a user", "")
+    .option("--max-request-bytes <n>", "the largest request that is sent; 2 MiB if not given", "")
+    .option("--max-recv-bytes <n>", "the largest answer that is taken; 2 GiB if not given", "");
+  // `--hex=false` must win over ETCDCTL_HEX=true.
+  addOpposites(program);
+}
+
+/**
+ * What the command line said; where it is silent, the environment; then the default. Throws UsageError for a variable that
+ * makes no sense: etcdctl goes on without it, and whoever set it believes that it holds.
+ */
+export function readGlobalOptions(program: Command, io: Io): GlobalOptions {
+  tellMistypedVariables(program.options, io);
+  readVariables(program, io.env);
+  return program.opts<GlobalOptions>();
+}
+
+/** Gives each option of a command that the command line has left out the value of its variable. Throws UsageError. */
+export function readVariables(command: Command, env: Io["env"]): void {
+  for (const option of command.options) {
+    const name = option.attributeName();
+    const variable = variableOf(option);
+    const text = env[variable] ?? "";
+    if (option.negate || text.trim() === "" || command.getOptionValueSource(name) === "cli") continue;
+    const value = valueOfVariable(option, text);
+    if (DURATIONS.includes(name as DurationName)) durationOf(String(value), variable);
+    command.setOptionValueWithSource(name, value, "env");
+  }
+}
+
+/** Whose options they are: of the store, or of the destination of a mirror. */
+export interface StoreSide {
+  /** What its flags begin with. */
+  readonly flagPrefix: "--" | "--dest-";
+  readonly askPassword: () => Promise<string>;
+  readonly endpoints: readonly string[];
+}
+
+/** What the store's client is made with. Throws UsageError for values that make no sense. */
+export async function clientOptions(options: GlobalOptions, side: StoreSide): Promise<StoreClientOptions> {
+  const commandMs = duration(options, "commandTimeout");
+  const tls = await tlsOptions(options, side.flagPrefix);
+  const credentials = await credentialsOf(options, side);
+  return {
+    endpoints: side.endpoints,
+    tlsByDefault: isTlsByDefault(options),
+    limits: {
+      dialTimeoutMs: duration(options, "dialTimeout"),
+      tryTimeoutMs: commandMs,
+      callTimeoutMs: commandMs,
+      backoffMaxMs: BACKOFF_MAX_MS,
+      keepAliveTimeMs: Math.max(KEEP_ALIVE_MIN_MS, duration(options, "keepaliveTime")),
+      keepAliveTimeoutMs: duration(options, "keepaliveTimeout"),
+    },
+    messageLimits: {
+      sendBytesMax: bytesOf(options.maxRequestBytes, "--max-request-bytes"),
+      receiveBytesMax: bytesOf(options.maxRecvBytes, "--max-recv-bytes"),
+    },
+    tls,
+    ...(credentials === undefined ? {} : { credentials }),
+  };
+}
+
+/** The endpoints of a flag, as the user wrote them. Throws CodedError "EINVAL" if one has credentials in it. */
+export function endpointList(text: string): string[] {
+  const endpoints = text
+    .split(",")
+    .map((endpoint) => endpoint.trim())
+    .filter((endpoint) => endpoint !== "");
+  // `endpoint health` would print an invalid endpoint in its results.
+  for (const endpoint of endpoints) if (endpoint.includes("@")) parseEndpoint(endpoint);
+  return endpoints;
+}
+
+/** Any flag about TLS turns it on, for each endpoint that does not begin with `http://`. */
+export function isTlsByDefault(options: GlobalOptions): boolean {
+  const { insecureTransport, insecureSkipTlsVerify, cacert, cert } = options;
+  const needsSecureRecords = options.discoverySrv !== "" && !options.insecureDiscovery;
+  return !insecureTransport || insecureSkipTlsVerify || cacert !== "" || cert !== "" || needsSecureRecords;
+}
+
+const DURATIONS = ["dialTimeout", "commandTimeout", "keepaliveTime", "keepaliveTimeout"] as const;
+type DurationName = (typeof DURATIONS)[number];
+
+/** A duration option in milliseconds, above zero. */
+function duration(options: GlobalOptions, name: DurationName): number {
+  const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  return durationOf(options[name], `"--${flag}" flag`);
+}
+
+/** `where`: the flag or the variable that says so. */
+function durationOf(text: string, where: string): number {
+  const invalid = (reason: string) =>
+    new UsageError(`invalid argument ${JSON.stringify(text)} for ${where}: ${reason}`);
+  try {
+    const ms = parseDuration(text);
+    if (ms <= 0) throw new UsageError(`${formatDuration(ms)}, expected above 0s`);
+    return ms;
+  } catch (error) {
+    throw error instanceof UsageError ? invalid(error.message) : error;
+  }
+}
+
+/** 0: not given. */
+function bytesOf(text: string, flag: string): number {
+  if (!/^\d*$/.test(text)) {
+    throw new UsageError(
+      `invalid argument ${JSON.stringify(text)} for "${flag}" flag: expected a number of bytes`,
+    );
+  }
+  return text === "" ? 0 : parseCount(text);
+}
+
+async function credentialsOf(
+  options: GlobalOptions,
+  { flagPrefix, askPassword }: StoreSide,
+): Promise<StoreClientOptions["credentials"]> {
+  if (options.authJwtToken !== "") {
+    // gRPC would refuse it as a header, and its error would show the token.
+    if (/[^ -~]/.test(options.authJwtToken))
+      throw new UsageError("--auth-jwt-token has characters that no token has");
+    return { token: options.authJwtToken };
+  }
+  if (options.user === "") return undefined;
+  if (options.password !== "") return { user: options.user, password: options.password };
+  const [user = "", ...rest] = options.user.split(":");
+  if (rest.length > 0) return { user, password: rest.join(":") };
+  const password = await askPassword();
+  if (password !== "") return { user, password };
+  const named = `${flagPrefix}user ${user}`;
+  throw new UsageError(`${named} has no password, expected ${named}:PASSWORD or ${flagPrefix}password`);
+}

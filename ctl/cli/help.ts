@@ -1,0 +1,35 @@
+import type { Command } from "commander";
+import { fullName, subCommand, verbIndex } from "./verbs.ts";
+
+const HELP_WORDS = ["help", "--help", "-h"];
+
+/**
+ * Arranges a command line that asks for help: `help lease grant` becomes `lease grant --help`. Of a verb that does not exist
+ * only the name stays, so that commander says that it is unknown; asked for its help, it gives that of what stands above.
+ */
+export function arrangeHelp(program: Command, words: readonly string[]): readonly string[] {
+  const argv = withFullHelp(program, words);
+  if (!argv.some((word) => HELP_WORDS.includes(word))) return argv;
+  const { operands, unknown } = program.parseOptions([...argv]);
+  const verbs: string[] = [];
+  let command = program;
+  let asked = false;
+  for (const name of [...operands, ...unknown].filter((word) => !word.startsWith("-"))) {
+    if (command.commands.length === 0) break;
+    if (name === "help") {
+      asked = true;
+      continue;
+    }
+    const next = subCommand(command, name);
+    verbs.push(next?.name() ?? name);
+    if (next === undefined) return verbs;
+    command = next;
+  }
+  return asked ? [...verbs, "--help"] : argv;
+}
+
+/** `help` may be cut short like any other verb. */
+function withFullHelp(program: Command, words: readonly string[]): readonly string[] {
+  const index = verbIndex(program, words, []);
+  return fullName(words[index] ?? "", ["help"]) === undefined ? words : words.with(index, "help");
+}

@@ -1,0 +1,44 @@
+import { UsageError } from "../errors.ts";
+import { type Io, inputOf } from "./io.ts";
+
+const NEWLINE = 10;
+/** Of a line that answers a prompt. */
+const LINE_BYTES_MAX = 64 * 1024;
+
+/** Standard input, for several readers one after another: each goes on where the one before has stopped. */
+export class SharedInput implements AsyncIterable<Uint8Array> {
+  readonly #io: Io;
+  #chunks: AsyncIterator<Uint8Array, void> | undefined;
+  /** Read from the input, and not yet given to a reader. */
+  #ahead = Buffer.alloc(0);
+
+  constructor(io: Io) {
+    this.#io = io;
+  }
+
+  /** The next line without its end. At the end of the input it is what is left, which may be nothing. */
+  async line(): Promise<string> {
+    let bytes = Buffer.alloc(0);
+    for await (const chunk of this) {
+      bytes = Buffer.concat([bytes, chunk]);
+      const end = bytes.indexOf(NEWLINE);
+      if (end >= 0) {
+        this.#ahead = bytes.subarray(end + 1);
+        return bytes.subarray(0, end).toString("utf8");
+      }
+      if (bytes.length > LINE_BYTES_MAX)
+        throw new UsageError(`the input has no end of a line within ${LINE_BYTES_MAX} bytes`);
+    }
+    return bytes.toString("utf8");
+  }
+
+  /** Throws as {@link inputOf} does. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array, void> {
+    const ahead = this.#ahead;
+    this.#ahead = Buffer.alloc(0);
+    if (ahead.length > 0) yield ahead;
+    this.#chunks ??= inputOf(this.#io);
+    for (let next = await this.#chunks.next(); next.done !== true; next = await this.#chunks.next())
+      yield next.value;
+  }
+}

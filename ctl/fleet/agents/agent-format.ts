@@ -1,0 +1,156 @@
+import { printable } from "../../../base/printable.ts";
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { type Json, omitEmpty } from "../../format/go-json.ts";
+import { formatBytes, formatDuration, formatSeconds } from "../../format/go-text.ts";
+import type { Rows } from "../../format/rows.ts";
+import { oneLine } from "../../one-line.ts";
+import { isToActOn } from "./findings.ts";
+import type { AgentReport } from "./report.ts";
+
+/** How much of an agent's trouble fits into its row on a screen; `logctl agents IP` has all of it. */
+const PROBLEM_CHARACTERS_MAX = 100;
+
+export function agentRows(list: readonly AgentReport[], options: { readonly isTerminal: boolean }): Rows {
+  const hasGroups = list.some(({ groups }) => groups.length > 0);
+  return {
+    header: [
+      "agent",
+      "state",
+      "version",
+      "config",
+      "tasks",
+      "files",
+      "behind",
+      "oldest unacked",
+      "lost",
+      "age",
+      ...(hasGroups ? ["groups"] : []),
+      "problems",
+    ],
+    rows: list.map((agent) => {
+      const totals = agent.status?.totals;
+      return [
+        printable(agent.id),
+        agent.state,
+        printable(agent.status?.version ?? ""),
+        configText(agent),
+        String(totals?.tasks ?? ""),
+        String(totals?.files ?? ""),
+        totals === undefined ? "" : formatBytes(totals.bytesBehind),
+        totals === undefined ? "" : formatDuration(Math.round(totals.oldestUnackedAgeMs)),
+        totals === undefined ? "" : lostCell(totals),
+        agent.ageMs === undefined ? "" : formatSeconds(agent.ageMs),
+        ...(hasGroups ? [oneLine(agent.groups.join(", "))] : []),
+        problemCell(agent, options),
+      ];
+    }),
+  };
+}
+
+export function agentJson(agent: AgentReport): { readonly [name: string]: Json } {
+  const { status } = agent;
+  return {
+    agent: agent.id,
+    state: agent.state,
+    configState: agent.configState,
+    ...omitEmpty({ configRevision: agent.configRevision, groups: agent.groups }),
+    problems: agent.problems,
+    findings: agent.findings.map(({ severity, problem, next, code, params }) => ({
+      severity,
+      problem,
+      next,
+      code,
+      params,
+    })),
+    ...(agent.tasks && { tasks: JSON.parse(JSON.stringify(agent.tasks)) as Json }),
+    ...(status === undefined ? {} : { status: JSON.parse(JSON.stringify(status)) as Json }),
+  };
+}
+
+export function agentFields(agent: AgentReport): [name: string, value: string | number][] {
+  const { status } = agent;
+  const figures: [string, string | number][] =
+    status === undefined
+      ? []
+      : [
+          ["Version", status.version],
+          ["StartedAt", status.startedAt],
+          ["AsOf", status.asOf ?? ""],
+          ["Instance", status.instance?.id ?? ""],
+          ["Host", status.instance?.host ?? ""],
+          ["Pid", status.instance?.pid ?? 0],
+          ["AppliedRevision", status.config.applied],
+          ["FailedRevision", status.config.failed?.revision ?? 0],
+          ...Object.entries(status.totals).map(([name, value]): [string, number] => [
+            capitalized(name),
+            value ?? 0,
+          ]),
+        ];
+  return [
+    ["Agent", agent.id],
+    ["State", agent.state],
+    ["ConfigRevision", agent.configRevision ?? 0],
+    ["ConfigState", agent.configState],
+    ...agent.groups.map((group): [string, string] => ["Group", group]),
+    ...figures,
+    ...agent.problems.map((problem): [string, string] => ["Problem", problem]),
+    ...(agent.tasks ?? []).flatMap((task): [string, string | number][] => [
+      ["Entry", task.entry ?? 0],
+      ["Path", task.path],
+      ["Topic", task.topic],
+      ["TaskState", task.state],
+      ["TaskBytesBehind", task.bytesBehind ?? ""],
+    ]),
+  ];
+}
+
+/**
+ * "12 applied"; "13 refused, 12 runs"; "14 waiting, 12 runs"; "none". An agent that takes less than before it was restarted refuses the
+ * revision that it runs: "12 refused, the last good config runs".
+ */
+export function configText(agent: AgentReport): string {
+  const { configRevision, configState, status } = agent;
+  const applied = status?.config.applied ?? 0;
+  // Where a list has gone, the newest of the others may be the one that runs.
+  const same = configState === "waiting" ? "an earlier config" : "the last good config";
+  const running = applied === configRevision ? same : applied;
+  const runs = applied > 0 ? `, ${running} runs` : "";
+  switch (configState) {
+    case "none":
+      return "none";
+    case "unknown":
+      return configRevision === undefined ? "" : String(configRevision);
+    case "applied":
+      return `${configRevision} applied`;
+    case "waiting":
+    case "refused":
+      return `${configRevision} ${configState}${runs}`;
+    default:
+      return configState satisfies never;
+  }
+}
+
+/** "0 B"; "1.2 kB"; "1.2 kB + 3 unknown": of those nobody can say how much it was. */
+function lostCell({ bytesLost, lossesUnknown = 0 }: AgentStatus["totals"]): string {
+  const unknown = lossesUnknown > 0 ? ` + ${lossesUnknown} unknown` : "";
+  return `${formatBytes(bytesLost)}${unknown}`;
+}
+
+/** What a person has to act on, the worst first. */
+export function problemsText({ findings }: AgentReport): string {
+  return findings
+    .filter(isToActOn)
+    .map(({ problem }) => oneLine(problem))
+    .join("; ");
+}
+
+function problemCell(agent: AgentReport, options: { readonly isTerminal: boolean }): string {
+  const text = problemsText(agent);
+  return options.isTerminal && text.length > PROBLEM_CHARACTERS_MAX
+    ? `${text.slice(0, PROBLEM_CHARACTERS_MAX - 1)}…`
+    : text;
+}
+
+function capitalized(name: string): string {
+  return name.charAt(0).toUpperCase() + name.slice(1);
+}

@@ -1,0 +1,33 @@
+import { counted } from "../../../base/counted.ts";
+import { printable } from "../../../base/printable.ts";
+import { oneLine } from "../../one-line.ts";
+import type { Finding } from "./findings.ts";
+import type { AgentReport } from "./report.ts";
+
+/** Those that are dead or refused their config, and of each what says so. */
+export function failingAgents(agents: readonly AgentReport[]): readonly AgentReport[] {
+  return agents.filter((agent) => reasonsOf(agent).length > 0);
+}
+
+/**
+ * What `agents --check` prints. As monitoring plugins do it: on stdout, the summary first, for many show one line only, and one
+ * line also when all is well.
+ */
+export function checkText(agents: readonly AgentReport[]): string {
+  const failing = failingAgents(agents);
+  // A machine that still goes by its old address has a second row.
+  const isSecondRow = ({ status, configState }: AgentReport) =>
+    status === undefined && configState === "none";
+  const all = counted(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");
+  if (failing.length === 0) return `OK: ${all}, none is dead or has refused its config\n`;
+  const lines = failing.map((agent) => {
+    const reasons = reasonsOf(agent).map(({ problem, next }) => `${oneLine(problem)} (${next})`);
+    return `${printable(`${agent.id}: ${reasons.join("; ")}`)}\n`;
+  });
+  const summary = `FAILED: ${failing.length} of ${all} dead, or with a refused config\n`;
+  return `${agents.length > 1 ? summary : ""}${lines.join("")}`;
+}
+
+function reasonsOf({ findings }: AgentReport): readonly Finding[] {
+  return findings.filter(({ severity }) => severity === "critical");
+}

@@ -1,0 +1,224 @@
+/** Turns the problems in an agent's status into findings: a severity, a message and advice, all chosen by the problem's code. */
+
+import { type AgentStatus, STATUS_AGE_MAX_MS, type StatusLoss } from "../../../conf/agent-status.ts";
+import {
+  definitionOf,
+  isProblemCode,
+  type Problem,
+  type ProblemDefinition,
+  problem,
+  type Severity,
+  severityRank,
+} from "../../../conf/problems.ts";
+import {
+  type ProblemDetail,
+  type ReportedProblems,
+  reportedParams,
+} from "../../../conf/reported-problems.ts";
+import { isDerivedPath } from "../../../conf/written-entry.ts";
+import { formatBytes, formatSeconds } from "../../format/go-text.ts";
+import { legacyDetail } from "./legacy-problems.ts";
+
+export interface Finding {
+  /** A code of conf/problems.ts, or one that only a newer agent knows. */
+  readonly code: string;
+  readonly params: ProblemDetail["params"];
+  readonly severity: Severity;
+  /** The message. For a flag without one, the flag itself. */
+  readonly problem: string;
+  /** The advice. */
+  readonly next: string;
+  readonly isInputDown: boolean;
+  /** The entries that it is about. */
+  readonly paths?: readonly string[];
+  /** The message in the console, where it differs. */
+  readonly consoleText?: string;
+}
+
+/** After this time a loss is only a note. `logagent audit` still lists it. */
+const LOSS_IS_NEWS_MS = 24 * 3_600_000;
+/** Paths named of those that have the same problem. */
+const PATHS_SHOWN_MAX = 3;
+/** Loss reasons are stored names. These are expected with logrotate's copytruncate. */
+const TRUNCATION_REASONS = [
+  "truncated below what was read",
+  "shortened before it was read",
+  "rewritten in place",
+];
+
+export function finding({ code, params, message }: Problem): Finding {
+  return reportedFinding({ code, params: reportedParams(params) }, message);
+}
+
+/** A flag is a code, for some codes followed by a colon and a topic or a count. */
+export function flagFinding(flag: string, { details }: Pick<AgentStatus, "details">): Finding {
+  const [code = "", value] = flag.split(":");
+  const params =
+    value === undefined ? {} : code.startsWith("topic-") ? { topic: value } : { count: Number(value) };
+  const message = details !== undefined && Object.hasOwn(details, flag) ? details[flag] : undefined;
+  return reportedFinding({ code, params }, message ?? flag);
+}
+
+/** The problems of one task. Only the messages of an agent that sends no codes are classified by their text. */
+export function taskFindings({ problems, problemDetails }: ReportedProblems): Finding[] {
+  return problems.map((message, index) =>
+    reportedFinding(problemDetails?.[index] ?? legacyDetail(message), message),
+  );
+}
+
+/** The table's row for a finding. */
+export function definitionFor({ code }: Pick<Finding, "code">): ProblemDefinition {
+  return definitionOf(isProblemCode(code) ? code : "unclassified");
+}
+
+/** Whether the agent is there at all, from its keys alone. */
+export function lifeFindings(agent: {
+  readonly state: "alive" | "absent" | "duplicate";
+  readonly ageMs: number | undefined;
+  readonly hasGroupsKey: boolean;
+}): Finding[] {
+  if (agent.state === "absent") {
+    const consoleText = "no living agent: it has stopped, has never run, or cannot reach the store";
+    return [{ ...finding(problem("agent-offline", { hasGroups: agent.hasGroupsKey })), consoleText }];
+  }
+  const { ageMs } = agent;
+  if (ageMs === undefined || ageMs <= STATUS_AGE_MAX_MS) return [];
+  const [age, limit] = [formatSeconds(ageMs), formatSeconds(STATUS_AGE_MAX_MS)];
+  return [finding(problem("status-stale", { age, limit }))];
+}
+
+/** Everything in a status, worst first. A problem that several tasks share appears once. */
+export function statusFindings(status: AgentStatus): Finding[] {
+  const { applied, failed, warnings = [] } = status.config;
+  return worstFirst([
+    ...(failed === undefined ? [] : [refusalFinding(failed)]),
+    ...warnings.map((reason) => finding(problem("config-warning", { revision: applied, reason }))),
+    ...status.flags.map((flag) => flagFinding(flag, status)).filter((flag) => !isRedundant(flag, status)),
+    ...worstFirst((status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
+    ...sharedTaskFindings(status),
+    ...missingFiles(
+      status.worst
+        .filter((task) => task.state === "waiting for file" && task.problems.length === 0)
+        .map((task) => task.path),
+    ),
+  ]);
+}
+
+/** One finding for all these entries, or none if there are no entries. */
+export function missingFiles(paths: readonly string[]): Finding[] {
+  return paths.length === 0 ? [] : [aboutEntries(finding(problem("no-matching-file", {})), paths)];
+}
+
+export function worstFirst(findings: readonly Finding[]): Finding[] {
+  return findings.toSorted((a, b) => severityRank(a.severity) - severityRank(b.severity));
+}
+
+/** What a person has to act on. */
+export function isToActOn({ severity }: { readonly severity: Severity }): boolean {
+  return severity !== "note";
+}
+
+export function refusal({
+  revision,
+  reason,
+}: {
+  readonly revision: number;
+  readonly reason: string;
+}): string {
+  return problem("config-refused", { revision, reason }).message;
+}
+
+export function lossProblem({
+  path,
+  from,
+  to,
+  reason,
+  at,
+}: StatusLoss): Problem<"data-lost" | "file-truncated"> {
+  const bytes = to === "unknown" ? undefined : to - from;
+  const code = bytes === undefined && TRUNCATION_REASONS.includes(reason) ? "file-truncated" : "data-lost";
+  return problem(code, { path, from, bytes, isFile: !isDerivedPath(path), reason, at });
+}
+
+/** The agent's own classification counts only for a code that this version has no row for. `critical` is never the agent's to say. */
+function reportedFinding(
+  {
+    code,
+    params,
+    severity: reported,
+    isInputDown,
+  }: Pick<ProblemDetail, "code" | "params"> & Partial<ProblemDetail>,
+  message: string,
+): Finding {
+  const definition = definitionFor({ code });
+  const isUnknown = definition === definitionOf("unclassified");
+  const severity =
+    isUnknown && (reported === "error" || reported === "note") ? reported : definition.severity;
+  return {
+    code,
+    params,
+    severity,
+    problem: message,
+    next: definition.advice,
+    isInputDown: (isUnknown ? isInputDown : definition.isInputDown) === true,
+  };
+}
+
+function refusalFinding({
+  revision,
+  reason,
+}: {
+  readonly revision: number;
+  readonly reason: string;
+}): Finding {
+  // A row of the console has little room.
+  const consoleText = refusal({ revision, reason: reason.replace("Cannot use collect config: ", "") });
+  return { ...finding(problem("config-refused", { revision, reason })), consoleText };
+}
+
+/** Another finding says the same in more detail. */
+function isRedundant({ code, params }: Finding, { flags, worst }: AgentStatus): boolean {
+  if (code === "config-from-disk") return flags.includes("store-older-than-config");
+  if (code !== "topic-waiting") return false;
+  return worst.some(
+    (task) =>
+      task.state === "waiting" &&
+      taskFindings(task).some((found) =>
+        [task.topic, found.params.topic].some((topic) => topic === params.topic),
+      ),
+  );
+}
+
+function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
+  const lost = lossProblem(loss);
+  const { bytes, path, reason, at } = lost.params;
+  const what =
+    bytes === undefined ? `an unknown amount of ${path}, if anything` : `${formatBytes(bytes)} of ${path}`;
+  const consoleText = `lost ${what}: ${reason}, noticed ${at.slice(0, 16).replace("T", " ")} UTC`;
+  const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_IS_NEWS_MS;
+  return { ...finding(lost), consoleText, ...(isOld && { severity: "note" }) };
+}
+
+function sharedTaskFindings({ worst }: AgentStatus): Finding[] {
+  const byMessage = new Map<string, { readonly found: Finding; readonly paths: Set<string> }>();
+  for (const task of worst) {
+    for (const found of taskFindings(task))
+      byMessage.set(found.problem, {
+        found,
+        paths: (byMessage.get(found.problem)?.paths ?? new Set<string>()).add(task.path),
+      });
+  }
+  return [...byMessage.values()].map(({ found, paths }) => aboutEntries(found, [...paths]));
+}
+
+/** Puts the paths before the message, unless that would repeat the only one. */
+function aboutEntries(found: Finding, paths: readonly string[]): Finding {
+  const isNamed = paths.length === 1 && found.problem.includes(`${paths[0]}`);
+  return { ...found, paths, problem: isNamed ? found.problem : `${pathsText(paths)}: ${found.problem}` };
+}
+
+function pathsText(paths: readonly string[]): string {
+  if (paths.length <= PATHS_SHOWN_MAX) return paths.join(", ");
+  const shown = paths.slice(0, PATHS_SHOWN_MAX - 1);
+  return `${shown.join(", ")} and ${paths.length - shown.length} more`;
+}

@@ -1,0 +1,59 @@
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { HostLists } from "../../../conf/fleet/host-lists.ts";
+import { ALL, groupListKey, groupsFolder, settingOfKey, stagedKey } from "../../../conf/fleet/keys.ts";
+import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
+import { nearestName } from "../../../conf/nearest.ts";
+import { type Problem, problem } from "../../../conf/problems.ts";
+import type { FleetKeys } from "../fleet-keys.ts";
+import { unfollowedProblem } from "../unfollowed-groups.ts";
+
+/** The problem of a group without a list. Undefined: it has one, or a rollout brings one. */
+export type ListlessGroups = (group: string) => Problem | undefined;
+
+/** The problems with the groups of one host. `meant`: what the keys give to it. */
+export function groupProblems(
+  { status, meant }: { readonly status: AgentStatus | undefined; readonly meant: HostLists },
+  listless: ListlessGroups,
+): Problem[] {
+  const named = meant.groups.filter((group) => group !== ALL);
+  const conflicts = (status?.config.conflicts ?? []).map(conflictProblem);
+  const problems = [...conflicts, ...named.flatMap((group) => listless(group) ?? [])];
+  // The flag says the same.
+  if (status === undefined || status.groups !== undefined || status.flags.includes("groups-not-readable"))
+    return problems;
+  const missed = meant.lists.some(({ group }) => group === ALL) ? meant.groups : named;
+  return missed.length === 0 ? problems : [unfollowedProblem(status, missed), ...problems];
+}
+
+export function conflictProblem({ path, groups: [first, second] }: Conflict): Problem {
+  return problem("group-conflict", { path, first, second });
+}
+
+/** Thousands of hosts may have the same typo, so the nearest name is looked for once. */
+export function listlessGroups({ prefix, keys }: Omit<FleetKeys, "revision">): ListlessGroups {
+  const problems = new Map<string, Problem>();
+  let known: readonly string[] | undefined;
+  return (group) => {
+    const key = groupListKey(prefix, group);
+    if (keys.has(key) || keys.has(stagedKey(key))) return undefined;
+    known ??= groupsWithLists({ prefix, keys });
+    const found =
+      problems.get(group) ?? problem("group-without-list", { group, nearest: nearestName(group, known) });
+    problems.set(group, found);
+    return found;
+  };
+}
+
+/** `, did you mean web?`, or nothing. */
+export function groupHint(group: string, known: readonly string[]): string {
+  const nearest = nearestName(group, known);
+  return nearest === undefined ? "" : `, did you mean ${nearest}?`;
+}
+
+function groupsWithLists({ prefix, keys }: Omit<FleetKeys, "revision">): string[] {
+  const folder = groupsFolder(prefix);
+  return [...keys.keys()].flatMap((key) => {
+    const setting = key.startsWith(folder) ? settingOfKey(prefix, key) : undefined;
+    return setting?.kind === "group list" ? setting.group : [];
+  });
+}

@@ -1,0 +1,112 @@
+/** Which agents does `logctl agents` show, and in which order? */
+
+import { ALL } from "../../../conf/fleet/keys.ts";
+import { parseGoDuration } from "../../../conf/go-duration.ts";
+import { severityRank } from "../../../conf/problems.ts";
+import { readNumber } from "../../../conf/spelled-number.ts";
+import { byName } from "../../format/text.ts";
+import { isToActOn } from "./findings.ts";
+import type { AgentReport } from "./report.ts";
+
+/** An agent is shown if it passes all of them. */
+export interface Filters {
+  /** It is in one of these. */
+  readonly group?: readonly string[];
+  /** Its state, or that of its config, is one of these. */
+  readonly state?: readonly string[];
+  /** True: a person has to act. A text: it is the code of one of its problems or notes, or in a message. */
+  readonly problem?: string | true;
+  /** True: in bytes, or with its config. */
+  readonly behind?: Lag | true;
+}
+
+export type Lag = { readonly kind: "config" } | { readonly kind: "bytes" | "ms"; readonly least: number };
+
+export const STATES = ["alive", "absent", "duplicate", "applied", "waiting", "refused", "none"] as const;
+
+type Order = (a: AgentReport, b: AgentReport) => number;
+
+/** By the names of the columns. The worst and the largest come first. */
+const ORDERS = {
+  agent: byText(({ id }) => id),
+  state: byRank(["absent", "duplicate", "alive"], ({ state }) => state),
+  version: byText(({ status }) => status?.version ?? ""),
+  config: byRank(["refused", "waiting", "unknown", "none", "applied"], ({ configState }) => configState),
+  tasks: largestFirst(({ status }) => status?.totals.tasks),
+  files: largestFirst(({ status }) => status?.totals.files),
+  behind: largestFirst(({ status }) => status?.totals.bytesBehind),
+  unacked: largestFirst(({ status }) => status?.totals.oldestUnackedAgeMs),
+  lost: largestFirst(({ status }) => status?.totals.bytesLost),
+  age: largestFirst(({ ageMs }) => ageMs),
+  groups: byText(({ groups }) => groups.join()),
+  problems: largestFirst(
+    ({ findings: [worst] }) => severityRank("note") - severityRank(worst?.severity ?? "note"),
+  ),
+} satisfies Record<string, Order>;
+
+export type SortColumn = keyof typeof ORDERS;
+export const SORT_COLUMNS: readonly string[] = Object.keys(ORDERS);
+
+/** Agents that are equal in the column keep their order. */
+export function selectAgents(
+  agents: readonly AgentReport[],
+  wanted: Filters & { readonly sort?: SortColumn },
+): AgentReport[] {
+  const selected = agents.filter((agent) => passes(agent, wanted));
+  return wanted.sort === undefined ? selected : selected.sort(ORDERS[wanted.sort]);
+}
+
+export function hasProblem({ findings }: AgentReport): boolean {
+  return findings.some(isToActOn);
+}
+
+export function isInGroup({ groups }: AgentReport, group: string): boolean {
+  return group === ALL || groups.includes(group);
+}
+
+/** "config", a size such as "10MB" or "1GiB", or a time such as "30s". Undefined: it is none of them. */
+export function readLag(text: string): Lag | undefined {
+  if (text === "config") return { kind: "config" };
+  // As the column shows them. "5m" is five minutes.
+  const [, amount, letter = ""] = /^(\d+(?:\.\d+)?) ?([kKMGT]|[mgt](?=[bB]))[bB]?$/.exec(text) ?? [];
+  const decimal = amount && Number(amount) * 1000 ** ("kmgt".indexOf(letter.toLowerCase()) + 1);
+  const bytes = decimal || readNumber(text, "bytes");
+  if (bytes !== undefined) return bytes < 0 ? undefined : { kind: "bytes", least: bytes };
+  const ms = parseGoDuration(text);
+  return ms === undefined || ms < 0 ? undefined : { kind: "ms", least: ms };
+}
+
+function passes(agent: AgentReport, { group, state, problem, behind }: Filters): boolean {
+  return (
+    (group === undefined || group.some((name) => isInGroup(agent, name))) &&
+    (state === undefined || state.includes(agent.state) || state.includes(agent.configState)) &&
+    (problem === undefined || (problem === true ? hasProblem(agent) : tells(agent, problem))) &&
+    (behind === undefined || isBehind(agent, behind))
+  );
+}
+
+function tells({ problems, findings }: AgentReport, text: string): boolean {
+  if (findings.some(({ code }) => code === text)) return true;
+  const sentences = [...problems, ...findings.map(({ problem }) => problem)];
+  return sentences.some((sentence) => sentence.toLowerCase().includes(text.toLowerCase()));
+}
+
+function isBehind({ configState, status }: AgentReport, lag: Lag | true): boolean {
+  const isConfigBehind = configState === "waiting" || configState === "refused";
+  if (lag === true) return isConfigBehind || (status?.totals.bytesBehind ?? 0) > 0;
+  if (lag.kind === "config") return isConfigBehind;
+  const figure = status?.totals[lag.kind === "bytes" ? "bytesBehind" : "oldestUnackedAgeMs"] ?? 0;
+  return figure > 0 && figure >= lag.least;
+}
+
+function byText(textOf: (agent: AgentReport) => string): Order {
+  return (a, b) => byName(textOf(a), textOf(b));
+}
+
+function byRank(words: readonly string[], wordOf: (agent: AgentReport) => string): Order {
+  return (a, b) => words.indexOf(wordOf(a)) - words.indexOf(wordOf(b));
+}
+
+function largestFirst(figureOf: (agent: AgentReport) => number | undefined): Order {
+  return (a, b) => (figureOf(b) ?? -1) - (figureOf(a) ?? -1);
+}

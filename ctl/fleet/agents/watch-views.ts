@@ -1,0 +1,120 @@
+/** How `logctl agents --watch` shows the fleet. */
+
+import type { Io } from "../../cli/io.ts";
+import { Screen, type ScreenIo } from "../../cli/screen.ts";
+import { goJson } from "../../format/go-json.ts";
+import { formatBytes } from "../../format/go-text.ts";
+import { oneLine } from "../../one-line.ts";
+import { agentJson, configText, problemsText } from "./agent-format.ts";
+import { countsLine } from "./counts.ts";
+import type { AgentReport } from "./report.ts";
+import type { Sight } from "./watch-agents.ts";
+
+/** `shown`: those that pass the filters, in their order. */
+export type View = (sight: Sight, shown: readonly AgentReport[]) => void;
+
+/** A text that stands for all agents that are shown, such as their number. */
+export type Overview = (shown: readonly AgentReport[]) => string;
+
+/** Lines of the screen that are no agent's: the state of the store, the counts, the heading, and how many more there are. */
+const FRAME_LINES = 4;
+
+/** Draws a terminal again in place. Without an overview it shows as many agents as fit. */
+export function screenView(io: ScreenIo, overview: Overview | undefined): View {
+  const screen = new Screen(io);
+  return ({ agents, storeAway }, shown) => {
+    const body = overview?.(shown).trimEnd().split("\n") ?? [
+      countsLine(shown, agents.length),
+      ...agentLines(shown, Math.max(1, screen.rows - FRAME_LINES)),
+    ];
+    screen.draw([...(storeAway === undefined ? [] : [awayText(storeAway)]), ...body]);
+  };
+}
+
+/** Prints the overview each time that it differs. */
+export function overviewView(io: Pick<Io, "out" | "err">, overview: Overview): View {
+  let last: string | undefined;
+  return withStoreNotes(io, (_sight, shown) => {
+    const text = overview(shown);
+    if (text !== last) io.out(text);
+    last = text;
+  });
+}
+
+/** Prints a line for each agent, and another when its state, its config, its groups or its problems change. */
+export function changesView(io: Pick<Io, "out" | "err">, { isJson }: { readonly isJson: boolean }): View {
+  let last = new Map<string, AgentReport>();
+  return withStoreNotes(io, ({ agents, nowMs }, shown) => {
+    const time = new Date(nowMs).toISOString();
+    const line = (event: keyof typeof EVENT_WORDS, agent: AgentReport) =>
+      isJson
+        ? `${goJson({ time, event, ...(event === "gone" ? { agent: agent.id } : agentJson(agent)) })}\n`
+        : `${time} ${oneLine(agent.id)} ${event === "gone" ? "" : stateText(agent)}${EVENT_WORDS[event]}\n`;
+    const now = new Map(shown.map((agent) => [rowKey(agent), agent]));
+    const lines = [...now].flatMap(([key, agent]) => {
+      const before = last.get(key);
+      if (before === undefined) return line("added", agent);
+      return before === agent || signatureOf(before) === signatureOf(agent) ? [] : line("changed", agent);
+    });
+    const missed = [...last].filter(([key]) => !now.has(key));
+    const all = new Map(missed.length === 0 ? [] : agents.map((agent) => [rowKey(agent), agent]));
+    for (const [key, before] of missed)
+      lines.push(line(all.has(key) ? "left" : "gone", all.get(key) ?? before));
+    if (lines.length > 0) io.out(lines.join(""));
+    last = now;
+  });
+}
+
+const EVENT_WORDS = { added: "", changed: "", left: " (no longer matches)", gone: "is gone" };
+
+function withStoreNotes(io: Pick<Io, "err">, view: View): View {
+  let wasAway = false;
+  return (sight, shown) => {
+    const { storeAway } = sight;
+    if (storeAway !== undefined && !wasAway) io.err(`Warning: ${awayText(storeAway)}\n`);
+    if (storeAway === undefined && wasAway) io.err("The store answers again\n");
+    wasAway = storeAway !== undefined;
+    view(sight, shown);
+  };
+}
+
+function awayText(reason: string): string {
+  return `The store is away, so this may be out of date: ${oneLine(reason)}`;
+}
+
+function rowKey({ id, state, status }: AgentReport): string {
+  return state === "duplicate" ? `${id}/${status?.instance?.id}` : id;
+}
+
+function stateText(agent: AgentReport): string {
+  const named = { config: configText(agent), groups: agent.groups.join(", "), problems: problemsText(agent) };
+  const parts = Object.entries(named).flatMap(([name, text]) => (text === "" ? [] : `${name}: ${text}`));
+  return oneLine([agent.state, ...parts].join("; "));
+}
+
+/** A problem that counts seconds or bytes is the same problem a moment later. */
+function signatureOf(agent: AgentReport): string {
+  const problems = problemsText(agent).replace(/\d+/g, "");
+  return [agent.state, agent.status?.version, configText(agent), agent.groups, problems].join("\n");
+}
+
+/** Fewer columns than the table has, and to the left: the problems begin on the screen. */
+function agentLines(agents: readonly AgentReport[], rowsMax: number): string[] {
+  const rows = agents.slice(0, rowsMax).map((agent) => {
+    const behind = agent.status === undefined ? "" : formatBytes(agent.status.totals.bytesBehind);
+    return [agent.id, agent.state, configText(agent), behind, agent.groups.join(), problemsText(agent)].map(
+      oneLine,
+    );
+  });
+  const header = ["AGENT", "STATE", "CONFIG", "BEHIND", "GROUPS", "PROBLEMS"];
+  const widths = header.map((head, column) =>
+    Math.max(head.length, ...rows.map((row) => row[column]?.length ?? 0)),
+  );
+  const lines = [header, ...rows].map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd(),
+  );
+  return agents.length > rows.length ? [...lines, `and ${agents.length - rows.length} more`] : lines;
+}

@@ -1,0 +1,78 @@
+import type { HostKeys } from "../../conf/fleet/keys.ts";
+import type { AuthCalls } from "../../store/client/auth-calls.ts";
+import { ClientError } from "../../store/client/client-error.ts";
+import type { CallOptions } from "../../store/client/operations.ts";
+import type { Permission } from "../../store/client/results.ts";
+import { agentRights } from "../enroll/agent-rights.ts";
+
+export interface Enrollment {
+  readonly user: string;
+  readonly role: string;
+  readonly keys: HostKeys;
+  /** Of a user that is made. Undefined: it logs in by a certificate. */
+  readonly password: string | undefined;
+  /** A user that is there is made anew, with its roles. */
+  readonly replacesUser: boolean;
+}
+
+export interface Enrolled {
+  /** The user was made, and has the given password. */
+  readonly isUserNew: boolean;
+  /** What somebody has granted beside the agent's rights. It stays. */
+  readonly hasOtherPermissions: boolean;
+  readonly otherRoles: readonly string[];
+}
+
+const NOT_FOUND = /^etcdserver: (user|role) name not found$/;
+
+/**
+ * Makes what is missing of an agent's role and user. A second run changes nothing, and so outdates nobody's token. It also
+ * finishes what a broken run has begun. Throws what the client throws.
+ */
+export async function enroll(
+  auth: AuthCalls,
+  wanted: Enrollment,
+  { signal }: CallOptions,
+): Promise<Enrolled> {
+  const { user, role, password } = wanted;
+  const hasOtherPermissions = await ensureRole(auth, wanted, { signal });
+  const roles = (await auth.userGet(user, { signal }).catch(ignoreNotFound))?.names;
+  const isUserNew = roles === undefined || wanted.replacesUser;
+  // etcd answers "updated" to a new password for a user without one, and sets none. A new user does get it.
+  if (roles !== undefined && isUserNew) await auth.userDelete(user, { signal });
+  if (isUserNew) await auth.userAdd(user, { password, signal });
+  const otherRoles = (roles ?? []).filter((name) => name !== role);
+  const missing = isUserNew ? [role, ...otherRoles] : roles.includes(role) ? [] : [role];
+  for (const name of missing) await auth.userGrantRole({ user, role: name }, { signal });
+  return { isUserNew, hasOtherPermissions, otherRoles };
+}
+
+/** Returns whether the role has more permissions than the agent needs. */
+async function ensureRole(
+  auth: AuthCalls,
+  { role, keys }: Enrollment,
+  options: CallOptions,
+): Promise<boolean> {
+  const found = await auth.roleGet(role, options).catch(ignoreNotFound);
+  if (found === undefined) await auth.roleAdd(role, options);
+  const granted = found?.permissions ?? [];
+  const needed = agentRights(keys);
+  for (const right of needed) {
+    const isGranted = granted.some((one) => isSameRange(one, right) && one.type === right.type);
+    if (!isGranted) await auth.roleGrantPermission(role, right, options);
+  }
+  return granted.some((one) => !needed.some((right) => isSameRange(one, right) || isPartOf(one, right)));
+}
+
+/** A role from before groups has one key where a prefix is granted now. */
+function isPartOf(one: Permission, right: Permission): boolean {
+  return one.rangeEnd.length === 0 && one.key.equals(right.key) && one.type === right.type;
+}
+
+function isSameRange(one: Permission, other: Permission): boolean {
+  return one.key.equals(other.key) && one.rangeEnd.equals(other.rangeEnd);
+}
+
+function ignoreNotFound(error: unknown): undefined {
+  if (!(error instanceof ClientError) || !NOT_FOUND.test(error.detail)) throw error;
+}

@@ -1,0 +1,197 @@
+/** Why does a host run what it runs? `logctl explain -w json` prints these fields as they are. */
+
+import { invariant } from "../../../base/invariant.ts";
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
+import { digestOfLists, type HostLists, type ListSource } from "../../../conf/fleet/host-lists.ts";
+import { stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
+import type { Conflict, PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
+import { placeOf, readSwitch } from "../../../conf/fleet/staging.ts";
+import type { AgentReport } from "../agents/report.ts";
+import type { KnownKeys } from "../fleet-keys.ts";
+import { type ConfigOutcome, type FleetHost, followsGroups, listsMeantFor, listsOf } from "../hosts.ts";
+import { orProblem } from "../lists/entries.ts";
+import { type ListPlace, mergedFor, type RunningLists } from "../running-lists.ts";
+import { unfollowedGroups } from "../unfollowed-groups.ts";
+
+/** Where a value lies. `key` is the staged one for the value of a rollout. */
+export interface Origin {
+  /** Absent: a key of the host. */
+  readonly group?: string;
+  readonly key: string;
+  readonly revision: number;
+}
+
+export interface ExplainedEntry extends Origin {
+  /** In its list, from 1. */
+  readonly number: number;
+  readonly path: string;
+  /** As it is written, without `off`. */
+  readonly entry: unknown;
+  readonly off?: true;
+}
+
+/** The lists of a host, and the one list that comes out of them. */
+export type ExplainedList = { readonly lists: readonly Origin[] } & (
+  | {
+      readonly entries: readonly ExplainedEntry[];
+      readonly off: readonly ExplainedEntry[];
+      readonly hidden: readonly (ExplainedEntry & { readonly by: ExplainedEntry })[];
+      readonly conflicts: readonly Conflict[];
+    }
+  /** Why there are no entries to show. */
+  | { readonly problem: string }
+);
+
+export interface ExplainedGroup {
+  readonly name: string;
+  readonly inFile: boolean;
+  /** The key that names it, if one does. */
+  readonly namedBy?: Origin;
+  /** Absent: this login may not look. */
+  readonly hasList?: boolean;
+}
+
+export interface ExplainedRollout {
+  readonly id: string;
+  readonly percent: number;
+  /** It reaches the host when `percent` is above this. 100: at its end, because the agent follows no rollouts. */
+  readonly place: number;
+  readonly isReached: boolean;
+  /** Whether it changes the lists of this host at all. */
+  readonly changesHost: boolean;
+}
+
+export interface Explanation {
+  readonly agent: string;
+  readonly state: AgentReport["state"];
+  readonly configState: ConfigOutcome;
+  /** In the order in which they count. */
+  readonly groups: readonly ExplainedGroup[];
+  /** Absent: no status tells. */
+  readonly running: ExplainedList | undefined;
+  readonly refusal: AgentStatus["config"]["failed"];
+  readonly rollout: ExplainedRollout | undefined;
+  /** What the keys say, unless it is known to run that. */
+  readonly next: ExplainedList | undefined;
+  /** What it will run when the rollout has come to it, if that is something else. */
+  readonly afterRollout: ExplainedList | undefined;
+  /** Sentences on what is not known, or does not count. */
+  readonly notes: readonly string[];
+}
+
+const UNKNOWN_BECAUSE = {
+  gone: "the store no longer has these revisions. They are compacted, or it has another history",
+  hidden: "this login may not read the lists of groups",
+};
+
+export function explain(
+  report: AgentReport,
+  { fleet, running }: { readonly fleet: KnownKeys; readonly running: RunningLists | undefined },
+): Explanation {
+  const { id: ip, state, configState, status } = report;
+  const host = { ip, status };
+  const meant = listsMeantFor(host, fleet);
+  const { rollout, atEnd } = rolloutOf(host, fleet);
+  const wanted = listsOf(host, fleet);
+  const isWanted = running?.kind === "known" && digestOfLists(running.lists) === wanted.digest;
+  const isToCome = atEnd !== undefined && atEnd.digest !== wanted.digest;
+  return {
+    agent: ip,
+    state,
+    configState,
+    groups: groupsOf(host, { meant, fleet }),
+    running: running && explainRunning(status, running),
+    refusal: status?.config.failed,
+    rollout,
+    next: isWanted || fleet.areGroupsHidden ? undefined : explainWanted(status, wanted),
+    afterRollout: isToCome ? explainWanted(status, atEnd) : undefined,
+    notes: notesOf(report, { meant, fleet }),
+  };
+}
+
+function rolloutOf(
+  host: FleetHost,
+  { prefix, keys }: KnownKeys,
+): { rollout?: ExplainedRollout; atEnd?: HostLists } {
+  const key = switchKey(prefix);
+  const now = readSwitch(keys.get(key)?.value);
+  if (now === undefined) return {};
+  // An agent that follows no groups gets a staged list of its own at the end, when that is moved into the plain key.
+  const isOld = !followsGroups(host);
+  const listsAt = (percent: number) => {
+    const moved = { value: Buffer.from(JSON.stringify({ ...now, percent })), modRevision: 0 };
+    const meant = listsMeantFor(host, {
+      prefix,
+      keys: { get: (one) => (one === key ? moved : keys.get(one)) },
+    });
+    const own = meant.lists.filter(({ group }) => group === undefined);
+    return isOld ? { ...meant, lists: own, refusal: undefined, digest: digestOfLists(own) } : meant;
+  };
+  const atEnd = listsAt(100);
+  const place = isOld ? 100 : placeOf(host, now);
+  const changesHost = listsAt(0).digest !== atEnd.digest;
+  return { rollout: { ...now, place, isReached: place < now.percent, changesHost }, atEnd };
+}
+
+function groupsOf(
+  { status }: FleetHost,
+  { meant, fleet }: { readonly meant: HostLists; readonly fleet: KnownKeys },
+): ExplainedGroup[] {
+  const { membership, refusal, groups } = meant;
+  const inKey = membership === undefined || refusal !== undefined ? [] : parseGroupNames(membership.value);
+  return groups.map((name) => ({
+    name,
+    inFile: status?.groups?.includes(name) === true,
+    ...(membership && inKey.includes(name) && { namedBy: originOf({ ...membership, group: undefined }) }),
+    ...(!fleet.areGroupsHidden && { hasList: meant.lists.some(({ group }) => group === name) }),
+  }));
+}
+
+function explainRunning(status: AgentStatus | undefined, running: RunningLists): ExplainedList {
+  if (running.kind === "known") return explainLists(status, running.lists);
+  return { lists: running.places.map(originOf), problem: UNKNOWN_BECAUSE[running.kind] };
+}
+
+function explainWanted(status: AgentStatus | undefined, { lists, refusal }: HostLists): ExplainedList {
+  return refusal === undefined ? explainLists(status, lists) : { lists: [], problem: refusal };
+}
+
+function explainLists(status: AgentStatus | undefined, sources: readonly ListSource[]): ExplainedList {
+  const lists = sources.map(originOf);
+  const merged = orProblem(() => mergedFor(status, sources));
+  if ("problem" in merged) return { lists, ...merged };
+  const explained = ({ group, number, path = "", written, isOff }: PlacedEntry): ExplainedEntry => {
+    const origin = lists.find((list) => list.group === group);
+    invariant(origin !== undefined, "an entry comes from one of the lists");
+    return { path, entry: written, ...(isOff && { off: true }), ...origin, number };
+  };
+  const { entries, off, hidden, conflicts } = merged.value;
+  return {
+    lists,
+    entries: entries.map(explained),
+    off: off.map(explained),
+    hidden: hidden.map(({ entry, by }) => ({ ...explained(entry), by: explained(by) })),
+    conflicts,
+  };
+}
+
+function originOf({ group, key, revision, isStaged }: ListPlace): Origin {
+  return { ...(group !== undefined && { group }), key: isStaged ? stagedKey(key) : key, revision };
+}
+
+function notesOf(
+  { status, state, problems }: AgentReport,
+  { meant, fleet }: { readonly meant: HostLists; readonly fleet: KnownKeys },
+): string[] {
+  const hidden = fleet.areGroupsHidden ? ["this login may not read the groups, nor see a rollout"] : [];
+  if (state === "absent")
+    return ["it is away: nobody tells what it runs, nor which groups its own file names", ...hidden];
+  if (status === undefined) return [...problems, ...hidden];
+  const missed = status.groups === undefined ? meant.lists.flatMap(({ group }) => group ?? []) : [];
+  return [
+    ...(missed.length > 0 ? [unfollowedGroups(status, missed)] : []),
+    ...(status.flags.includes("config-from-disk") ? ["it runs the last good config from its disk"] : []),
+    ...hidden,
+  ];
+}

@@ -1,0 +1,129 @@
+/** The guards of `put` for the keys that agents read. Loaded for these keys alone: the schemas of all fields are large. */
+
+import { printable } from "../../../base/printable.ts";
+import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { groupNameField, parseGroupNames } from "../../../conf/fleet/group-names.ts";
+import { ALL, groupListKey, type Setting, settingOfKey } from "../../../conf/fleet/keys.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import type { Session } from "../../cli/session.ts";
+import { CommandFailed } from "../../errors.ts";
+import { readHostKeys, unlessDenied } from "../agents/read-fleet.ts";
+import type { KnownKeys } from "../fleet-keys.ts";
+import { readFleetKeys } from "../fleet-keys.ts";
+import { readStatus } from "../hosts.ts";
+import { statusKeyOf } from "../key-names.ts";
+import { checkConfig, checkKnownFields } from "../lists/check-config.ts";
+import { judgePut } from "./validate-put.ts";
+
+export interface Guarded {
+  readonly session: Session;
+  readonly client: StoreClient;
+}
+
+export interface Put {
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+/** Of a host's list, or a group's. Throws CommandFailed, or CodedError "EBADCONFIG". */
+export async function guardList(guarded: Guarded, put: Put): Promise<void> {
+  // A typo is told also while the store is away.
+  const slips = checkConfig(put.value);
+  const place = placeOf(put.key);
+  // Agents whose prefix ends in /groups have their status there.
+  const isGroup = place?.setting.kind === "group list";
+  const asking = readStatusBeside(guarded, put.key);
+  const { isThere, status } = (await (isGroup ? unlessDenied(asking) : asking)) ?? {};
+  if (isGroup && !isThere) {
+    await guardGroupList(guarded, { ...put, ...place, slips });
+    return;
+  }
+  warn(guarded, checkConfig(put.value, status?.accepts));
+  if (status !== undefined) checkKnownFields(put.value, status);
+  if (!isThere) await tellAbsent(guarded, put.key);
+  if (place !== undefined && !isGroup && status?.groups !== undefined)
+    await judge(guarded, { ...put, ...place });
+}
+
+/** Of a host's key `groups`. Throws as {@link guardList}. */
+export async function guardGroups(guarded: Guarded, put: Put): Promise<void> {
+  parseGroupNames(put.value);
+  const place = placeOf(put.key);
+  const beside = await unlessDenied(readStatusBeside(guarded, put.key));
+  if (beside?.isThere === false) await tellAbsent(guarded, put.key);
+  if (place !== undefined) await judge(guarded, { ...put, ...place });
+}
+
+interface Place {
+  readonly prefix: string;
+  readonly setting: Setting;
+}
+
+/** `put` is told no prefix: it is what stands before the last three names of a group's key, or the last two of a host's. */
+function placeOf(key: string): Place | undefined {
+  for (const names of [3, 2]) {
+    const prefix = key.split("/").slice(0, -names).join("/");
+    const setting = settingOfKey(prefix, key);
+    if (setting !== undefined) return { prefix, setting };
+  }
+  return undefined;
+}
+
+async function guardGroupList(
+  guarded: Guarded,
+  put: Put & Place & { readonly slips: readonly string[] },
+): Promise<void> {
+  const name = "group" in put.setting ? put.setting.group : "";
+  const expected = groupNameField.safeParse(name).error?.issues[0]?.message;
+  if (expected !== undefined) throw new CommandFailed(`no agent can be in this group, expected ${expected}`);
+  warn(guarded, put.slips);
+  await judge(guarded, put);
+}
+
+async function judge(guarded: Guarded, put: Put & Place): Promise<void> {
+  const { prefix, setting } = put;
+  const store = { client: guarded.client, prefix, signal: guarded.session.signal };
+  const fleet = await unlessDenied<KnownKeys>(
+    "ip" in setting ? readHostKeys(store, setting.ip) : readFleetKeys(store),
+  );
+  if (fleet === undefined || fleet.areGroupsHidden) {
+    if (setting.kind === "group list")
+      warn(guarded, ["this login may not read the fleet, so the list is not held against the members"]);
+    return;
+  }
+  const { refusals, warnings } = judgePut(put, fleet);
+  if (refusals.length > 0) throw new CommandFailed(printable(refusals.join("; ")));
+  warn(guarded, warnings.map(printable));
+}
+
+async function readStatusBeside(
+  guarded: Guarded,
+  key: string,
+): Promise<{ readonly isThere: boolean; readonly status: AgentStatus | undefined }> {
+  const { client, session } = guarded;
+  const { kv } = await client.get(statusKeyOf(key), { signal: session.signal });
+  const read = kv && readStatus(kv);
+  if (read !== undefined && "unreadable" in read)
+    warn(guarded, [
+      printable(`not checked against the agent, because ${statusKeyOf(key)} is invalid: ${read.unreadable}`),
+    ]);
+  return { isThere: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
+}
+
+/** A wrong address is seen by nobody else; a script that sets up servers of tomorrow need not hear of it. */
+async function tellAbsent(guarded: Guarded, key: string): Promise<void> {
+  const { client, session } = guarded;
+  const { prefix = "", setting } = placeOf(key) ?? {};
+  if (setting?.kind === "host list") {
+    const meant = groupListKey(prefix, setting.ip);
+    const isGroup =
+      setting.ip === ALL || (await unlessDenied(client.get(meant, { signal: session.signal })))?.kv;
+    if (isGroup) warn(guarded, [`${setting.ip} is a group, and no living agent, did you mean ${meant}?`]);
+  }
+  if (session.io.isTerminal)
+    session.io.err(`Note: no agent is alive that reads ${key}; one that starts takes the config\n`);
+}
+
+function warn({ session }: Guarded, warnings: readonly string[]): void {
+  for (const warning of warnings) session.io.err(`Warning: ${warning}\n`);
+}

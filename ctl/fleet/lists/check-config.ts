@@ -1,0 +1,44 @@
+import type { StatusAccepts } from "../../../conf/agent-status.ts";
+import { listChecks } from "../../../conf/list-checks.ts";
+import { nearestHint } from "../../../conf/nearest.ts";
+import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/parse-collect-config.ts";
+import { variablesIn } from "../../../conf/variables-in-text.ts";
+import { decidingTexts, messageSourceOf } from "../../../conf/written-entry.ts";
+import { CommandFailed } from "../../errors.ts";
+
+/**
+ * Throws CodedError "EBADCONFIG" unless `value` is a collect config, so that a typo is seen where it is made, and one that the agent
+ * with these rules runs. Returns what is allowed and most likely not meant, in sentences.
+ */
+export function checkConfig(value: Uint8Array, accepts?: StatusAccepts): readonly string[] {
+  return parseCollectConfig(value, { checks: accepts === undefined ? [] : checksOfAgent(accepts) }).warnings;
+}
+
+/** Those of the agent itself. It alone can judge an entry with a variable whose value its status does not show. */
+function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCheck[] {
+  const all = Object.entries(variables);
+  const hidden = new Set(all.flatMap(([name, value]) => (value === null ? [name] : [])));
+  const isShown = (text: string) => !variablesIn(text).some((name) => hidden.has(name.toLowerCase()));
+  const known = new Map(all.map(([name, value]) => [name, value ?? ""]));
+  return listChecks({ ...rules, variables: known }).map(
+    (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : {}),
+  );
+}
+
+/** Throws CommandFailed when the config has a field that the agent it is for does not know. */
+export function checkKnownFields(
+  value: Uint8Array,
+  agent: { readonly ip: string; readonly version: string; readonly knownFields: readonly string[] },
+): void {
+  for (const [index, entry] of readEntries(value).entries()) {
+    if (typeof entry !== "object" || entry === null) continue;
+    const unknown = Object.keys(entry).find((field) => !agent.knownFields.includes(field));
+    if (unknown === undefined) continue;
+    throw new CommandFailed(
+      `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not know` +
+        (unknown === messageSourceOf(entry)
+          ? ": update the agent first"
+          : nearestHint(unknown, agent.knownFields)),
+    );
+  }
+}

@@ -1,0 +1,39 @@
+/** Entries as JSON or YAML has them, before anybody has checked them. */
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { schemaOfEntry } from "../../../conf/parse-entry.ts";
+import { readBoolean } from "../../../conf/spelled-value.ts";
+import { isSection } from "../../../conf/written-entry.ts";
+
+/** The result of reading a list or the names of groups, or why they cannot be used, as a clause. */
+export function orProblem<Value>(
+  read: () => Value,
+): { readonly value: Value } | { readonly problem: string } {
+  try {
+    return { value: read() };
+  } catch (error) {
+    if (errorCode(error) !== "EBADCONFIG") throw error;
+    return { problem: errorMessage(error).replace(/^Cannot use [^:]*: /, "") };
+  }
+}
+
+/** An entry of a YAML file with the types that its fields want: `topic: 2024` is text, and `off: yes` is true. */
+export function entryAsMeant(written: unknown): unknown {
+  if (!isSection(written)) return written;
+  const issues = schemaOfEntry(written).safeParse(written).error?.issues ?? [];
+  const entry = issues.reduce<unknown>(
+    (mended, issue) =>
+      issue.code === "invalid_type" ? withTypeAt(mended, issue.path, issue.expected) : mended,
+    written,
+  );
+  return withTypeAt(entry, ["off"], "boolean");
+}
+
+function withTypeAt(value: unknown, [step, ...rest]: readonly PropertyKey[], type: string): unknown {
+  if (step === undefined) {
+    if (type === "boolean" && typeof value === "string") return readBoolean(value) ?? value;
+    return type === "string" && ["number", "boolean"].includes(typeof value) ? String(value) : value;
+  }
+  if (Array.isArray(value)) return value.with(Number(step), withTypeAt(value[Number(step)], rest, type));
+  if (!isSection(value) || !Object.hasOwn(value, step)) return value;
+  return { ...value, [step]: withTypeAt(value[String(step)], rest, type) };
+}

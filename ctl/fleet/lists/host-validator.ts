@@ -1,0 +1,256 @@
+/** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
+
+import type { StatusAccepts } from "../../../conf/agent-status.ts";
+import { shownValue } from "../../../conf/field-issues.ts";
+import { fillSource } from "../../../conf/fill-source.ts";
+import type { HostLists } from "../../../conf/fleet/host-lists.ts";
+import {
+  type Conflict,
+  idleOffEntries,
+  type MergedList,
+  mergeLists,
+  type PlacedEntry,
+} from "../../../conf/fleet/merge-lists.ts";
+import { ENTRIES_MAX, readEntries } from "../../../conf/parse-collect-config.ts";
+import { parseEntry } from "../../../conf/parse-entry.ts";
+import { withWordEdges } from "../../../conf/stored-patterns.ts";
+import { TakenPorts } from "../../../conf/taken-ports.ts";
+import { fillIn, type Variables, variablesIn } from "../../../conf/variables-in-text.ts";
+import { decidingTexts, isSection, messageSourceOf } from "../../../conf/written-entry.ts";
+import type { FleetHost } from "../hosts.ts";
+import { checkConfig } from "./check-config.ts";
+import { orProblem } from "./entries.ts";
+import { withStandIns } from "./placeholders.ts";
+
+export interface Verdict {
+  /** Why it would refuse its lists, but for what it refuses today too. Sentences that name the list and the entry. */
+  readonly refusals: readonly string[];
+  /** What it refuses today, and would go on refusing. */
+  readonly oldRefusals: readonly string[];
+  /** Those that it does not have today. */
+  readonly conflicts: readonly Conflict[];
+  /** Paths of its own entries that would newly be off, and turn nothing off. */
+  readonly idleOff: readonly string[];
+  /** Paths of the entries that ship exactly once today, and would ship at least once. */
+  readonly noLongerOnce: readonly string[];
+  /** The entries that it would run, and does not run in this form today. */
+  readonly fresh: readonly PlacedEntry[];
+  readonly entriesBefore: number;
+  readonly entriesAfter: number;
+}
+
+/** A list in the store. */
+interface ReadList {
+  readonly entries: readonly unknown[];
+  readonly problem: string | undefined;
+  /** The variables whose values decide whether an agent takes it. */
+  readonly variables: readonly string[];
+}
+
+/** What an agent holds lists against. */
+interface Rules {
+  /** The same for agents whose rules differ in the values of their variables at most. */
+  readonly kind: number;
+  readonly status: FleetHost["status"];
+  readonly variables: Variables;
+  /** Values that many hosts share, and the entries that are taken with them, by their ids. */
+  readonly alike: { readonly accepts: StatusAccepts; readonly taken: Map<number, boolean> } | undefined;
+}
+
+export class HostJudge {
+  readonly #lists = new Map<Uint8Array, ReadList>();
+  readonly #kinds = new Map<string, number>();
+  readonly #verdicts = new Map<string, Verdict>();
+  readonly #entries = new Map<unknown, { readonly id: number; readonly variables: readonly string[] }>();
+  readonly #ids = new Map<string, number>();
+  readonly #reasons = new Map<string, string | undefined>();
+  readonly #taken = new Map<string, Map<number, boolean>>();
+
+  /** Of a host that is away, only the lists themselves are judged. */
+  verdictOf({ status }: FleetHost, lists: Record<"before" | "after", HostLists>): Verdict {
+    const { before, after } = lists;
+    const rules = this.#rulesOf(status);
+    const used = [...before.lists, ...after.lists].flatMap(({ value }) => this.#read(value).variables);
+    const inputs = `${before.digest} ${after.digest} ${inputsOf(rules, used)}`;
+    return remembered(this.#verdicts, inputs, () => this.#judge(lists, rules));
+  }
+
+  #judge(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
+    const before = this.#merge(lists.before, rules);
+    const after = this.#merge(lists.after, rules);
+    // An entry may move from one list to another. The reason stays the same then.
+    const today = new Set(this.#problems(lists.before, before, rules).map(({ reason }) => reason));
+    const problems = this.#problems(lists.after, after, rules);
+    const sentences = (isOld: boolean) =>
+      problems
+        .filter(({ reason }) => today.has(reason) === isOld)
+        .map(({ group, reason }) => `${group === undefined ? "own list" : `group ${group}`}, ${reason}`);
+    const running = new Set(before.entries.map(({ written }) => this.#entry(written).id));
+    const known = new Set(before.conflicts.map(conflictName));
+    const idle = new Set(idleOff(before));
+    return {
+      refusals: sentences(false),
+      oldRefusals: sentences(true),
+      conflicts: after.conflicts.filter((conflict) => !known.has(conflictName(conflict))),
+      idleOff: idleOff(after).filter((path) => !idle.has(path)),
+      noLongerOnce: noLongerOnce({ before, after }),
+      fresh: after.entries.filter(({ written }) => !running.has(this.#entry(written).id)),
+      entriesBefore: before.entries.length,
+      entriesAfter: after.entries.length,
+    };
+  }
+
+  #merge({ lists }: HostLists, { variables }: Rules): MergedList {
+    const written = lists.map(({ group, value }) => ({ group, entries: this.#read(value).entries }));
+    return mergeLists(written, variables);
+  }
+
+  #problems({ lists, refusal }: HostLists, merged: MergedList, rules: Rules) {
+    const found: { readonly group: string | undefined; readonly reason: string }[] = [];
+    const note = (group: string | undefined, reason: string | undefined) => {
+      if (reason !== undefined) found.push({ group, reason });
+    };
+    note(undefined, refusal);
+    for (const { group, value } of lists) note(group, this.#read(value).problem);
+    if (merged.entries.length > ENTRIES_MAX)
+      note(undefined, `with those of its groups there are more than ${ENTRIES_MAX} entries`);
+    const noteOf = (entry: PlacedEntry, reason: string | undefined) =>
+      note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
+    const [paths, ports] = [new Set<string>(), new TakenPorts()];
+    for (const entry of [...merged.off, ...merged.entries]) {
+      const path = fillIn(entry.path ?? "", rules.variables);
+      const reason = this.#reasonOf(entry, rules) ?? (paths.has(path) ? PATH_TWICE : undefined);
+      noteOf(entry, reason ?? portRefusal(entry, { ports, variables: rules.variables }));
+      if (!entry.isOff || entry.group === undefined) paths.add(path);
+    }
+    for (const { entry } of merged.hidden) noteOf(entry, unknownSource(entry.written, rules.status));
+    return found;
+  }
+
+  #reasonOf({ written, isOff }: PlacedEntry, rules: Rules): string | undefined {
+    const { status, alike } = rules;
+    if (isOff) return unknownField({ off: true }, status) ?? unknownSource(written, status);
+    const { id, variables } = this.#entry(written);
+    const reasonWith = (accepts?: StatusAccepts) =>
+      unknownField(written, status) ?? refusalOf(written, accepts);
+    if (
+      alike &&
+      variables.length > 0 &&
+      remembered(alike.taken, id, () => reasonWith(alike.accepts) === undefined)
+    )
+      return undefined;
+    return remembered(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () =>
+      reasonWith(status?.accepts),
+    );
+  }
+
+  #entry(written: unknown) {
+    return remembered(this.#entries, written, () => ({
+      id: remembered(this.#ids, JSON.stringify(written), () => this.#ids.size),
+      variables: decidingVariables(written),
+    }));
+  }
+
+  #read(value: Uint8Array): ReadList {
+    return remembered(this.#lists, value, () => {
+      const read = orProblem(() => readEntries(value));
+      if ("problem" in read) return { entries: [], problem: read.problem, variables: [] };
+      const variables = [...new Set(read.value.flatMap(decidingVariables))];
+      return { entries: read.value, problem: undefined, variables };
+    });
+  }
+
+  #rulesOf(status: FleetHost["status"]): Rules {
+    const { accepts, knownFields, version } = status ?? {};
+    const all = Object.entries(accepts?.variables ?? {});
+    const inputs = JSON.stringify([
+      version,
+      knownFields,
+      accepts?.allow,
+      accepts?.sink,
+      accepts?.positionsTopic,
+      all.map(([name]) => name),
+    ]);
+    const kind = remembered(this.#kinds, inputs, () => this.#kinds.size);
+    const shared = accepts && withStandIns(accepts);
+    return {
+      kind,
+      status,
+      alike: shared && {
+        accepts: shared,
+        taken: remembered(this.#taken, JSON.stringify([kind, shared.variables]), () => new Map()),
+      },
+      variables: new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]]))),
+    };
+  }
+}
+
+const PATH_TWICE = "another entry of the list has the same path";
+
+/** Each host has its own `hostname` and `ip`. They tell hosts apart only for lists that use them. */
+function inputsOf({ kind, variables }: Rules, used: readonly string[]): string {
+  return used.length === 0
+    ? String(kind)
+    : JSON.stringify([kind, ...used.map((name) => variables.get(name))]);
+}
+
+function decidingVariables(written: unknown): readonly string[] {
+  return decidingTexts(written).flatMap((text) => variablesIn(text.toLowerCase()));
+}
+
+/** An agent that does not know the source of an entry finds no path in it. So it neither hides the entry, nor turns it off. */
+function unknownSource(written: unknown, status: FleetHost["status"]): string | undefined {
+  const source = messageSourceOf(written);
+  return source && unknownField({ [source]: true }, status);
+}
+
+/** A clause if an earlier entry has its port. An address with a variable whose value is not shown is left to the agent. */
+function portRefusal(
+  placed: PlacedEntry,
+  { ports, variables }: { readonly ports: TakenPorts; readonly variables: Variables },
+): string | undefined {
+  if (placed.isOff || messageSourceOf(placed.written) !== "syslog") return undefined;
+  const parsed = parseEntry(placed.written);
+  if (parsed.kind === "invalid" || parsed.value.syslog === undefined) return undefined;
+  const filled = fillSource(parsed.value, variables);
+  const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
+  return "entry" in filled ? ports.take(filled.entry, name) : undefined;
+}
+
+function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {
+  if (status === undefined || !isSection(written)) return undefined;
+  const field = Object.keys(written).find((name) => !status.knownFields.includes(name));
+  return field && `an agent of version ${status.version} does not know the field "${field}"`;
+}
+
+/** As a clause without the entry's number, which changes when another entry comes or goes. */
+function refusalOf(written: unknown, accepts: StatusAccepts | undefined): string | undefined {
+  const list = Buffer.from(JSON.stringify([withWordEdges(written).entry]));
+  const checked = orProblem(() => checkConfig(list, accepts));
+  return "problem" in checked
+    ? checked.problem.replace(/(^|; )entry 1(?: \(".*?["…]\))?: /g, "$1")
+    : undefined;
+}
+
+function conflictName({ path, groups }: Conflict): string {
+  return JSON.stringify([path, ...groups.toSorted()]);
+}
+
+function idleOff(merged: MergedList): readonly string[] {
+  return idleOffEntries(merged).flatMap(({ path }) => path ?? []);
+}
+
+function noLongerOnce({ before, after }: Record<"before" | "after", MergedList>): readonly string[] {
+  const isOnce = ({ written }: PlacedEntry) => isSection(written) && written.delivery === "exactly-once";
+  const once = new Set(before.entries.filter(isOnce).map(({ path }) => path));
+  return after.entries
+    .filter((entry) => once.has(entry.path) && !isOnce(entry))
+    .flatMap(({ path }) => path ?? []);
+}
+
+function remembered<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {
+  if (known.has(key)) return known.get(key) as Value;
+  const value = compute();
+  known.set(key, value);
+  return value;
+}

@@ -1,0 +1,158 @@
+/** What a `fleet.yaml` says. docs/fleet-file.md describes it. */
+import { z } from "zod";
+import { printable } from "../../../base/printable.ts";
+import { decodeText } from "../../../conf/decode-text.ts";
+import { type FieldIssue, fieldName, parseFields, shownValue } from "../../../conf/field-issues.ts";
+import { groupNameField } from "../../../conf/fleet/group-names.ts";
+import { ALL } from "../../../conf/fleet/keys.ts";
+import { isSection } from "../../../conf/written-entry.ts";
+import { readYaml, type YamlText } from "../../../conf/yaml-text.ts";
+import { CommandFailed } from "../../errors.ts";
+
+export const FILE_BYTES_MAX = 16 * 1024 * 1024;
+/** With those that aliases repeat. */
+const VALUES_MAX = 5_000_000;
+/** Mistakes that one message names; the rest is counted. */
+const SHOWN_ISSUES_MAX = 10;
+/** Templates end each document with `---`. */
+const EMPTY_LAST_DOCUMENT = /\n---\s*$/;
+
+/** What an agent takes as its `ip`. */
+export const identityField = z
+  .string()
+  .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "an address, or a name of a-z A-Z 0-9 . _ : -");
+
+/** YAML makes a number of `10`, and a boolean of `true`. Other spellings have stayed text. */
+function namesField(name: z.ZodString) {
+  const asText = (value: unknown) => (["number", "boolean"].includes(typeof value) ? String(value) : value);
+  return z.array(z.preprocess(asText, name));
+}
+
+const groupSchema = z.strictObject({
+  members: namesField(identityField).optional(),
+  collect: z.array(z.unknown()).optional(),
+});
+
+const hostSchema = z.strictObject({
+  groups: namesField(groupNameField).optional(),
+  collect: z.array(z.unknown()).optional(),
+});
+
+const fileSchema = z.strictObject({
+  revision: z.int().min(0).optional(),
+  groups: z.record(z.string(), groupSchema).default({}),
+  hosts: z.record(z.string(), hostSchema).default({}),
+});
+
+/** Nobody has checked the entries of `collect` yet. */
+export type FileGroup = Readonly<z.output<typeof groupSchema>>;
+export type FileHost = Readonly<z.output<typeof hostSchema>>;
+
+export interface FleetFile {
+  /** The file has seen the store up to here. */
+  readonly revision: number | undefined;
+  /** In the order of the file. */
+  readonly groups: ReadonlyMap<string, FileGroup>;
+  readonly hosts: ReadonlyMap<string, FileHost>;
+  /** `fleet.yaml, line 3, column 5`. It searches the file, so it is for what is shown. */
+  placeOf(path: readonly PropertyKey[]): string;
+}
+
+/** Throws CommandFailed, whose message names each mistake by line and field. */
+export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
+  const decoded = decodeText(bytes);
+  if ("problem" in decoded) throw badFile(name, [decoded.problem]);
+  const yaml = readYaml(decoded.text.replace(EMPTY_LAST_DOCUMENT, "\n"), {
+    keepsSpelling: true,
+    valuesMax: VALUES_MAX,
+  });
+  if ("problem" in yaml) throw badFile(name, [mergeMark(decoded.text) ?? yaml.problem]);
+  const value = yaml.value ?? {};
+  if (!isSection(value))
+    throw badFile(name, [`it holds ${shownValue(value)}, expected the fields "groups:" and "hosts:"`]);
+  const written = asMeant(value);
+  const parsed = parseFields(fileSchema, written);
+  if (parsed.kind === "invalid") throw badFields(name, yaml, parsed.issues);
+  const groups = new Map(inOrder(parsed.value.groups, yaml.namesAt(["groups"])));
+  const hosts = new Map(Object.entries(parsed.value.hosts));
+  const issues = [...nameIssues(written), ...memberIssues({ groups, hosts })];
+  if (issues.length > 0) throw badFields(name, yaml, issues);
+  // A pipe that has failed gives an empty file. The export of an empty fleet says `groups: {}`.
+  if (groups.size + hosts.size === 0 && !isSection(value.groups))
+    throw badFile(name, ["it names no group and no host: it may be empty, or cut short"]);
+  const placeOf = (path: readonly PropertyKey[]) => [name, yaml.placeOf(path) ?? []].flat().join(", ");
+  return { revision: parsed.value.revision, groups, hosts, placeOf };
+}
+
+export function badFile(name: string, problems: readonly string[]): CommandFailed {
+  const lead = problems.length === 1 ? " " : "\n  ";
+  return new CommandFailed(`Cannot use ${name}:${problems.map((one) => lead + printable(one)).join("")}`);
+}
+
+function mergeMark(text: string): string | undefined {
+  const index = text.split("\n").findIndex((line) => line.startsWith("<<<<<<< "));
+  return index === -1
+    ? undefined
+    : `line ${index + 1}: a conflict of a merge begins here (<<<<<<<): settle it first`;
+}
+
+/** A field `x-…` is a place for anchors. A heading with nothing below it is null in YAML. An alias of a list stands for its items. */
+function asMeant(file: Record<string, unknown>): Record<string, unknown> {
+  const flat = (list: unknown) => (Array.isArray(list) ? list.flat() : list);
+  const fields = Object.entries(file)
+    .filter(([name]) => !name.startsWith("x-"))
+    .map(([name, value]) => {
+      if (name !== "groups" && name !== "hosts") return [name, value];
+      return [name, mapSection(value, (part) => mapSection(part, flat))];
+    });
+  return Object.fromEntries(fields);
+}
+
+function mapSection(section: unknown, change: (value: unknown) => unknown): unknown {
+  if (!isSection(section)) return section ?? {};
+  return Object.fromEntries(Object.entries(section).map(([name, value]) => [name, change(value)]));
+}
+
+function inOrder<Value>(section: Record<string, Value>, names: readonly string[]): [string, Value][] {
+  const places = new Map(names.map((name, place) => [name, place]));
+  const placeOf = (name: string) => places.get(name) ?? names.length;
+  return Object.entries(section).sort(([a], [b]) => placeOf(a) - placeOf(b));
+}
+
+function nameIssues(written: Record<string, unknown>): readonly FieldIssue[] {
+  return Object.entries({ groups: groupNameField, hosts: identityField }).flatMap(([section, field]) =>
+    Object.keys(written[section] ?? {}).flatMap((name) => {
+      const expected = field.safeParse(name).error?.issues[0]?.message;
+      if (expected === undefined) return [];
+      const sentence = `a name under "${section}" is ${shownValue(name)}, expected ${expected}`;
+      return [{ path: [section, name], sentence }];
+    }),
+  );
+}
+
+/** A host that names a group, and is not among its members, has been taken out at one place or added at one. */
+function memberIssues({ groups, hosts }: Pick<FleetFile, "groups" | "hosts">): readonly FieldIssue[] {
+  const issues: FieldIssue[] = [];
+  if ((groups.get(ALL)?.members ?? []).length > 0) {
+    const sentence = `every host is a member of "${ALL}": take its field "members" out`;
+    issues.push({ path: ["groups", ALL, "members"], sentence });
+  }
+  const membersOf = new Map([...groups].map(([name, { members }]) => [name, members && new Set(members)]));
+  for (const [ip, host] of hosts) {
+    for (const [index, name] of (host.groups ?? []).entries()) {
+      if (name === ALL || membersOf.get(name)?.has(ip) !== false) continue;
+      const path = ["hosts", ip, "groups", index];
+      const sentence = `field "${fieldName(path)}" is "${name}", whose members do not have ${ip}: add it there, or take the group out here`;
+      issues.push({ path, sentence });
+    }
+  }
+  return issues;
+}
+
+function badFields(name: string, yaml: YamlText, issues: readonly FieldIssue[]): CommandFailed {
+  const shown = issues
+    .slice(0, SHOWN_ISSUES_MAX)
+    .map(({ path, sentence }) => `${yaml.placeOf(path) ?? "the file"}: ${sentence}`);
+  const more = issues.length - shown.length;
+  return badFile(name, more > 0 ? [...shown, `and ${more} more mistakes`] : shown);
+}

@@ -1,0 +1,80 @@
+/** What a person has to know of the hosts, in sentences. Hosts of which the same is true share one. */
+
+import { counted } from "../../../base/counted.ts";
+import { shownValue } from "../../../conf/field-issues.ts";
+import { reservedIdentity } from "../../../conf/fleet/keys.ts";
+import { namedHosts } from "../../format/text.ts";
+import type { Findings } from "./check-changes.ts";
+import type { AffectedHost, Effects } from "./effects.ts";
+
+/** Sentences of one kind. With variables in a path, each host may have a reason of its own. */
+const SENTENCES_MAX = 20;
+/** `--prune` may leave so many hosts without entries, however small the fleet is. Beyond that it may empty half of it. */
+export const PRUNED_HOSTS_FREE = 10;
+
+export function hostFindings({ affected, total, unknown, unreadable, hostsWithLists }: Effects): Findings {
+  // The mistake in a list is told once, with its line.
+  const judged = affected.filter(({ hasBadKey }) => !hasBadKey);
+  const emptied = judged.filter(({ verdict }) => verdict.entriesBefore > 0 && verdict.entriesAfter === 0);
+  const wiped = emptied.filter(({ isPruned }) => isPruned);
+  const isWipe = wiped.length > Math.max(PRUNED_HOSTS_FREE, hostsWithLists / 2);
+  return {
+    refusals: [
+      ...unknown.flatMap((ip) => reservedIdentity(ip) ?? []),
+      ...shared(judged, ({ refusals }) => refusals.map((reason) => `would refuse: ${reason}`)),
+      ...about(isWipe ? wiped.map(({ ip }) => ip) : [], WIPE),
+    ],
+    warnings: [
+      ...about(unknown, "of the file: no agent has been heard of there. Look for a typo"),
+      ...about(
+        unreadable.map(({ ip }) => ip),
+        `cannot be checked, because the status is invalid (${unreadable[0]?.ip}: ${unreadable[0]?.unreadable})`,
+      ),
+      ...about(total.tooOld, "will not follow groups until the agent is updated, or its login may read them"),
+      ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left without any entry"),
+      ...shared(judged, ({ oldRefusals }) =>
+        oldRefusals.map((reason) => `cannot take any change until this is mended: ${reason}`),
+      ),
+      ...shared(judged, ({ conflicts }) =>
+        conflicts.map(
+          ({ path, groups: [first, second] }) =>
+            `would have a conflict: the groups ${first} and ${second} disagree on ${shownValue(path)}, and ${first} counts`,
+        ),
+      ),
+      ...shared(judged, ({ noLongerOnce }) =>
+        noLongerOnce.map(
+          (path) =>
+            `would no longer ship ${shownValue(path)} exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"`,
+        ),
+      ),
+      ...shared(judged, ({ idleOff }) =>
+        idleOff.map((path) => `would turn ${shownValue(path)} off, but no group there has just this path`),
+      ),
+    ],
+  };
+}
+
+const WIPE =
+  "would be left without any entry by --prune, which is most of the fleet. The file may be cut short. " +
+  'If that is meant, first empty the lists by name, with "collect: []"';
+
+function about(ips: readonly string[], predicate: string): readonly string[] {
+  return ips.length === 0 ? [] : [`${namedHosts(ips)} ${predicate}`];
+}
+
+function shared(
+  hosts: readonly AffectedHost[],
+  predicatesOf: (verdict: AffectedHost["verdict"]) => readonly string[],
+): readonly string[] {
+  const ips = new Map<string, string[]>();
+  for (const [verdict, same] of Map.groupBy(hosts, (host) => host.verdict)) {
+    for (const predicate of new Set(predicatesOf(verdict))) {
+      const all = ips.get(predicate) ?? [];
+      for (const { ip } of same) all.push(ip);
+      ips.set(predicate, all);
+    }
+  }
+  const shown = [...ips].slice(0, SENTENCES_MAX).flatMap(([predicate, all]) => about(all, predicate));
+  const more = ips.size - shown.length;
+  return more > 0 ? [...shown, `and ${counted(more, "more finding")} of this kind`] : shown;
+}

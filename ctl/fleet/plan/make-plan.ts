@@ -1,0 +1,92 @@
+import { counted } from "../../../base/counted.ts";
+import { someOf } from "../../../base/some-of.ts";
+import { ALL, groupListKey } from "../../../conf/fleet/keys.ts";
+import type { FleetKeys } from "../fleet-keys.ts";
+import { namesOf, otherSpellings } from "../known-names.ts";
+import { type Change, type Comparison, changesOf, type Unnamed, unnamedIn } from "./changes.ts";
+import { checkChanges } from "./check-changes.ts";
+import { type AffectedHost, effectsOf, noReach, type Reach } from "./effects.ts";
+import type { FleetFile } from "./fleet-file.ts";
+import { hostFindings } from "./host-findings.ts";
+import { storedSettings } from "./stored-settings.ts";
+
+export interface PlannedChange extends Change {
+  readonly reach: Reach;
+}
+
+/** What a file would do to a fleet. */
+export interface Plan {
+  /** What the file was held against. */
+  readonly fleet: FleetKeys;
+  readonly changes: readonly PlannedChange[];
+  /** The file's own `revision:`, which export writes. */
+  readonly seenRevision: number | undefined;
+  /** Sentences. With one of them, nothing may be written. */
+  readonly refusals: readonly string[];
+  readonly warnings: readonly string[];
+  /** Of all changes together. */
+  readonly reach: Reach;
+  /** The hosts whose lists would change. */
+  readonly affected: readonly AffectedHost[];
+  /** Hosts that the file names, and that have no key in the store. */
+  readonly unknownHosts: readonly string[];
+  /** What stays, because the file does not name it. */
+  readonly unnamed: Unnamed;
+}
+
+export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonly prune: boolean }): Plan {
+  const { settings, rolloutNote } = storedSettings(fleet);
+  const comparison = { file, fleet, settings, prune };
+  const changes = changesOf(comparison);
+  const { badKeys, ...ofChanges } = checkChanges(changes, comparison);
+  const effects = effectsOf(changes, { ...comparison, badKeys });
+  const ofHosts = hostFindings(effects);
+  const isAhead = (file.revision ?? 0) > fleet.revision;
+  const ahead = `the file has "revision: ${file.revision}", and the store is only at ${fleet.revision}, so it does not count. Is it the export of another store?`;
+  const isEmpty = file.groups.size + file.hosts.size === 0;
+  return {
+    fleet,
+    changes: changes.map((change) => ({ ...change, reach: effects.reach.get(change.key) ?? noReach() })),
+    seenRevision: file.revision,
+    refusals: [...(isEmpty && changes.length > 0 ? [EMPTY] : []), ...ofChanges.refusals, ...ofHosts.refusals],
+    warnings: [
+      rolloutNote ?? [],
+      isAhead ? ahead : [],
+      ofChanges.warnings,
+      groupsOfNoList(comparison),
+      misspelled(effects.unknown, fleet),
+      ofHosts.warnings,
+    ].flat(),
+    reach: effects.total,
+    affected: effects.affected,
+    unknownHosts: effects.unknown,
+    unnamed: prune ? { groups: [], hostLists: [] } : unnamedIn(comparison),
+  };
+}
+
+const EMPTY =
+  "the file names no group and no host, so --prune would delete all. Is it the export of another store?";
+
+/** An identity is text: the same address in another spelling is another host. */
+function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly string[] {
+  if (unknown.length === 0) return [];
+  const spelled = otherSpellings(namesOf(fleet).hosts);
+  const pairs = unknown.flatMap((ip) => {
+    const known = spelled(ip);
+    return known === undefined ? [] : `${known} for ${ip}`;
+  });
+  return pairs.length === 0 ? [] : [`a host counts only as its agent spells it: write ${someOf(pairs)}`];
+}
+
+function groupsOfNoList(comparison: Comparison): readonly string[] {
+  const unknown = namedWithoutList(comparison);
+  if (unknown.length === 0) return [];
+  return [`hosts of the file name ${counted(unknown.length, "group")} without a list: ${someOf(unknown)}`];
+}
+
+/** Among the groups of a host, a typo makes a group. */
+export function namedWithoutList({ file, fleet, settings, prune }: Comparison): readonly string[] {
+  const named = new Set([...file.hosts.values()].flatMap(({ groups = [] }) => groups));
+  const stays = (name: string) => !prune && settings.has(groupListKey(fleet.prefix, name));
+  return [...named].filter((name) => name !== ALL && !file.groups.has(name) && !stays(name));
+}

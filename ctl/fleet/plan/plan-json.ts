@@ -1,0 +1,41 @@
+import type { Reach } from "./effects.ts";
+import type { Plan, PlannedChange } from "./make-plan.ts";
+import { actionOf } from "./plan-text.ts";
+import type { Answers } from "./query-hosts.ts";
+
+/** A plan for programs. docs/fleet-file.md lists the fields. */
+export function planJson(plan: Plan, answers?: Answers): object {
+  const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
+  return {
+    revision: fleet.revision,
+    changes: changes.map(changeJson),
+    hosts: reach,
+    refusing: plan.affected.flatMap(({ ip, verdict, hasBadKey }) =>
+      hasBadKey || verdict.refusals.length === 0 ? [] : { ip, reasons: verdict.refusals },
+    ),
+    unknownHosts: plan.unknownHosts,
+    unnamed,
+    warnings,
+    refusals,
+    matches: answers && {
+      entries: answers.subjects.map(({ group, entry, hosts, answers }) => ({
+        group,
+        ...entry,
+        hosts,
+        answers,
+      })),
+      silent: answers.silent,
+      failure: answers.failure,
+    },
+  };
+}
+
+function changeJson(change: PlannedChange): object {
+  const { key, setting, diff, unreadable, reach } = change;
+  return { key, action: actionOf(change), ...setting, ...diff, unreadable, hosts: counts(reach) };
+}
+
+/** Names for each key would be hosts times groups. */
+function counts({ alive, away, tooOld }: Reach): Record<keyof Reach, number> {
+  return { alive: alive.length, away: away.length, tooOld: tooOld.length };
+}

@@ -1,0 +1,113 @@
+import { counted } from "../../../base/counted.ts";
+import { printable } from "../../../base/printable.ts";
+import { someOf } from "../../../base/some-of.ts";
+import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
+import type { Change, GroupsDiff } from "./changes.ts";
+import { nameOf } from "./check-changes.ts";
+import type { Reach } from "./effects.ts";
+import type { Plan, PlannedChange } from "./make-plan.ts";
+
+const SIGNS = { add: "+", change: "~", remove: "-" } as const;
+
+/** What a person reads of a plan, with its warnings and refusals. `more`: lines that follow the changes. */
+export function planText(plan: Plan, more: readonly string[] = []): string {
+  const paragraphs = [
+    ...changeParagraphs(plan.changes),
+    more,
+    plan.warnings.map((warning) => `Warning: ${warning}`),
+    plan.refusals.map((refusal) => `Refused: ${refusal}`),
+    [...awayLines(plan), ...unnamedLines(plan), summary(plan)],
+  ];
+  return paragraphs
+    .filter((lines) => lines.length > 0)
+    .map((lines) => lines.map((line) => `${printable(line)}\n`).join(""))
+    .join("\n");
+}
+
+export function actionOf({ before, after }: PlannedChange): EntryDiff["action"] {
+  if (after === undefined) return "remove";
+  return before === undefined ? "add" : "change";
+}
+
+/** Hosts at which the same happens share a paragraph: a thousand that join a group are three lines. */
+function changeParagraphs(changes: readonly PlannedChange[]): readonly (readonly string[])[] {
+  const described = changes.map((change) => ({ change, lines: diffLines(change) }));
+  const alike = Map.groupBy(described, ({ change, lines }) =>
+    change.setting.kind === "group list"
+      ? change.key
+      : JSON.stringify([change.setting.kind, actionOf(change), lines]),
+  );
+  return [...alike.values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const same = [first, ...others].map(({ change }) => change);
+    return [[heading(first.change, same), ...first.lines.map((line) => `    ${line}`)]];
+  });
+}
+
+function heading(first: PlannedChange, same: readonly PlannedChange[]): string {
+  const subject = { "group list": "group", "host list": "own list of", "host groups": "groups of" };
+  const all = (state: keyof Reach) => same.flatMap(({ reach }) => reach[state]);
+  const reach = reachText({ alive: all("alive"), away: all("away"), tooOld: all("tooOld") });
+  const keys = same.length === 1 ? first.key : `${same.length} keys`;
+  return `${SIGNS[actionOf(first)]} ${subject[first.setting.kind]} ${someOf(same.map(nameOf))} (${keys}), on ${reach}`;
+}
+
+export function diffLines({ diff, unreadable }: Pick<Change, "diff" | "unreadable">): readonly string[] {
+  const lost = unreadable === undefined ? [] : [`- a value that cannot be read: ${unreadable}`];
+  if ("groupsAfter" in diff) return [...lost, ...groupLines(diff)];
+  const order = diff.isReordered ? ["~ the order of the entries"] : [];
+  const lines = [...lost, ...diff.entries.flatMap(entryLines), ...order];
+  return lines.length === 0 ? ["an empty list"] : lines;
+}
+
+function groupLines({ groupsBefore, groupsAfter }: GroupsDiff): readonly string[] {
+  const joined = groupsAfter.filter((name) => !groupsBefore.includes(name));
+  const left = groupsBefore.filter((name) => !groupsAfter.includes(name));
+  const usual = [...groupsBefore.filter((name) => !left.includes(name)), ...joined];
+  const isUsual = usual.every((name, index) => groupsAfter[index] === name);
+  return [
+    ...joined.map((name) => `+ ${name}`),
+    ...left.map((name) => `- ${name}`),
+    ...(isUsual ? [] : [`~ order: ${groupsBefore.join(", ")} → ${groupsAfter.join(", ")}`]),
+  ];
+}
+
+function entryLines({ action, path, fields }: EntryDiff): readonly string[] {
+  return [`${SIGNS[action]} ${path}`, ...fields.map((field) => `    ${fieldLine(field)}`)];
+}
+
+function fieldLine({ field, before, after }: FieldDiff): string {
+  if (before === undefined) return `+ ${field}: ${JSON.stringify(after)}`;
+  if (after === undefined) return `- ${field}: ${JSON.stringify(before)}`;
+  return `~ ${field}: ${JSON.stringify(before)} → ${JSON.stringify(after)}`;
+}
+
+/** `5 hosts: 3 alive, 2 away` */
+function reachText({ alive, away, tooOld }: Reach): string {
+  const states = Object.entries({ alive, away, "too old for groups": tooOld })
+    .filter(([, ips]) => ips.length > 0)
+    .map(([state, ips]) => `${ips.length} ${state}`);
+  const count = alive.length + away.length + tooOld.length;
+  return count === 0 ? "no host" : `${counted(count, "host")}: ${states.join(", ")}`;
+}
+
+/** A typo among the members that was applied once is a host that stays away. */
+function awayLines({ reach: { away } }: Plan): readonly string[] {
+  return away.length === 0 ? [] : [`Away, so their own rules are not checked: ${someOf(away)}.`];
+}
+
+function unnamedLines({ unnamed: { groups, hostLists } }: Plan): readonly string[] {
+  const parts = [
+    groups.length === 0 ? [] : `${counted(groups.length, "group")} (${someOf(groups)})`,
+    hostLists.length === 0 ? [] : `${counted(hostLists.length, "own list")} (${someOf(hostLists)})`,
+  ].flat();
+  return parts.length === 0 ? [] : [`Not in the file, and kept without --prune: ${parts.join(", ")}.`];
+}
+
+function summary({ changes, reach, refusals }: Plan): string {
+  const refused = refusals.length > 0 ? " It would be refused." : "";
+  if (changes.length === 0) return `Plan: no changes.${refused}`;
+  const count = (action: string) => changes.filter((change) => actionOf(change) === action).length;
+  const keys = `${counted(count("add"), "key")} to add, ${count("change")} to change, ${count("remove")} to delete`;
+  return `Plan: ${keys}, on ${reachText(reach)}.${refused}`;
+}

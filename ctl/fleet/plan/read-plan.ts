@@ -1,0 +1,46 @@
+import { createReadStream } from "node:fs";
+import { fileProblem } from "../../../conf/file-problem.ts";
+import { type Io, inputOf } from "../../cli/io.ts";
+import { type FleetStore, readFleetKeys } from "../fleet-keys.ts";
+import { badFile, FILE_BYTES_MAX, parseFleetFile } from "./fleet-file.ts";
+import { makePlan, type Plan } from "./make-plan.ts";
+
+export type { Plan } from "./make-plan.ts";
+
+export interface PlanSource extends FleetStore {
+  /** A path, or "-" for standard input. */
+  readonly file: string;
+  readonly io: Pick<Io, "input">;
+  /** Delete what the file does not name. */
+  readonly prune?: boolean;
+}
+
+/** Only reads. Throws CommandFailed for a file that cannot be read, before the store is asked. */
+export async function readPlan(source: PlanSource): Promise<Plan> {
+  const name = source.file === "-" ? "standard input" : source.file;
+  const file = parseFleetFile(name, await readBytes(name, source));
+  return makePlan(file, await readFleetKeys(source), { prune: source.prune ?? false });
+}
+
+/** A pipe has no size to ask for, and may have no end. */
+async function readBytes(name: string, { file, io, signal }: PlanSource): Promise<Buffer> {
+  const stream = file === "-" ? undefined : createReadStream(file);
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of inputOf({ input: stream ?? io.input, signal })) {
+      bytes += chunk.length;
+      if (bytes > FILE_BYTES_MAX) break;
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    signal.throwIfAborted();
+    throw badFile(name, [fileProblem(error)]);
+  } finally {
+    stream?.destroy();
+  }
+  if (bytes <= FILE_BYTES_MAX) return Buffer.concat(chunks);
+  throw badFile(name, [
+    `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB: split it, or let hosts share groups`,
+  ]);
+}

@@ -1,0 +1,137 @@
+/** Joins the engine to a command line. */
+import { CodedError } from "../../../../base/errors.ts";
+import { printable } from "../../../../base/printable.ts";
+import { Wakeable } from "../../../../base/wakeable.ts";
+import { ClientError, isDenied } from "../../../../store/client/client-error.ts";
+import { isReadOnly } from "../../../../store/client/encode-operations.ts";
+import { CommandFailed } from "../../../errors.ts";
+import type { FleetKeys } from "../../fleet-keys.ts";
+import { LiveKeys } from "../../live-keys.ts";
+import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine.ts";
+import { hostsChangedBy } from "../gates/change-impact.ts";
+import { bakeWarning } from "../gates/pace.ts";
+import { type Ending, readEdits } from "../history/history.ts";
+import { type Ports, type RolloutClient, withTxn } from "../storage/context.ts";
+import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
+import type { Run } from "./run.ts";
+import { waitForHosts } from "./wait.ts";
+
+/** After this the keys are read anew. */
+const CATCH_UP_MS_MAX = 5_000;
+
+/** A change, and the keys shortly before it. */
+interface Written {
+  readonly before: FleetKeys;
+  readonly revision: number;
+}
+
+/** Runs a call that writes, with the ports that it gets. If it is cut off after a write, the person hears how to go on. */
+export async function writing<Value>(
+  { ports, io, result }: Run,
+  call: (ports: Ports) => Promise<Value>,
+): Promise<Value> {
+  let writes = 0;
+  const txn: RolloutClient["txn"] = async (transaction, options) => {
+    const count = Number(!isReadOnly(transaction));
+    writes += count;
+    try {
+      const answer = await ports.client.txn(transaction, options);
+      if (!answer.succeeded) writes -= count;
+      return answer;
+    } catch (error) {
+      if (isDenied(error)) writes -= count;
+      throw error;
+    }
+  };
+  try {
+    return await call({ ...ports, client: withTxn(ports.client, txn) });
+  } catch (error) {
+    if (writes > 0) result.outcome = "unknown";
+    if (error instanceof ClientError || io.signal.aborted) {
+      if (writes > 0) io.err(CUT_OFF);
+    } else if (error instanceof CodedError) throw new CommandFailed(printable(error.message));
+    throw error;
+  }
+}
+
+const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
+  logctl rollout status    shows where it stands, or how it has ended
+  logctl rollout resume    goes on
+  logctl rollout undo      takes it back
+`;
+
+/** To be called before the keys are read for a change. */
+export async function clearLeftovers(ports: Ports): Promise<void> {
+  const ending = await finishLeftovers(ports);
+  if (ending !== undefined)
+    ports.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
+}
+
+/** Throws CommandFailed unless it is applied. */
+export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
+  const warning = request.pace && bakeWarning(request.pace.bakeMs);
+  if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
+  return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
+}
+
+/** Tells how it has ended. Throws CommandFailed unless it is applied. */
+export function expectApplied(run: Run, ending: Ending): Ending {
+  noteEnding(run, ending);
+  if (ending.outcome === "taken back")
+    throw new CommandFailed(
+      printable(`the change is taken back, as revision ${ending.revision}: ${ending.why}`),
+    );
+  run.ports.report(endingLine(ending));
+  return ending;
+}
+
+export function noteEnding({ result }: Run, { outcome, revision, id, why }: Ending): void {
+  Object.assign(result, { outcome, revision, id, why: why ?? null });
+}
+
+export function endingLine({ outcome, revision, what, why }: Ending): string {
+  return `Revision ${revision} is ${outcome}: ${what}${why === undefined ? "" : `; ${why}`}`;
+}
+
+/** With `--wait`: for these hosts, or for those that the change touches. Sets the exit code. */
+export async function waitIfAsked(
+  { session, ports, io, result }: Run,
+  flags: WaitFlags,
+  whom:
+    | { readonly ips: readonly string[]; readonly written?: Written | undefined }
+    | { readonly ending: Ending },
+): Promise<void> {
+  if (!flags.wait) return;
+  await using live = await keysAfter(ports, "ips" in whom ? whom.written : undefined);
+  const ips = "ips" in whom ? whom.ips : await hostsOf(ports, { ...whom, live });
+  const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
+  result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: ports.clock });
+  if (result.hosts.applied.length < ips.length) session.exitCode = 1;
+}
+
+/** To catch up from the keys of the plan costs far less than to read every status again. */
+async function keysAfter(ports: Ports, written: Written | undefined): Promise<LiveKeys> {
+  if (written === undefined) return LiveKeys.open(ports);
+  await using unlessKept = new AsyncDisposableStack();
+  const live = unlessKept.use(await LiveKeys.open(ports, written.before));
+  const changed = new Wakeable(ports.clock);
+  using _listening = live.listen(() => changed.wake());
+  const endsAtMs = ports.clock.monotonicMs() + CATCH_UP_MS_MAX;
+  while (live.current.revision < written.revision) {
+    const leftMs = endsAtMs - ports.clock.monotonicMs();
+    if (leftMs <= 0) return await LiveKeys.open(ports);
+    await changed.pause(leftMs, ports.signal);
+    ports.signal.throwIfAborted();
+  }
+  unlessKept.move();
+  return live;
+}
+
+async function hostsOf(
+  ports: Ports,
+  { ending, live }: { readonly ending: Ending; readonly live: LiveKeys },
+): Promise<readonly string[]> {
+  const edits = await readEdits(ports, ending);
+  const other = ending.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
+  return hostsChangedBy(other, live.current);
+}

@@ -1,0 +1,148 @@
+/** The options that `plan`, `apply` and `rollout` share. */
+
+import { type Command, InvalidArgumentError } from "commander";
+import { UsageError } from "../../../errors.ts";
+import { formatDuration } from "../../../format/go-text.ts";
+import { addPrefixOption } from "../../../prefix-option.ts";
+import { DEFAULT_GATES, type GateName } from "../gates/gates.ts";
+import {
+  BAKE_DEFAULT_MS,
+  EXPECTED_DURATION,
+  EXPECTED_STEPS,
+  percentOf,
+  readDuration,
+  readSteps,
+} from "../gates/pace.ts";
+import { MESSAGE_CHARACTERS_MAX } from "../history/history.ts";
+import type { HostLimit, Pace } from "../storage/schema.ts";
+
+export const WAIT_TIMEOUT_DEFAULT_MS = 60_000;
+
+export interface FileFlags {
+  readonly file: string;
+  readonly prefix: string;
+  readonly prune: boolean;
+  readonly overwrite: boolean;
+}
+
+export interface WaitFlags {
+  readonly wait: boolean;
+  readonly timeout?: number;
+}
+
+export interface PaceFlags extends Partial<Record<(typeof GATE_FLAGS)[number]["attribute"], HostLimit>> {
+  readonly steps?: readonly number[];
+  readonly bake?: number;
+  readonly applyTimeout?: number;
+  readonly lag?: number;
+}
+
+const GATE_FLAGS = [
+  { gate: "refused", flag: "--max-refused", attribute: "maxRefused", may: "refuse the config" },
+  { gate: "late", flag: "--max-late", attribute: "maxLate", may: "miss --apply-timeout" },
+  { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "have errors of the sink" },
+  { gate: "lost", flag: "--max-losing", attribute: "maxLosing", may: "lose bytes" },
+  { gate: "lag", flag: "--max-lagging", attribute: "maxLagging", may: "fall behind" },
+  { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "die or restart" },
+] as const satisfies readonly { gate: GateName; flag: string; attribute: string; may: string }[];
+
+/** Those of `plan` and `apply` that say what is wanted. */
+export function addFileOptions(command: Command): Command {
+  return addPrefixOption(command)
+    .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input", fileOption)
+    .option("--prune", "also delete the groups and own lists that the file does not name", false)
+    .option("--overwrite", "go on although a key was changed by hand after the file's revision", false);
+}
+
+export function addMessageOption(command: Command): Command {
+  return command.option("-m, --message <text>", "the reason, for the history", messageOption, "");
+}
+
+export function addWaitOptions(command: Command): Command {
+  const timeout = `how long --wait waits (default: ${formatDuration(WAIT_TIMEOUT_DEFAULT_MS)})`;
+  return command
+    .option(
+      "--wait",
+      "return when each host has applied it; exit with 1 if one refuses, is away or late",
+      false,
+    )
+    .option("--timeout <duration>", timeout, durationOption);
+}
+
+export function addPaceOptions(command: Command): Command {
+  const duration = (flag: string, text: string, ms: number) =>
+    command.option(`${flag} <duration>`, `${text} (default: ${formatDuration(ms)})`, durationOption);
+  command.option("--steps <list>", "reach the hosts in steps, such as 1%,10%,50%,100%", stepsOption);
+  duration("--bake", "how long the gates watch each step", BAKE_DEFAULT_MS);
+  for (const { gate, flag, may } of GATE_FLAGS) {
+    const limit = DEFAULT_GATES[gate];
+    const shown = "hosts" in limit ? limit.hosts : `${limit.percent}%`;
+    const text = `reached hosts that may ${may}, as a number or a share (default: ${shown})`;
+    command.option(`${flag} <hosts>`, text, limitOption);
+  }
+  duration("--apply-timeout", "how long a reached host may take to apply", DEFAULT_GATES.applyTimeoutMs);
+  return duration("--lag", "a host falls behind when a line waits so long for its sink", DEFAULT_GATES.lagMs);
+}
+
+/** Undefined: all hosts at once. Throws UsageError for a gate without steps: its user would believe that it holds. */
+export function paceOf(flags: PaceFlags): Pace | undefined {
+  const { steps, bake, applyTimeout, lag } = flags;
+  const limits = GATE_FLAGS.flatMap(({ gate, attribute }) =>
+    flags[attribute] ? [[gate, flags[attribute]]] : [],
+  );
+  if (steps === undefined) {
+    if (limits.length === 0 && [bake, applyTimeout, lag].every((ms) => ms === undefined)) return undefined;
+    throw new UsageError("--bake and the gates need --steps; --steps 100% watches all hosts in one step");
+  }
+  const times = {
+    applyTimeoutMs: applyTimeout ?? DEFAULT_GATES.applyTimeoutMs,
+    lagMs: lag ?? DEFAULT_GATES.lagMs,
+  };
+  const gates = { ...DEFAULT_GATES, ...Object.fromEntries(limits), ...times };
+  return { steps: [...steps], bakeMs: bake ?? BAKE_DEFAULT_MS, gates };
+}
+
+/** Throws UsageError. */
+export function checkWaitFlags({ wait, timeout }: WaitFlags): void {
+  if (timeout !== undefined && !wait) throw new UsageError("--timeout needs --wait");
+}
+
+/** kubectl takes several. If the last one counted, `--prune` would delete what the others have. */
+function fileOption(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError(`expected one file, and ${earlier} is named already`);
+  if (text === "") throw new InvalidArgumentError("expected a path, or - for standard input");
+  return text;
+}
+
+function stepsOption(text: string, earlier: readonly number[] | undefined): readonly number[] {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError("expected all steps in one list, such as 1%,10%,50%,100%");
+  const steps = readSteps(text);
+  if (steps === undefined) throw new InvalidArgumentError(EXPECTED_STEPS);
+  return steps;
+}
+
+function limitOption(text: string): HostLimit {
+  if (/^\d{1,9}$/.test(text)) return { hosts: Number(text) };
+  const percent = percentOf(text);
+  if (percent === undefined)
+    throw new InvalidArgumentError("expected a number of hosts, or a share such as 5%");
+  return { percent };
+}
+
+function durationOption(text: string): number {
+  const ms = readDuration(text);
+  if (ms === undefined) throw new InvalidArgumentError(EXPECTED_DURATION);
+  return ms;
+}
+
+function messageOption(text: string): string {
+  // `-m $REASON --steps=1%` with an empty variable would reach all hosts at once.
+  if (/^--[a-z][a-z-]*(?:=\S*)?$/.test(text))
+    throw new InvalidArgumentError("expected a reason, and this is an option");
+  if (text.length <= MESSAGE_CHARACTERS_MAX) return text;
+  throw new InvalidArgumentError(
+    `it has ${text.length} characters, expected at most ${MESSAGE_CHARACTERS_MAX}`,
+  );
+}

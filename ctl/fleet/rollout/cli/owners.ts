@@ -1,0 +1,49 @@
+/** What the verbs of `rollout` ask about the group or the host that a person has named. */
+
+import { printable } from "../../../../base/printable.ts";
+import { CommandFailed } from "../../../errors.ts";
+import { groupHint } from "../../agents/group-findings.ts";
+import type { FleetKeys } from "../../fleet-keys.ts";
+import { hostHint, namesOf } from "../../known-names.ts";
+import { readEdits } from "../history/history.ts";
+import { isOfOwner, type Owner, ownerName } from "../history/timeline.ts";
+import type { Ports } from "../storage/context.ts";
+import { readStanding } from "../storage/lock.ts";
+import type { Change } from "../storage/schema.ts";
+
+/** The rollout that runs, if it changes the owner or none is named. One whose edits are not written yet may be anybody's. */
+export async function rolloutOf(ports: Ports, owner: Owner | undefined): Promise<Change | undefined> {
+  const change = (await readStanding(ports)).state?.change;
+  if (change === undefined || owner === undefined) return change;
+  const edits = await readEdits(ports, change);
+  return edits.length === 0 || edits.some((edit) => isOfOwner(ports.prefix, edit, owner))
+    ? change
+    : undefined;
+}
+
+/** Throws CommandFailed if an owner is named, and no rollout changes it. */
+export async function expectRolloutOf(ports: Ports, owner: Owner | undefined): Promise<void> {
+  if (owner === undefined || (await rolloutOf(ports, owner)) !== undefined) return;
+  throw new CommandFailed(
+    printable(`no rollout of ${ownerName(owner)} is running: see logctl rollout status`),
+  );
+}
+
+export function runningWords({ id, user, what }: Change, owner: Owner | undefined): string {
+  return `rollout ${id} of ${user} is changing ${owner === undefined ? what : ownerName(owner)}`;
+}
+
+/** Of an owner that the history does not have. Throws CommandFailed unless the fleet has it. */
+export function expectKnown(owner: Owner, fleet: FleetKeys): void {
+  const names = namesOf(fleet);
+  const refused = (hint: string) =>
+    new CommandFailed(printable(`neither the history nor ${fleet.prefix}/ has ${ownerName(owner)}${hint}`));
+  if ("host" in owner) {
+    if (!names.hosts.includes(owner.host)) throw refused(hostHint(owner.host, names));
+  } else if (!names.groups.includes(owner.group)) {
+    const { group } = owner;
+    // kubectl's way to name it: `group/web`.
+    const hint = groupHint(group.replace(/^.*\//, ""), names.groups);
+    throw refused(names.hosts.includes(group) ? `, did you mean --host ${group}?` : hint);
+  }
+}

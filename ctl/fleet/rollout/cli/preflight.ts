@@ -1,0 +1,70 @@
+/** What stands in the way of a plan beyond the fleet's own keys: a rollout, a put by hand, the change of a colleague. It only reads. */
+
+import { someOf } from "../../../../base/some-of.ts";
+import { unlessDenied } from "../../agents/read-fleet.ts";
+import type { Findings } from "../../plan/check-changes.ts";
+import type { Plan } from "../../plan/make-plan.ts";
+import { type History, newChange, readEdits, readHistory } from "../history/history.ts";
+import { unseenByHand } from "../history/overwrite-check.ts";
+import { inOneTransaction } from "../single-transaction.ts";
+import type { Ports } from "../storage/context.ts";
+import { editOf } from "../storage/edits.ts";
+import { busyError, readStanding } from "../storage/lock.ts";
+import { type Edit, rolloutKeys } from "../storage/schema.ts";
+
+interface Wish {
+  readonly overwrite: boolean;
+}
+
+/** The refusals are those of an `apply` without steps. `--force` passes none of them. */
+export async function foresee(ports: Ports, plan: Plan, wish: Wish): Promise<Findings> {
+  const found = await unlessDenied(readFindings(ports, plan, wish));
+  if (found !== undefined || plan.changes.length === 0) return found ?? { refusals: [], warnings: [] };
+  const blind = `this login may not read ${rolloutKeys(ports.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
+  return { refusals: [], warnings: [blind] };
+}
+
+async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Promise<Findings> {
+  const { fleet, seenRevision } = plan;
+  const standing = await readStanding(ports);
+  const { state, steerer } = standing;
+  const taken = new Set((state ? await readEdits(ports, state.change) : []).map(({ key }) => key));
+  const all = plan.changes.map(editOf);
+  // `apply` first ends a rollout that nobody steers, and of which nothing is left to decide.
+  const stands = state !== undefined && (state.phase === "stepping" || steerer !== undefined);
+  if (stands && !passes(ports, all, taken)) return { refusals: [busyError(standing).message], warnings: [] };
+  // The history does not have the values of that one yet, so they would seem to be put by hand.
+  const edits = all.filter(({ key }) => !taken.has(key));
+  if (edits.length === 0) return { refusals: [], warnings: [] };
+  const history = await readHistory(ports);
+  const unseen = overwrite ? undefined : await unseenByHand(ports, { fleet, edits, seenRevision }, history);
+  return {
+    refusals: unseen === undefined ? [] : [unseen],
+    warnings: ofColleagues(history, { edits, seenRevision, user: ports.user }),
+  };
+}
+
+/** A file without changes does not: the hosts may run something else than it says, now or at the rollout's end. */
+function passes(ports: Ports, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
+  if (edits.length === 0 || taken.size === 0 || edits.some(({ key }) => taken.has(key))) return false;
+  return inOneTransaction(ports.prefix, { ...newChange(ports, { edits, message: "" }), edits }) !== undefined;
+}
+
+/** No refusal: a file in git keeps its first `revision:`, whoever applies it. */
+function ofColleagues(
+  { changes }: History,
+  {
+    edits,
+    seenRevision,
+    user,
+  }: { readonly edits: readonly Edit[]; readonly seenRevision: number | undefined; readonly user: string },
+): readonly string[] {
+  if (seenRevision === undefined) return [];
+  const later = changes.filter(({ outcome, revision }) => outcome === "applied" && revision > seenRevision);
+  const lastOf = new Map(later.flatMap((change) => change.edits.map(({ key }) => [key, change])));
+  const named = [...new Set(edits.flatMap(({ key }) => lastOf.get(key) ?? []))]
+    .filter((change) => change.user !== user)
+    .map((change) => `revision ${change.revision} of ${change.user} (${change.what})`);
+  if (named.length === 0) return [];
+  return [`the file has seen revision ${seenRevision}, and changes what was applied later: ${someOf(named)}`];
+}

@@ -1,0 +1,110 @@
+/** What `plan`, `apply` and `rollout` do before and after their own work. */
+import { hostname, userInfo } from "node:os";
+import { systemClock } from "../../../../base/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { printable } from "../../../../base/printable.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import type { StoreClient } from "../../../../store/client/client.ts";
+import { isDenied } from "../../../../store/client/client-error.ts";
+import type { Io } from "../../../cli/io.ts";
+import type { ScreenIo } from "../../../cli/screen.ts";
+import type { Session } from "../../../cli/session.ts";
+import { CommandFailed, UsageError } from "../../../errors.ts";
+import { printedError } from "../../../printed-error.ts";
+import type { Ports } from "../storage/context.ts";
+import { rolloutKeys } from "../storage/schema.ts";
+import type { WaitResult } from "./wait.ts";
+
+export interface Run {
+  readonly session: Session;
+  readonly ports: Ports & { readonly client: StoreClient };
+  /** For what people read. With `-w json` all of it goes to standard error. */
+  readonly io: ScreenIo & Pick<Io, "err" | "signal">;
+  /** The verb fills it in as it goes. */
+  readonly result: Result;
+}
+
+/** What `-w json` prints of a verb that changes something. docs/fleet-file.md lists the fields. */
+interface Result {
+  /** "unknown": the command has written, and was cut off before the end. */
+  outcome: "applied" | "taken back" | "unchanged" | "paused" | "resumed" | "unknown";
+  revision: number | null;
+  id: string | null;
+  why: string | null;
+  error: string | null;
+  plan: object | null;
+  hosts: WaitResult | null;
+}
+
+type Verb<Flags> = (run: Run, flags: Flags) => Promise<void>;
+
+/** Runs a verb that prints its own JSON. Throws UsageError for another format. */
+export async function fleetVerb<Flags extends { readonly prefix: string }>(
+  session: Session,
+  flags: Flags,
+  verb: Verb<Flags>,
+): Promise<void> {
+  const run = await runOf(session, flags.prefix);
+  await verb(run, flags).catch((error: unknown) => {
+    throw withRights(error, { ports: run.ports, rights: "read" });
+  });
+}
+
+/** The same, and prints the result for `-w json`: also if the verb fails, but for wrong usage. */
+export async function changingVerb<Flags extends { readonly prefix: string }>(
+  session: Session,
+  flags: Flags,
+  verb: Verb<Flags>,
+): Promise<void> {
+  const run = await runOf(session, flags.prefix);
+  const print = (error: string | null) => {
+    if (session.formatName === "json") session.io.out(`${JSON.stringify({ ...run.result, error })}\n`);
+  };
+  try {
+    await verb(run, flags);
+  } catch (thrown) {
+    const error = withRights(thrown, { ports: run.ports, rights: "read and write" });
+    if (!(error instanceof UsageError)) print(printedError(error));
+    throw error;
+  }
+  print(null);
+}
+
+async function runOf(session: Session, prefix: string): Promise<Run> {
+  const { formatName, signal } = session;
+  if (formatName !== "simple" && formatName !== "json")
+    throw new UsageError(`${formatName} not supported as output format`);
+  session.promptsOnStderr = true;
+  const { err, env } = session.io;
+  const aside = { out: (text: string | Uint8Array) => err(String(text)), err, isTerminal: false, signal };
+  const io = formatName === "json" ? aside : session.io;
+  const { credentials } = await session.clientOptions();
+  const ports = {
+    client: await session.client(),
+    prefix,
+    user: credentials !== undefined && "user" in credentials ? credentials.user : localUser(env),
+    clock: systemClock,
+    random: systemRandom,
+    report: (line: string) => io.out(`${printable(line)}\n`),
+    signal,
+  };
+  const nothing = { revision: null, id: null, why: null, error: null, plan: null, hosts: null };
+  return { session, ports, io, result: { outcome: "unchanged", ...nothing } };
+}
+
+/** The store does not say of which key, and nobody guesses the second folder. */
+function withRights(
+  error: unknown,
+  { ports: { prefix }, rights }: { readonly ports: Ports; readonly rights: string },
+): unknown {
+  if (!isDenied(error)) return error;
+  const folders = `${prefix}/ and ${rolloutKeys(prefix).root}`;
+  return new CommandFailed(
+    `${printedError(error)}: this command needs a login that may ${rights} ${folders}`,
+  );
+}
+
+/** A container's user may have no name. */
+function localUser(env: Io["env"]): string {
+  return `${env.SUDO_USER ?? unlessSystemError(() => userInfo().username) ?? "unknown"}@${hostname()}`;
+}

@@ -1,0 +1,145 @@
+/** Where the rollout stands, for any terminal. It only reads. */
+
+import { counted } from "../../../../base/counted.ts";
+import { printable } from "../../../../base/printable.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import { formatSeconds } from "../../../format/go-text.ts";
+import { stepName } from "../../../rollout/engine/stepping.ts";
+import { readFleetKeys } from "../../fleet-keys.ts";
+import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
+import { type Ending, readEdits, readRecords } from "../history/history.ts";
+import type { Ports } from "../storage/context.ts";
+import { readStanding } from "../storage/lock.ts";
+import type { RolloutState, Steerer } from "../storage/schema.ts";
+
+export interface RolloutStatus {
+  readonly state: RolloutState | undefined;
+  readonly steerer: Steerer | undefined;
+  /** While it goes through its steps. */
+  readonly observed: Observation | undefined;
+  /** The newest change that has ended. */
+  readonly last: Ending | undefined;
+}
+
+export const PHASES: Readonly<
+  Record<RolloutState["phase"], { readonly now: string; readonly next: string }>
+> = {
+  staging: {
+    now: "Its values are being staged. No host runs them.",
+    next: "The next logctl apply, or logctl rollout undo, clears it away.",
+  },
+  stepping: {
+    now: "It has not taken its first step.",
+    next: "Nothing rolls it back if a gate fails. logctl rollout resume goes on, and logctl rollout undo takes it back.",
+  },
+  settling: {
+    now: "It counts for all hosts. Its values are being moved into the plain keys.",
+    next: "The next logctl apply, or logctl rollout resume, finishes it.",
+  },
+  sweeping: {
+    now: "It is taken back. Its staged values are being deleted.",
+    next: "The next logctl apply, or logctl rollout undo, finishes that.",
+  },
+};
+
+export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
+  const { state, steerer } = await readStanding(ports);
+  const observed = state?.phase === "stepping" ? await observe(ports, state) : undefined;
+  return { state, steerer, observed, last: (await readRecords(ports)).at(-1) };
+}
+
+export function statusText({ state, steerer, observed, last }: RolloutStatus, whose?: string): string {
+  const lines =
+    state === undefined
+      ? [
+          `No rollout${whose === undefined ? "" : ` of ${whose}`} is running.`,
+          ...(last === undefined ? [] : lastLines(last)),
+        ]
+      : [
+          ...stateLines(state),
+          ...(observed === undefined ? [] : hostLines(observed)),
+          steererLine(state, steerer),
+        ];
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+export function statusJson({ state, steerer, observed, last }: RolloutStatus): string {
+  const reach = state?.reaches.at(-1);
+  const rollout = state && {
+    ...changeFacts(state.change),
+    phase: state.phase,
+    steps: state.pace?.steps ?? [],
+    step: reach === undefined ? 0 : reach.step + 1,
+    percent: { staging: 0, stepping: reach?.percent ?? 0, settling: 100, sweeping: 0 }[state.phase],
+    bakeMs: state.pace?.bakeMs ?? null,
+    gates: state.pace?.gates ?? null,
+    paused: state.paused ?? null,
+    steerer: steerer ?? null,
+    hosts: observed?.hosts ?? null,
+    failingHosts: observed?.failing ?? [],
+    failedGates: observed?.failures ?? [],
+    why: state.why ?? null,
+  };
+  const ended = last && {
+    revision: last.revision,
+    ...changeFacts(last),
+    outcome: last.outcome,
+    why: last.why ?? null,
+  };
+  return `${JSON.stringify({ rollout: rollout ?? null, last: ended ?? null })}\n`;
+}
+
+async function observe(ports: Ports, state: RolloutState): Promise<Observation> {
+  const observer = new Observer(ports, { id: state.change.id, edits: await readEdits(ports, state.change) });
+  await observer.readBaseline(state);
+  return observer.observe(state, await readFleetKeys(ports));
+}
+
+function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {
+  return { id, time: at, user, what, reason: message };
+}
+
+function changeWords({ user, at, what, message }: RolloutState["change"]): string {
+  return `by ${user} at ${at}, ${what}${message && `: ${message}`}`;
+}
+
+function lastLines(last: Ending): readonly string[] {
+  const line = `The last change is revision ${last.revision}, ${last.outcome}; ${changeWords(last)}`;
+  return last.why === undefined ? [line] : [line, `    ${last.why}`];
+}
+
+function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState): readonly string[] {
+  const reach = reaches.at(-1);
+  const step =
+    phase === "stepping" && pace && reach
+      ? `${stepName(pace, reach.step)} since ${reach.at}, with a bake of ${formatSeconds(pace.bakeMs)}.`
+      : undefined;
+  return [
+    `Rollout ${change.id} ${changeWords(change)}`,
+    step ?? PHASES[phase].now,
+    ...(why === undefined ? [] : [`    ${why}`]),
+    ...(paused === undefined
+      ? []
+      : [`Paused by ${paused.user} at ${paused.at}. logctl rollout resume goes on.`]),
+  ];
+}
+
+function hostLines(observed: Observation): readonly string[] {
+  const { failing, applied, waiting, refused, notReached, atTheEnd } = shownHosts(observed);
+  return Object.entries({
+    failing,
+    applied,
+    waiting,
+    refused,
+    "not reached": notReached,
+    "too old for steps": atTheEnd,
+  })
+    .filter(([, ips]) => ips.length > 0)
+    .map(([word, ips]) => `    ${counted(ips.length, "host")} ${word}: ${someOf(ips)}`)
+    .concat(observed.failures.map(({ gate, why }) => `The gate "${gate}" fails: ${why}`));
+}
+
+function steererLine({ phase }: RolloutState, steerer: Steerer | undefined): string {
+  if (steerer === undefined) return `Nobody steers it. ${PHASES[phase].next}`;
+  return `${steerer.user} steers it since ${steerer.since}. ${steerer.note}`.trimEnd();
+}

@@ -1,0 +1,215 @@
+/**
+ * Changes the keys of a fleet: all or nothing, at once or in steps. docs/rollouts.md tells it for operators.
+ *
+ * - {@link finishLeftovers}: first, before the keys are read for a new change.
+ * - {@link applyChanges}: a new change, to its end.
+ * - {@link resumeRollout}, {@link pauseRollout}, {@link undoRollout}: the rollout that stands, from any terminal.
+ * - `readStanding()` in seat.ts and `readHistory()` in history.ts only read.
+ *
+ * All take {@link Ports} and nothing else of the world, and may be killed at any moment. They throw what the client throws, the signal's
+ * reason, and CodedError: "ECHANGED" (somebody changed a key), "EBUSY" (another rollout, or another steerer), "ENOROLLOUT", "ETOOLATE", "EFULL".
+ *
+ *     one transaction ──────────────────────────▸ applied
+ *     staging ─▸ stepping (if any) ─▸ settling ─▸ applied
+ *        └──────────┴───────────────▸ sweeping ─▸ taken back
+ */
+import { CodedError, errorCode } from "../../../base/errors.ts";
+import type { FleetKeys } from "../fleet-keys.ts";
+import { steer } from "./driver.ts";
+import { type Ending, newChange, readRecord, recordKey } from "./history/history.ts";
+import { refuseOverwriting } from "./history/overwrite-check.ts";
+import { applyDirectly, clearWay, inOneTransaction } from "./single-transaction.ts";
+import { inBatches, setKey, unchanged, unguarded } from "./storage/batches.ts";
+import { type PatientPorts, type Ports, patiently, timeNow } from "./storage/context.ts";
+import { editOf, type KeyChange } from "./storage/edits.ts";
+import {
+  busyError,
+  LOCK_LOOK_MS,
+  LOCK_TTL_SECONDS,
+  readStanding,
+  Seat,
+  type Standing,
+  TRIES_MAX,
+} from "./storage/lock.ts";
+import { sweepingBegins } from "./storage/phase-writes.ts";
+import { type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
+import { setSwitch, stagingWrites } from "./storage/staging.ts";
+
+/** The store may take a moment to notice that a lease has run out. */
+const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
+
+export interface ChangeRequest {
+  /** The keys from which the changes were made. */
+  readonly fleet: FleetKeys;
+  /** At least one. */
+  readonly changes: readonly KeyChange[];
+  readonly message: string;
+  /** Absent: all hosts at once. */
+  readonly pace?: Pace | undefined;
+  /** What was put by hand up to this revision is known to the author. */
+  readonly seenRevision?: number | undefined;
+  /** What was put by hand later is overwritten too. */
+  readonly overwrite?: boolean;
+}
+
+/** Ends a rollout whose terminal died where nothing is left to decide. Undefined: there is none. */
+export async function finishLeftovers(given: Ports): Promise<Ending | undefined> {
+  const first = await readStanding(given);
+  if (first.state === undefined || first.state.phase === "stepping") return undefined;
+  const ports = patiently(given);
+  const seen = await waitForLock(ports, first);
+  if (seen.state === undefined || seen.state.phase === "stepping" || seen.steerer !== undefined)
+    return undefined;
+  return takeOver(ports, { seen, id: seen.state.change.id });
+}
+
+export async function applyChanges(given: Ports, request: ChangeRequest): Promise<Ending> {
+  const ports = patiently(given);
+  const { prefix } = ports;
+  const { pace, message } = request;
+  const edits = request.changes.map(editOf);
+  const { change, parts } = newChange(ports, { edits, message });
+  const direct = pace === undefined ? inOneTransaction(prefix, { change, edits, parts }) : undefined;
+  const seen = await clearWay(ports, direct && edits);
+  if (request.overwrite !== true) await refuseOverwriting(ports, { ...request, edits });
+  if (direct !== undefined) return applyDirectly(ports, { seen, change, edits, direct });
+
+  const { id } = change;
+  await using seat = new Seat(ports, { id, seen });
+  const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
+  const begun = await seat.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
+  if (begun) ports.report(`Rollout ${id} begins: ${change.what}`);
+  const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
+  return await steer({ ports, seat, id, staging: { edits, batches } });
+}
+
+/** Ends a pause, and steers to the end. Undefined: the pause is ended, and the terminal that has steered so far goes on. */
+export async function resumeRollout(given: Ports, meant?: string): Promise<Ending | undefined> {
+  const first = await readStanding(given);
+  const { change, paused } = standingRollout(first, meant);
+  const ports = patiently(given);
+  if (paused !== undefined) await rewriteState(ports, change.id, ({ paused: _, ...state }) => state);
+  const seen = await waitForLock(ports, first);
+  if (seen.state?.change.id !== change.id) return endingOf(ports, change.id);
+  if (seen.steerer === undefined) return takeOver(ports, { seen, id: change.id });
+  if (paused === undefined) throw busyError(seen);
+  return undefined;
+}
+
+/** No further step is taken until {@link resumeRollout}. Who steers still asks the gates. */
+export async function pauseRollout(given: Ports, meant?: string): Promise<RolloutState> {
+  const { id } = standingRollout(await readStanding(given), meant).change;
+  const paused = { user: given.user, at: timeNow(given) };
+  return rewriteState(patiently(given), id, (state) => {
+    if (state.pace !== undefined && (state.phase === "staging" || state.phase === "stepping"))
+      return { ...state, paused: state.paused ?? paused };
+    throw new CodedError("ETOOLATE", `rollout ${id} cannot be paused: it has no step left`);
+  });
+}
+
+/** Takes the lock from whoever steers, and the rollout back. One that counts for all hosts already is finished instead. */
+export async function undoRollout(given: Ports, message: string, meant?: string): Promise<Ending> {
+  let seen = await readStanding(given);
+  const { id } = standingRollout(seen, meant).change;
+  const ports = patiently(given);
+  const why = `undone by ${ports.user}${message && `: ${message}`}`;
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readStanding(ports)) {
+    const { state } = seen;
+    if (state?.change.id !== id) return endingOf(ports, id);
+    if (state.phase === "settling" && seen.steerer !== undefined) {
+      if ((await waitForLock(ports, seen)).steerer === undefined) continue;
+      const next = "logctl rollout undo GROUP makes a new change when it has ended";
+      throw new CodedError("ETOOLATE", `rollout ${id} counts for all hosts already. ${next}`);
+    }
+    await using seat = new Seat(ports, { id, seen });
+    const isOpen = state.phase === "staging" || state.phase === "stepping";
+    const write = isOpen ? sweepingBegins(ports.prefix, state, why) : {};
+    if (await seat.write(write).catch((error) => deleteSwitchIfFull(ports, { seen, error })))
+      return await steer({ ports, seat, id });
+  }
+  throw busyError(seen);
+}
+
+/** A store at its quota takes no record, but it still deletes. Throws CodedError "EFULL" when that has taken the hosts back; else `error`. */
+async function deleteSwitchIfFull(
+  { client, prefix, signal }: Ports,
+  { seen, error }: { readonly seen: Standing; readonly error: unknown },
+): Promise<never> {
+  if (errorCode(error) !== "NoSpace" || seen.state?.phase !== "stepping") throw error;
+  const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision)];
+  if (!(await client.txn({ compare, success: [setSwitch(prefix, null)] }, { signal })).succeeded) throw error;
+  const next = "Run logctl rollout undo again when it has room";
+  throw new CodedError(
+    "EFULL",
+    `all hosts go back to the old lists, but the store is full and cannot record that. ${next}`,
+  );
+}
+
+/** Resolves when the lock is free, or its holder has shown that it lives: by a write, or by outlasting its lease. */
+async function waitForLock(ports: Ports, first: Standing): Promise<Standing> {
+  const { clock, report } = ports;
+  const endsAtMs = clock.monotonicMs() + LOCK_WAIT_MS;
+  for (let looks = 0; ; looks += 1) {
+    const seen = await readStanding(ports);
+    if (
+      seen.steerer === undefined ||
+      seen.lockRevision !== first.lockRevision ||
+      clock.monotonicMs() >= endsAtMs
+    )
+      return seen;
+    if (looks === 4)
+      report(
+        `${seen.steerer.user} holds the lock. If that terminal is dead, it is free within ${LOCK_TTL_SECONDS}s`,
+      );
+    await clock.sleep(LOCK_LOOK_MS, ports);
+  }
+}
+
+async function takeOver(
+  ports: PatientPorts,
+  place: { readonly seen: Standing; readonly id: string },
+): Promise<Ending> {
+  await using seat = new Seat(ports, place);
+  return await steer({ ports, seat, id: place.id });
+}
+
+/** A write of the state by who does not steer. */
+async function rewriteState(
+  ports: Ports,
+  id: string,
+  rewrite: (state: RolloutState) => RolloutState,
+): Promise<RolloutState> {
+  const { client, prefix, signal } = ports;
+  const key = rolloutKeys(prefix).state;
+  for (let tries = 1; ; tries += 1) {
+    const seen = await readStanding(ports);
+    if (seen.state?.change.id !== id)
+      throw new CodedError("ETOOLATE", `rollout ${id} has just ended: logctl rollout history says how`);
+    if (tries > TRIES_MAX) throw busyError(seen);
+    const state = rewrite(seen.state);
+    const transaction = {
+      compare: [unchanged(key, seen.stateRevision)],
+      success: [setKey(key, JSON.stringify(state))],
+    };
+    if ((await client.txn(transaction, { signal })).succeeded) return state;
+  }
+}
+
+async function endingOf(ports: Ports, id: string): Promise<Ending> {
+  const record = await readRecord(ports, id);
+  if (record === undefined)
+    throw new CodedError("ENOROLLOUT", `rollout ${id} is gone, and the history does not have it`);
+  return record;
+}
+
+/** `meant`: the id that the person has seen. A page may show a rollout that another one has followed since. */
+function standingRollout({ state }: Standing, meant: string | undefined): RolloutState {
+  if (meant !== undefined && state?.change.id !== meant)
+    throw new CodedError("ETOOLATE", `rollout ${meant} has ended: the history says how`);
+  if (state === undefined)
+    throw new CodedError(
+      "ENOROLLOUT",
+      "no rollout is running: logctl rollout history shows those that have ended",
+    );
+  return state;
+}

@@ -1,0 +1,248 @@
+/** Has the change harmed the hosts that it has reached? Each host is held against itself before the step, and all against the others. */
+
+import { counted } from "../../../../base/counted.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import type { AgentStatus, ConfigFailure } from "../../../../conf/agent-status.ts";
+import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
+import { taskFindings } from "../../agents/findings.ts";
+import { legacyMistakes } from "../../agents/legacy-problems.ts";
+import type { Gates, HostLimit } from "../storage/schema.ts";
+
+/** One host in a hundred may have trouble of its own. A refusal and a loss are never that. */
+export const DEFAULT_GATES: Gates = {
+  refused: { hosts: 0 },
+  late: { percent: 1 },
+  sink: { percent: 1 },
+  lost: { hosts: 0 },
+  lag: { percent: 1 },
+  dead: { percent: 1 },
+  applyTimeoutMs: 60_000,
+  lagMs: 30_000,
+};
+
+/** A broker that hands over a partition costs a few tries. */
+const SINK_ERRORS_MAX = 3;
+/** A backlog grows when it has risen in so many statuses in a row, and by so many bytes. */
+const RISES_MIN = 3;
+const BACKLOG_BYTES_MIN = 1024 * 1024;
+const TOPIC_WAITING = "topic-waiting:";
+const SILENT = "silent-since-change";
+/** A line that has waited so long shows that the sink is the reason of a silence. */
+const SINK_WAIT_MS_MIN = 5_000;
+/** A port is taken for a moment while the entry that had it stops, and a status may be 10 s behind. */
+const SOURCE_WAIT_MS = 20_000;
+
+/** How a host's backlog has gone since it runs its present lists. */
+export interface Trend {
+  readonly status: AgentStatus;
+  readonly rises: number;
+  /** The backlog after the first of these rises. That one may be a new entry that has found its files. */
+  readonly fromBytes: number;
+}
+
+/** A host as the gates see it. */
+export interface Observed {
+  readonly ip: string;
+  /** The switch has reached it, and its lists change by that. */
+  readonly isReached: boolean;
+  /** Its status before the step; or else the first one that was seen, and then `isBeforeKnown` is false. */
+  readonly before: AgentStatus;
+  readonly isBeforeKnown: boolean;
+  /** Undefined: it is gone. */
+  readonly now: AgentStatus | undefined;
+  /** Of the new lists, on a host that is reached and lives. */
+  readonly outcome: "applied" | "refused" | "waiting" | undefined;
+  readonly waitedMs: number;
+  /** How long it is known to run the new lists. Absent: it does not. */
+  readonly ranMs?: number;
+  readonly trend: Trend | undefined;
+}
+
+export type GateName = Exclude<keyof Gates, `${string}Ms`>;
+
+export interface Failure {
+  readonly gate: GateName;
+  /** A sentence that names hosts. */
+  readonly why: string;
+}
+
+interface Gate {
+  readonly name: GateName;
+  readonly says: string;
+  /** What is wrong with a host; undefined: nothing that is new. */
+  readonly trouble: (host: Observed, gates: Gates) => string | undefined;
+}
+
+const GATES: readonly Gate[] = [
+  { name: "refused", says: "refused the config", trouble: refusal },
+  { name: "dead", says: "died or restarted", trouble: death },
+  { name: "late", says: "did not apply in time", trouble: lateness },
+  { name: "lost", says: "lost bytes", trouble: loss },
+  { name: "sink", says: "cannot deliver", trouble: sinkTrouble },
+  { name: "sink", says: "stopped shipping", trouble: silence },
+  { name: "sink", says: "cannot open a source", trouble: closedSource },
+  { name: "lag", says: "fell behind", trouble: lag },
+];
+
+export function failedGates(hosts: readonly Observed[], gates: Gates): readonly Failure[] {
+  return findings(hosts, gates).flatMap(({ excuse, ...failure }) => (excuse === undefined ? [failure] : []));
+}
+
+/** The reached hosts that cause `failures`, the result of {@link failedGates}. */
+export function failingHosts(
+  hosts: readonly Observed[],
+  gates: Gates,
+  failures: readonly Failure[],
+): readonly string[] {
+  const failed = new Set(failures.map(({ gate }) => gate));
+  const fails = (host: Observed) =>
+    GATES.some(({ name, trouble }) => failed.has(name) && trouble(host, gates) !== undefined);
+  return hosts.filter((host) => host.isReached && fails(host)).map(({ ip }) => ip);
+}
+
+/** Sentences about new trouble of reached hosts for which no gate fails. */
+export function toleratedTrouble(hosts: readonly Observed[], gates: Gates): readonly string[] {
+  return findings(hosts, gates).flatMap(({ excuse, why }) =>
+    excuse === undefined ? [] : `${excuse}: ${why}`,
+  );
+}
+
+/** The trend with one more status. */
+export function trendWith(trend: Trend | undefined, status: AgentStatus): Trend {
+  const { bytesBehind } = status.totals;
+  if (trend === undefined || trend.status.config.digest !== status.config.digest)
+    return { status, rises: 0, fromBytes: bytesBehind };
+  if (trend.status.asOf === status.asOf) return trend;
+  const rises = bytesBehind > trend.status.totals.bytesBehind ? trend.rises + 1 : 0;
+  return { status, rises, fromBytes: rises <= 1 ? bytesBehind : trend.fromBytes };
+}
+
+/** Trouble counts only if it is more than twice as common among the reached hosts as among the others. */
+function findings(
+  hosts: readonly Observed[],
+  gates: Gates,
+): readonly (Failure & { readonly excuse?: string })[] {
+  const reached = hosts.filter(({ isReached }) => isReached);
+  const others = hosts.filter(({ isReached }) => !isReached);
+  return GATES.flatMap(({ name, says, trouble }) => {
+    const troubled = reached.flatMap((host) => {
+      const detail = trouble(host, gates);
+      return detail === undefined ? [] : [{ ip: host.ip, detail }];
+    });
+    const [first] = troubled;
+    if (first === undefined) return [];
+    const share = `${troubled.length} of ${counted(reached.length, "reached host")}`;
+    const why = `${share} ${says}: ${someOf(troubled.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
+    const failure = { gate: name, why };
+    if (troubled.length <= allowed(gates[name], reached.length))
+      return { ...failure, excuse: "within the limit" };
+    const alike = others.filter((host) => trouble(host, gates) !== undefined).length;
+    const isCommon = alike > 0 && 2 * (alike / others.length) >= troubled.length / reached.length;
+    return isCommon ? { ...failure, excuse: "as on hosts that are not reached" } : failure;
+  });
+}
+
+function allowed(limit: HostLimit, hosts: number): number {
+  return "hosts" in limit ? limit.hosts : Math.floor((limit.percent * hosts) / 100);
+}
+
+function refusal({ outcome, before, isBeforeKnown, now }: Observed): string | undefined {
+  const failed = now?.config.failed;
+  if (outcome !== "refused" || failed === undefined) return undefined;
+  return isBeforeKnown && hasSameMistakes(before.config.failed, failed) ? undefined : failed.reason;
+}
+
+function hasSameMistakes(before: ConfigFailure | undefined, now: ConfigFailure): boolean {
+  if (before === undefined) return false;
+  return before.mistakesDigest !== undefined && now.mistakesDigest !== undefined
+    ? before.mistakesDigest === now.mistakesDigest
+    : legacyMistakes(before.reason) === legacyMistakes(now.reason);
+}
+
+function lateness({ outcome, waitedMs }: Observed, { applyTimeoutMs }: Gates): string | undefined {
+  const isLate = outcome === "waiting" && waitedMs >= applyTimeoutMs;
+  return isLate ? `no word after ${formatSeconds(applyTimeoutMs)}` : undefined;
+}
+
+function death({ before, now }: Observed): string | undefined {
+  if (now === undefined) return "its status is gone";
+  return isSameRun(before, now) ? undefined : `it started again at ${now.startedAt}`;
+}
+
+function loss({ before, isBeforeKnown, now }: Observed): string | undefined {
+  if (now === undefined) return undefined;
+  const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
+  const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
+  // The total is a sum over the tasks, and sinks when one of them goes.
+  const listed = fresh.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
+  const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
+  const bytes = Math.max(rise, listed);
+  const where = fresh[0] === undefined ? "" : ` of ${fresh[0].path} (${fresh[0].reason})`;
+  return bytes > usual ? formatBytes(bytes) + where : undefined;
+}
+
+function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefined {
+  if (now === undefined) return undefined;
+  const waited = isBeforeKnown ? waitingTopics(before) : [];
+  const topic = waitingTopics(now).find((name) => !waited.includes(name));
+  if (topic !== undefined) {
+    const problem = now.worst.find((task) => task.topic === topic)?.problems[0];
+    return `topic ${topic} takes nothing${problem === undefined ? "" : ` (${problem})`}`;
+  }
+  const { rise, usual } = riseOf(({ totals }) => totals.sinkErrors ?? 0, { before, isBeforeKnown, now });
+  return waited.length === 0 && rise > SINK_ERRORS_MAX + usual ? counted(rise, "sink error") : undefined;
+}
+
+/** Only reached hosts have the flag. So an outage of the sink is left to the gates that can see it on the others too. */
+function silence({ outcome, now }: Observed): string | undefined {
+  if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
+  if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
+  return "no line since the change; if that is meant, apply with --max-failing 100%";
+}
+
+/** Files wait on their disk until somebody mends an entry. What is sent to a closed port is gone. */
+function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): string | undefined {
+  if (now === undefined || ranMs < SOURCE_WAIT_MS) return undefined;
+  const closed = ({ worst }: AgentStatus) =>
+    worst.flatMap((task) =>
+      taskFindings(task)
+        .filter(({ isInputDown }) => isInputDown)
+        .map(({ problem }) => ({ path: task.path, problem })),
+    );
+  const known = new Set(isBeforeKnown ? closed(before).map(({ path }) => path) : []);
+  const fresh = closed(now).find(({ path }) => !known.has(path));
+  return fresh && `${fresh.path}: ${fresh.problem}`;
+}
+
+function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates): string | undefined {
+  if (now === undefined || (isBeforeKnown && waitingTopics(before).length > 0)) return undefined;
+  const { oldestUnackedAgeMs, bytesBehind } = now.totals;
+  const old = isBeforeKnown ? before.totals : { oldestUnackedAgeMs: 0, bytesBehind: 0 };
+  if (oldestUnackedAgeMs > lagMs && old.oldestUnackedAgeMs <= lagMs)
+    return `a line has waited for ${formatSeconds(oldestUnackedAgeMs)}`;
+  if (trend === undefined || trend.rises < RISES_MIN || old.bytesBehind >= BACKLOG_BYTES_MIN)
+    return undefined;
+  if (bytesBehind - trend.fromBytes < BACKLOG_BYTES_MIN) return undefined;
+  return `its backlog grew from ${formatBytes(trend.fromBytes)} to ${formatBytes(bytesBehind)}`;
+}
+
+/** How far a counter has risen, and twice what its earlier pace would explain. A pace that may be the change's own explains nothing. */
+function riseOf(
+  counter: (status: AgentStatus) => number,
+  { before, isBeforeKnown, now }: Pick<Observed, "before" | "isBeforeKnown"> & { readonly now: AgentStatus },
+): { readonly rise: number; readonly usual: number } {
+  const rise = counter(now) - (isSameRun(before, now) ? counter(before) : 0);
+  const beforeMs = Date.parse(before.asOf ?? before.startedAt);
+  const ranMs = beforeMs - Date.parse(before.startedAt);
+  const sinceMs = Date.parse(now.asOf ?? now.startedAt) - beforeMs;
+  const hasPace = isBeforeKnown && ranMs > 0 && sinceMs > 0;
+  return { rise, usual: hasPace ? Math.floor((2 * counter(before) * sinceMs) / ranMs) : 0 };
+}
+
+function isSameRun(before: AgentStatus, now: AgentStatus): boolean {
+  return before.startedAt === now.startedAt && before.instance?.id === now.instance?.id;
+}
+
+function waitingTopics({ flags }: AgentStatus): readonly string[] {
+  return flags.flatMap((flag) => (flag.startsWith(TOPIC_WAITING) ? flag.slice(TOPIC_WAITING.length) : []));
+}

@@ -1,0 +1,65 @@
+import { ignoreRefusal } from "../../../../store/client/client-error.ts";
+import { type FleetKeys, readFleetKeys } from "../../fleet-keys.ts";
+import type { Ports } from "../storage/context.ts";
+import type { Edit, RolloutState } from "../storage/schema.ts";
+import { type Failure, failedGates, failingHosts } from "./gates.ts";
+import { Lookout } from "./host-tracker.ts";
+import { type HostsByState, hostsByState } from "./hosts-by-state.ts";
+
+export interface Observation {
+  readonly hosts: HostsByState;
+  /** Reached hosts that fail a gate, other than by refusing the config. They are also in `hosts`, unless they are offline. */
+  readonly failing: readonly string[];
+  readonly failures: readonly Failure[];
+}
+
+/** Evaluates the gates of a rollout without driving it, so a failure shows even if the process that drove it has died. */
+export class Observer {
+  readonly #ports: Ports;
+  readonly #lookout: Lookout;
+  #baseRevision: number | undefined;
+
+  constructor(ports: Ports, { id, edits }: { readonly id: string; readonly edits: readonly Edit[] }) {
+    this.#ports = ports;
+    this.#lookout = new Lookout(id, edits);
+  }
+
+  /** Reads the statuses from before the current step, once per step. Call it before {@link observe}. */
+  async readBaseline({ reaches }: RolloutState): Promise<void> {
+    const revision = reaches.at(-1)?.revision;
+    if (revision === undefined || revision === this.#baseRevision) return;
+    this.#lookout.beginStep(await readFleetAt(this.#ports, revision));
+    this.#baseRevision = revision;
+  }
+
+  observe({ reaches, pace }: RolloutState, fleet: FleetKeys): Observation {
+    const stepAtMs = Date.parse(reaches.at(-1)?.at ?? "");
+    const subjects = this.#lookout.look(fleet, { reaches, nowMs: 0 }).hosts.map((host) => {
+      // An observer has not watched from the start, so it counts from the step or from the agent's start, whichever is later.
+      const sinceMs = Math.max(stepAtMs, Date.parse(host.now?.startedAt ?? ""));
+      const elapsedMs = this.#ports.clock.wallMs() - sinceMs || 0;
+      return { ...host, waitedMs: elapsedMs, ranMs: host.outcome === "applied" ? elapsedMs : 0 };
+    });
+    const hosts = hostsByState(subjects.filter(({ now }) => now !== undefined));
+    if (pace === undefined) return { hosts, failing: [], failures: [] };
+    const failures = failedGates(subjects, pace.gates);
+    const failing = new Set(failingHosts(subjects, pace.gates, failures)).difference(new Set(hosts.refused));
+    return { hosts, failing: [...failing], failures };
+  }
+}
+
+/** For people, who should find each host in only one list. */
+export function shownHosts({ hosts, failing }: Observation): HostsByState & Pick<Observation, "failing"> {
+  const failed = new Set(failing);
+  const others = (ips: readonly string[]) => ips.filter((ip) => !failed.has(ip));
+  return { ...hosts, applied: others(hosts.applied), waiting: others(hosts.waiting), failing };
+}
+
+/** Undefined: the revision is compacted. */
+export async function readFleetAt(ports: Ports, revision: number): Promise<FleetKeys | undefined> {
+  const range: Ports["client"]["range"] = async (key, options) => {
+    const result = await ports.client.range(key, { ...options, revision });
+    return { ...result, header: { ...result.header, revision } };
+  };
+  return readFleetKeys({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
+}

@@ -1,0 +1,119 @@
+/** The history and its differences, for people and for programs. */
+
+import { printable } from "../../../../base/printable.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import { settingOfKey } from "../../../../conf/fleet/keys.ts";
+import { readEntries } from "../../../../conf/parse-collect-config.ts";
+import { byName } from "../../../format/text.ts";
+import { diffEntries, type FieldDiff } from "../../lists/diff-entries.ts";
+import { orProblem } from "../../lists/entries.ts";
+import { hostOf, namesIn, whatOf } from "../storage/edits.ts";
+import type { Edit } from "../storage/schema.ts";
+import type { Moment } from "./timeline.ts";
+
+export type Difference = Pick<Edit, "key" | "before" | "after">;
+
+const SIGNS = { add: "+", change: "~", remove: "-" } as const;
+const HEADER = ["REVISION", "TIME", "USER", "OUTCOME", "WHAT", "REASON"];
+
+/** A line for each change, and below it why it has ended so. */
+export function historyText(prefix: string, moments: readonly Moment[]): string {
+  const rows = moments.map((moment) => {
+    const { revision, time, user, outcome, what, reason, why } = factsOf(prefix, moment);
+    const cells = [
+      revision ?? "-",
+      time?.replace(/\.\d+/, "") ?? "-",
+      user ?? "-",
+      outcome,
+      what,
+      reason ?? "",
+    ];
+    return { cells: cells.map((cell) => printable(String(cell))), why };
+  });
+  const widths = HEADER.map((head, column) =>
+    rows.reduce((width, { cells }) => Math.max(width, cells[column]?.length ?? 0), head.length),
+  );
+  const line = (cells: readonly string[]) =>
+    `${cells
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd()}\n`;
+  const body = rows.map(({ cells, why }) => line(cells) + (why === null ? "" : `    ${printable(why)}\n`));
+  return line(HEADER) + body.join("");
+}
+
+export function historyJson(prefix: string, moments: readonly Moment[]): string {
+  const changes = moments.map((moment) => ({
+    ...factsOf(prefix, moment),
+    keys: moment.edits.map(({ key }) => key),
+  }));
+  return `${JSON.stringify(changes)}\n`;
+}
+
+/** For each key: the values as they are stored. Null: there is no such key. */
+export function differenceJson(differences: readonly Difference[]): readonly Difference[] {
+  return differences.map(({ key, before, after }) => ({ key, before, after }));
+}
+
+/** Hosts at which the same happens share a paragraph. */
+export function differenceText(prefix: string, differences: readonly Difference[]): string {
+  const isOfHost = (one: Difference) => Number(hostOf(prefix, one) !== undefined);
+  const listsOfGroupsFirst = (a: Difference, b: Difference) =>
+    isOfHost(a) - isOfHost(b) || byName(a.key, b.key);
+  const paragraphs = Map.groupBy(differences.toSorted(listsOfGroupsFirst), (one) => {
+    const setting = settingOfKey(prefix, one.key);
+    const isMembership = setting?.kind === "host groups";
+    const title =
+      setting?.kind === "group list" ? `group ${setting.group}` : isMembership ? "groups of" : "own list of";
+    return [title, ...(isMembership ? groupLines(one) : listLines(one))].map(printable).join("\n    ");
+  });
+  return [...paragraphs]
+    .map(([text, same]) => {
+      const hosts = printable(someOf(same.flatMap((one) => hostOf(prefix, one) ?? [])));
+      return `${text.replace(/^.*/, (title) => `${title} ${hosts}`.trimEnd())}\n`;
+    })
+    .join("");
+}
+
+export function factsOf(prefix: string, moment: Moment) {
+  const record = moment.outcome === "by hand" ? undefined : moment;
+  return {
+    revision: moment.revision ?? null,
+    id: record?.id ?? null,
+    time: record?.at ?? null,
+    user: record?.user ?? null,
+    outcome: moment.outcome,
+    what: record?.what ?? whatOf(prefix, moment.edits),
+    reason: record?.message ?? null,
+    why: record?.why ?? null,
+  };
+}
+
+function groupLines(difference: Difference): readonly string[] {
+  const [before, after] = [namesIn(difference.before), namesIn(difference.after)];
+  const lines = [
+    ...after.filter((name) => !before.includes(name)).map((name) => `+ ${name}`),
+    ...before.filter((name) => !after.includes(name)).map((name) => `- ${name}`),
+  ];
+  return lines.length > 0 ? lines : [`~ ${difference.before ?? "no key"} → ${difference.after ?? "no key"}`];
+}
+
+function listLines({ before, after }: Difference): readonly string[] {
+  const read = (text: string | null) =>
+    orProblem(() => (text === null ? [] : readEntries(Buffer.from(text))));
+  const [old, next] = [read(before), read(after)];
+  if ("problem" in old || "problem" in next) return [`- ${before ?? "no key"}`, `+ ${after ?? "no key"}`];
+  const { entries, isReordered } = diffEntries({ before: old.value, after: next.value });
+  const lines = entries.flatMap(({ action, path, fields }) => [
+    `${SIGNS[action]} ${path}`,
+    ...fields.map(fieldLine),
+  ]);
+  if (isReordered) lines.push("~ the order of the entries");
+  return lines.length > 0 ? lines : ["the same entries, written in another way"];
+}
+
+function fieldLine({ field, before, after }: FieldDiff): string {
+  const values = [before, after].flatMap((value) => (value === undefined ? [] : JSON.stringify(value)));
+  const sign = before === undefined ? "+" : after === undefined ? "-" : "~";
+  return `    ${sign} ${field}: ${values.join(" → ")}`;
+}

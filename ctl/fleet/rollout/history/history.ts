@@ -1,0 +1,126 @@
+/** The history lies in keys of its own, so a compaction takes nothing from it. */
+import type { Operation } from "../../../../store/client/operations.ts";
+import type { KeyValue } from "../../../../store/client/types.ts";
+import { readFolder } from "../../fleet-keys.ts";
+import { inBatches, setKey, unchanged } from "../storage/batches.ts";
+import { type Ports, timeNow } from "../storage/context.ts";
+import { whatOf } from "../storage/edits.ts";
+import {
+  type Change,
+  type ChangeRecord,
+  type Edit,
+  parseEdits,
+  parseRecord,
+  rolloutKeys,
+} from "../storage/schema.ts";
+
+export const HISTORY_CHANGES_MAX = 200;
+/** Of the edits of all changes. The newest change stays, whatever its size. */
+export const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
+/** Of the reason that a person gives. */
+export const MESSAGE_CHARACTERS_MAX = 500;
+const PART_BYTES = 256 * 1024;
+
+/** How a change has ended. */
+export interface Ending extends ChangeRecord {
+  readonly revision: number;
+}
+
+export interface PastChange extends Ending {
+  /** None, if its terminal died before they were written. */
+  readonly edits: readonly Edit[];
+}
+
+export interface History {
+  /** The oldest first. */
+  readonly changes: readonly PastChange[];
+  /** Older changes were dropped. */
+  readonly isTrimmed: boolean;
+}
+
+/** A change that begins now, and the writes that keep its edits. */
+export function newChange(
+  ports: Ports,
+  { edits, message }: { readonly edits: readonly Edit[]; readonly message: string },
+): { readonly change: Change; readonly parts: readonly Operation[] } {
+  const { prefix, user, random } = ports;
+  const id = random.uint64().toString(16).padStart(16, "0");
+  const json = Buffer.from(JSON.stringify(edits));
+  const parts = Array.from({ length: Math.ceil(json.length / PART_BYTES) }, (_, index) => {
+    const key = editsFolder(prefix, id) + String(index).padStart(6, "0");
+    return setKey(key, json.subarray(index * PART_BYTES, (index + 1) * PART_BYTES));
+  });
+  const sizes = { parts: parts.length, bytes: json.length };
+  return { change: { id, at: timeNow(ports), user, message, what: whatOf(prefix, edits), ...sizes }, parts };
+}
+
+export function recordKey(prefix: string, id: string): string {
+  return rolloutKeys(prefix).changes + id;
+}
+
+export function putRecord(prefix: string, record: ChangeRecord): Operation {
+  return setKey(recordKey(prefix, record.id), JSON.stringify(record));
+}
+
+/** Undefined: the change has not ended, or never began. */
+export async function readRecord({ client, prefix, signal }: Ports, id: string): Promise<Ending | undefined> {
+  const [kv] = (await client.range(recordKey(prefix, id), { signal })).kvs;
+  return kv && recordOf(kv);
+}
+
+/** The oldest first. */
+export async function readRecords(ports: Ports): Promise<readonly Ending[]> {
+  const { kvs } = await readFolder(ports, rolloutKeys(ports.prefix).changes);
+  return kvs.map(recordOf).sort((a, b) => a.revision - b.revision);
+}
+
+/** None while they are not all written. */
+export async function readEdits(ports: Ports, change: Change): Promise<readonly Edit[]> {
+  return editsIn((await readFolder(ports, editsFolder(ports.prefix, change.id))).kvs, change);
+}
+
+export async function readHistory(ports: Ports): Promise<History> {
+  const { client, prefix, signal } = ports;
+  const keys = rolloutKeys(prefix);
+  const records = await readRecords(ports);
+  const { kvs } = await readFolder(ports, keys.edits);
+  const parts = Map.groupBy(kvs, ({ key }) => key.toString("utf8").split("/").at(-2));
+  return {
+    changes: records.map((record) => ({ ...record, edits: editsIn(parts.get(record.id) ?? [], record) })),
+    isTrimmed: (await client.range(keys.trimmed, { signal })).kvs.length > 0,
+  };
+}
+
+/** Drops the oldest changes that are beyond the limits. */
+export async function trimHistory(ports: Ports): Promise<void> {
+  const { client, prefix, signal } = ports;
+  let bytes = 0;
+  const dropped = (await readRecords(ports)).toReversed().filter((record, index) => {
+    bytes += record.bytes;
+    return index >= HISTORY_CHANGES_MAX || (index > 0 && bytes > HISTORY_BYTES_MAX);
+  });
+  const writes = dropped.toReversed().map(({ id, revision }) => ({
+    compare: [unchanged(recordKey(prefix, id), revision)],
+    success: [
+      setKey(recordKey(prefix, id), null),
+      { kind: "delete" as const, key: editsFolder(prefix, id), prefix: true },
+    ],
+  }));
+  const mark = setKey(rolloutKeys(prefix).trimmed, "");
+  for (const { compare, success } of inBatches(writes))
+    await client.txn({ compare, success: [...success, mark] }, { signal });
+}
+
+function editsFolder(prefix: string, id: string): string {
+  return `${rolloutKeys(prefix).edits}${id}/`;
+}
+
+function recordOf(kv: KeyValue): Ending {
+  return { ...parseRecord(kv), revision: kv.modRevision };
+}
+
+function editsIn(parts: readonly KeyValue[], change: Change): readonly Edit[] {
+  const [first] = parts;
+  if (first === undefined || parts.length !== change.parts) return [];
+  return parseEdits({ key: first.key, value: Buffer.concat(parts.map(({ value }) => value)) });
+}

@@ -1,0 +1,90 @@
+/** The history, with what was done by hand between its changes. A put by hand leaves no record: it shows as a gap. */
+import { settingOfKey } from "../../../../conf/fleet/keys.ts";
+import type { FleetKeys } from "../../fleet-keys.ts";
+import { digestOrNull, editOf, groupsOf, hostOf } from "../storage/edits.ts";
+import type { Edit } from "../storage/schema.ts";
+import type { History, PastChange } from "./history.ts";
+
+export interface HandChange {
+  readonly outcome: "by hand";
+  /** Undefined: keys were deleted, and nothing says when. */
+  readonly revision: number | undefined;
+  readonly edits: readonly HandEdit[];
+}
+
+export interface HandEdit extends Edit {
+  /** The key had a value that no recorded change has seen. `before` then says nothing. */
+  readonly isBeforeUnknown?: boolean;
+}
+
+export type Moment = PastChange | HandChange;
+
+/** Whose history is asked for. */
+export type Owner = { readonly group: string } | { readonly host: string };
+
+interface Gap {
+  /** Its revision, or a place between two revisions. */
+  readonly order: number;
+  readonly revision: number | undefined;
+  readonly edit: HandEdit;
+}
+
+/** The oldest first. Of several puts of a key between two changes, only the last one shows. */
+export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[] {
+  const gaps = Map.groupBy(gapsIn(history, fleet), ({ order }) => order);
+  const byHand = [...gaps].map(([order, same]): [number, Moment] => [
+    order,
+    { outcome: "by hand", revision: same[0]?.revision, edits: same.map(({ edit }) => edit) },
+  ]);
+  const recorded = history.changes.map((change): [number, Moment] => [change.revision, change]);
+  return [...recorded, ...byHand].sort(([a], [b]) => a - b).map(([, moment]) => moment);
+}
+
+/** Those that touch the owner, each with only these edits. */
+export function momentsOf(prefix: string, timeline: readonly Moment[], owner: Owner): readonly Moment[] {
+  return timeline
+    .map((moment) => ({ ...moment, edits: moment.edits.filter((edit) => isOfOwner(prefix, edit, owner)) }))
+    .filter(({ edits }) => edits.length > 0);
+}
+
+export function isOfOwner(prefix: string, edit: Edit, owner: Owner): boolean {
+  return "group" in owner
+    ? groupsOf(prefix, edit).includes(owner.group)
+    : hostOf(prefix, edit) === owner.host;
+}
+
+export function ownerName(owner: Owner): string {
+  return "group" in owner ? `group ${owner.group}` : `host ${owner.host}`;
+}
+
+/** Where a change, or a look at the keys now, finds something else than the last change has left. */
+function* gapsIn({ changes }: History, { prefix, keys, revision }: FleetKeys): Generator<Gap> {
+  const applied = changes.filter(({ outcome }) => outcome === "applied");
+  const settings = [...keys.keys()].filter((key) => settingOfKey(prefix, key)?.isStaged === false);
+  const known = new Set([...settings, ...applied.flatMap(({ edits }) => edits.map(({ key }) => key))]);
+  const now = [...known].map((key) => editOf({ key, before: keys.get(key), after: undefined }));
+  // Nothing is known of a key that is older than the history.
+  const knownSince = changes[0]?.revision ?? revision;
+  const left = new Map<string, { readonly value: string | null; readonly revision: number }>();
+  for (const change of [...applied, { revision: revision + 1, edits: now }]) {
+    for (const { key, before: found, beforeDigest, beforeRevision, wasRewritten, after } of change.edits) {
+      const last = left.get(key);
+      left.set(key, { value: after, revision: change.revision });
+      if (last ? digestOrNull(last.value) === beforeDigest : beforeRevision <= knownSince) continue;
+      const before = last?.value ?? null;
+      const isBeforeUnknown = last === undefined && wasRewritten === true;
+      yield {
+        order: Math.max(beforeRevision || change.revision - 0.5, (last?.revision ?? 0) + 0.25),
+        revision: beforeRevision || undefined,
+        edit: {
+          key,
+          before,
+          beforeDigest: digestOrNull(before),
+          beforeRevision: 0,
+          after: found,
+          isBeforeUnknown,
+        },
+      };
+    }
+  }
+}

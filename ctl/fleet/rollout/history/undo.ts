@@ -1,0 +1,83 @@
+/** What takes a group or a host back to an earlier revision. */
+import { CodedError } from "../../../../base/errors.ts";
+import { printable } from "../../../../base/printable.ts";
+import { someOf } from "../../../../base/some-of.ts";
+import { parseGroupNames } from "../../../../conf/fleet/group-names.ts";
+import { settingOfKey } from "../../../../conf/fleet/keys.ts";
+import { CommandFailed } from "../../../errors.ts";
+import type { FleetKeys } from "../../fleet-keys.ts";
+import { checkConfig } from "../../lists/check-config.ts";
+import { orProblem } from "../../lists/entries.ts";
+import { hostOf, type KeyChange, namesIn, textOf } from "../storage/edits.ts";
+import { type HandEdit, type Moment, type Owner, ownerName } from "./timeline.ts";
+
+export interface WayBack {
+  /** "revision 12", or "before revision 15". */
+  readonly goal: string;
+  readonly changes: readonly KeyChange[];
+}
+
+export interface Wish {
+  readonly owner: Owner;
+  /** A revision in the owner's history. Undefined: before its last change. */
+  readonly to: number | undefined;
+}
+
+/** `moments`: the owner's. A member keeps its other groups as they are now. Throws CodedError "ENOREVISION". */
+export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: FleetKeys): WayBack {
+  const done = moments.filter(({ outcome }) => outcome !== "taken back");
+  const last = done.at(-1);
+  if (last === undefined)
+    throw new CodedError("ENOREVISION", `the history has no applied change of ${ownerName(owner)}`);
+  const at = to === undefined ? done.length - 2 : done.findLastIndex(({ revision }) => revision === to);
+  if (to !== undefined && at === -1) {
+    const known = someOf(done.flatMap(({ revision }) => revision?.toString() ?? []).toReversed());
+    const problem = `revision ${to} is no applied change of ${ownerName(owner)}`;
+    throw new CodedError("ENOREVISION", `${problem}, expected one of ${known}`);
+  }
+  const undone = done.slice(at + 1).flatMap(({ edits }): readonly HandEdit[] => edits);
+  const unknown = undone.filter(({ isBeforeUnknown }) => isBeforeUnknown).map(({ key }) => key);
+  if (unknown.length > 0) {
+    const next = "logctl get KEY --rev N shows it until the store is compacted";
+    throw new CodedError(
+      "ENOREVISION",
+      `the history does not know what ${someOf(unknown)} held before it was put by hand. ${next}`,
+    );
+  }
+  const earliest = new Map(undone.toReversed().map(({ key, before }) => [key, before]));
+  const changes = [...earliest].flatMap(([key, old]) => {
+    const before = fleet.keys.get(key);
+    const now = textOf(before);
+    const isMembership = "group" in owner && hostOf(fleet.prefix, { key }) !== undefined;
+    const after = isMembership ? membershipBack(owner.group, { old, now }) : old;
+    return after === now ? [] : [{ key, before, after: after ?? undefined }];
+  });
+  const lastName = last.revision === undefined ? "the deletion by hand" : `revision ${last.revision}`;
+  return { goal: to === undefined ? `before ${lastName}` : `revision ${to}`, changes };
+}
+
+/** The history also has what was put with `--force`. Throws CommandFailed. */
+export function refuseUnusable(prefix: string, changes: readonly KeyChange[]): void {
+  for (const { key, after } of changes) {
+    if (after === undefined) continue;
+    const check = settingOfKey(prefix, key)?.kind === "host groups" ? parseGroupNames : checkConfig;
+    const checked = orProblem(() => check(Buffer.from(after)));
+    if (!("problem" in checked)) continue;
+    const next = "Choose another revision with --to, or go on with --force";
+    throw new CommandFailed(
+      printable(
+        `nothing is changed, because the old value of ${key} has a mistake: ${checked.problem}. ${next}`,
+      ),
+    );
+  }
+}
+
+function membershipBack(group: string, values: Record<"old" | "now", string | null>): string | null {
+  const [old, now] = [namesIn(values.old), namesIn(values.now)];
+  if (old.includes(group) === now.includes(group)) return values.now;
+  const names = old.includes(group)
+    ? now.toSpliced(old.indexOf(group), 0, group)
+    : now.filter((name) => name !== group);
+  if (names.join() === old.join()) return values.old;
+  return names.length === 0 ? null : JSON.stringify(names);
+}

@@ -1,0 +1,76 @@
+/** A change that fits one transaction needs no lock and no state: it is there with its record, or not at all. */
+import { CodedError } from "../../../base/errors.ts";
+import type { Operation } from "../../../store/client/operations.ts";
+import { readFleetKeys } from "../fleet-keys.ts";
+import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history/history.ts";
+import { inBatches, setKey, unchanged, unguarded, type Writes } from "./storage/batches.ts";
+import type { Ports } from "./storage/context.ts";
+import { busyError, readStanding, type Standing, TRIES_MAX } from "./storage/lock.ts";
+import { type Change, type Edit, rolloutKeys } from "./storage/schema.ts";
+import { changedMeanwhile, overtaken } from "./storage/staging.ts";
+
+/** Undefined: it does not fit. */
+export function inOneTransaction(
+  prefix: string,
+  {
+    change,
+    edits,
+    parts,
+  }: { readonly change: Change; readonly edits: readonly Edit[]; readonly parts: readonly Operation[] },
+): Writes | undefined {
+  const batches = inBatches([
+    ...edits.map(({ key, beforeRevision, after }) => ({
+      compare: [unchanged(key, beforeRevision)],
+      success: [setKey(key, after)],
+    })),
+    ...parts.map(unguarded),
+    {
+      compare: [unchanged(recordKey(prefix, change.id), 0)],
+      success: [putRecord(prefix, { ...change, outcome: "applied" })],
+    },
+  ]);
+  return batches.length === 1 ? batches[0] : undefined;
+}
+
+/** Throws if a rollout is in the way. The edits of one transaction may pass it, if they are of other keys. */
+export async function clearWay(ports: Ports, passing: readonly Edit[] | undefined): Promise<Standing> {
+  const standing = await readStanding(ports);
+  if (standing.state === undefined) return standing;
+  const taken = new Set((await readEdits(ports, standing.state.change)).map(({ key }) => key));
+  if (passing === undefined || taken.size === 0 || passing.some(({ key }) => taken.has(key)))
+    throw busyError(standing);
+  return standing;
+}
+
+/** Throws CodedError "ECHANGED" or "EBUSY". */
+export async function applyDirectly(
+  ports: Ports,
+  facts: {
+    readonly seen: Standing;
+    readonly change: Change;
+    readonly edits: readonly Edit[];
+    readonly direct: Writes;
+  },
+): Promise<Ending> {
+  const { client, prefix, signal } = ports;
+  const { change, edits, direct } = facts;
+  let { seen } = facts;
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await clearWay(ports, edits)) {
+    const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision), ...direct.compare];
+    const { succeeded, header } = await client.txn({ compare, success: direct.success }, { signal });
+    const applied = { ...change, outcome: "applied" as const, revision: header.revision };
+    const ending = succeeded ? applied : await readRecord(ports, change.id);
+    if (ending !== undefined) {
+      await trimHistory(ports);
+      return ending;
+    }
+    const { keys } = await readFleetKeys(ports);
+    const changed = overtaken(edits, keys);
+    if (changed.length > 0)
+      throw new CodedError(
+        "ECHANGED",
+        `nothing is changed: ${changedMeanwhile(changed, keys)}. Look at the plan again`,
+      );
+  }
+  throw busyError(seen);
+}

@@ -1,0 +1,169 @@
+import { CodedError, errorCode } from "../../../../base/errors.ts";
+import { ClientError } from "../../../../store/client/client-error.ts";
+import type { Operation } from "../../../../store/client/operations.ts";
+import type { OperationResult } from "../../../../store/client/results.ts";
+import type { KeyValue } from "../../../../store/client/types.ts";
+import { KeptLease } from "../../../concurrency/kept-lease.ts";
+import { setKey, unchanged, type Writes } from "./batches.ts";
+import { type Ports, timeNow } from "./context.ts";
+import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer } from "./schema.ts";
+
+/** So long the lock of a dead terminal stays. */
+export const LOCK_TTL_SECONDS = 10;
+/** Between two looks at a lock that another terminal holds. */
+export const LOCK_LOOK_MS = 250;
+/** Of a write that loses against other terminals. */
+export const TRIES_MAX = 20;
+
+/** The state and the lock at one revision. */
+export interface Standing {
+  readonly revision: number;
+  /** Undefined: no rollout stands. */
+  readonly state: RolloutState | undefined;
+  /** Undefined: nobody steers. */
+  readonly steerer: Steerer | undefined;
+  readonly lease: bigint | undefined;
+  /** Mod revisions; 0: there is no such key. */
+  readonly stateRevision: number;
+  readonly lockRevision: number;
+}
+
+export interface SeatWrite extends Partial<Writes> {
+  /** Null ends the rollout, and frees the lock. */
+  readonly state?: RolloutState | null;
+}
+
+export async function readStanding({ client, prefix, signal }: Ports): Promise<Standing> {
+  const keys = rolloutKeys(prefix);
+  const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
+  const { header, responses } = await client.txn({ success }, { signal });
+  const [state, lock] = responses.map(keyIn);
+  return {
+    revision: header.revision,
+    state: state && parseState(state),
+    steerer: lock && parseSteerer(lock),
+    lease: lock?.lease,
+    stateRevision: state?.modRevision ?? 0,
+    lockRevision: lock?.modRevision ?? 0,
+  };
+}
+
+/**
+ * The place of who steers. Each write compares the state and the lock with those that were seen last, and writes the lock anew.
+ * So nothing is written after the lease has run out or another terminal has paused, and no request is carried out twice.
+ */
+export class Seat implements AsyncDisposable {
+  readonly #ports: Ports;
+  readonly #id: string;
+  readonly #since: string;
+  #seen: Pick<Standing, "stateRevision" | "lockRevision">;
+  #lease: KeptLease | undefined;
+  /** A lease that was given up for lost may still hold the lock. */
+  readonly #leaseIds = new Set<bigint | undefined>();
+  #note = "";
+  #writes = 0;
+
+  /** The first write takes the lock, from whoever has it in `seen`. */
+  constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: Standing }) {
+    this.#ports = ports;
+    this.#id = id;
+    this.#seen = seen;
+    this.#since = timeNow(ports);
+  }
+
+  /** The state as of now. A lock that has run out is taken again. Undefined: the rollout is over, or somebody else steers. */
+  async look(): Promise<RolloutState | undefined> {
+    for (;;) {
+      const standing = await readStanding(this.#ports);
+      const { state, lease } = standing;
+      if (state?.change.id !== this.#id) return undefined;
+      if (lease !== undefined && !this.#leaseIds.has(lease)) return undefined;
+      this.#seen = standing;
+      const isHeld = lease !== undefined && lease === this.#lease?.id && !this.#lease.lost.aborted;
+      if (isHeld || (await this.write({}))) return state;
+    }
+  }
+
+  /** False: a compare has failed, and {@link look} tells why. It also tells of a last write whose answer was lost. */
+  async write({ compare = [], success = [], state }: SeatWrite): Promise<boolean> {
+    const { client, prefix, user, signal } = this.#ports;
+    const keys = rolloutKeys(prefix);
+    const { stateRevision, lockRevision } = this.#seen;
+    const lease = await this.#leaseId();
+    this.#writes += 1;
+    const steerer: Steerer = { user, since: this.#since, note: this.#note };
+    const value = JSON.stringify({ ...steerer, write: this.#writes });
+    const own: Operation[] = [
+      state === null ? setKey(keys.lock, null) : { kind: "put", key: keys.lock, value, lease },
+      ...(state === undefined ? [] : [setKey(keys.state, state && JSON.stringify(state))]),
+    ];
+    const transaction = {
+      compare: [unchanged(keys.state, stateRevision), unchanged(keys.lock, lockRevision), ...compare],
+      success: [...own, ...success],
+      failure: [{ kind: "range" as const, key: keys.lock }],
+    };
+    try {
+      const { succeeded, header, responses } = await client.txn(transaction, { signal });
+      const lock = keyIn(responses[0]);
+      // The lock shows whether an earlier try was done.
+      const earlier = lock?.lease === lease && String(lock.value) === value ? lock.modRevision : undefined;
+      const revision = succeeded ? header.revision : earlier;
+      if (revision === undefined) return false;
+      this.#seen = { lockRevision: revision, stateRevision: state === undefined ? stateRevision : revision };
+      return true;
+    } catch (error) {
+      if (errorCode(error) !== "LeaseNotFound") throw error;
+      await this.#release();
+      return false;
+    }
+  }
+
+  /** Tells other terminals what this one waits for. False: it has told them already. */
+  async note(note: string): Promise<boolean> {
+    if (note === this.#note) return false;
+    this.#note = note;
+    await this.write({});
+    return true;
+  }
+
+  /** Frees the lock. The rollout stays as it is. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#release();
+  }
+
+  async #leaseId(): Promise<bigint> {
+    if (this.#lease === undefined || this.#lease.lost.aborted) {
+      const { signal } = this.#ports;
+      this.#lease = await KeptLease.grant(this.#ports, { ttlSeconds: LOCK_TTL_SECONDS, signal });
+      this.#leaseIds.add(this.#lease.id);
+    }
+    return this.#lease.id;
+  }
+
+  async #release(): Promise<void> {
+    const lease = this.#lease;
+    this.#lease = undefined;
+    try {
+      await lease?.release();
+    } catch (error) {
+      // The lease runs out by itself.
+      if (!(error instanceof ClientError)) throw error;
+    }
+  }
+}
+
+/** For who must wait: who runs what since when, and how it may end. */
+export function busyError({ state, steerer }: Standing): CodedError<"EBUSY"> {
+  if (state === undefined) return new CodedError("EBUSY", "another rollout was in the way: try again");
+  const { id, user, at, what, message } = state.change;
+  const rollout = `rollout ${id} of ${user} runs since ${at} (${what}${message && `: ${message}`})`;
+  const next =
+    steerer === undefined
+      ? "nobody steers it. logctl rollout resume goes on with it, and logctl rollout undo takes it back"
+      : `${steerer.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
+  return new CodedError("EBUSY", `${rollout}, and ${next}`);
+}
+
+function keyIn(result: OperationResult | undefined): KeyValue | undefined {
+  return result?.kind === "range" ? result.kvs[0] : undefined;
+}

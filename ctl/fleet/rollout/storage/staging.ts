@@ -1,0 +1,78 @@
+/** The writes of a staged change. Each list follows from the keys as they are, so any terminal can go on where another has died. */
+
+import { someOf } from "../../../../base/some-of.ts";
+import type { Snapshot } from "../../../../conf/fleet/host-lists.ts";
+import { settingOfKey, stagedKey, switchKey } from "../../../../conf/fleet/keys.ts";
+import { readStaged, type Staged, type Switch } from "../../../../conf/fleet/staging.ts";
+import type { Operation } from "../../../../store/client/operations.ts";
+import type { FleetKeys } from "../../fleet-keys.ts";
+import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
+import { digestOrNull } from "./edits.ts";
+import type { Edit } from "./schema.ts";
+
+export function stagingWrites(id: string, edits: readonly Edit[]): readonly Writes[] {
+  return edits.map(({ key, beforeDigest, beforeRevision, after }) => {
+    const staged: Staged = { rollout: id, replaces: beforeDigest, value: after };
+    return {
+      compare: [unchanged(key, beforeRevision)],
+      success: [setKey(stagedKey(key), JSON.stringify(staged))],
+    };
+  });
+}
+
+/** Null deletes the switch. */
+export function setSwitch(prefix: string, value: Switch | null): Operation {
+  return setKey(switchKey(prefix), value && JSON.stringify(value));
+}
+
+/** Moves each staged value into its plain key, unless somebody has put another value there. */
+export function settlingWrites(id: string, fleet: FleetKeys): readonly Writes[] {
+  return plainKeysWithStaged(fleet).map((key) => {
+    const plain = fleet.keys.get(key);
+    const staged = readStaged(fleet.keys.get(stagedKey(key))?.value);
+    const counts = staged?.rollout === id && staged.replaces === digestOrNull(plain?.value);
+    return {
+      compare: [unchanged(key, plain?.modRevision ?? 0)],
+      success: [...(counts ? [setKey(key, staged.value)] : []), setKey(stagedKey(key), null)],
+    };
+  });
+}
+
+export function sweepingWrites(fleet: FleetKeys): readonly Writes[] {
+  return plainKeysWithStaged(fleet).map((key) => unguarded(setKey(stagedKey(key), null)));
+}
+
+/** Why the staged values are no longer the whole change. Undefined: they are. */
+export function disturbance(id: string, edits: readonly Edit[], keys: Snapshot): string | undefined {
+  // Who puts the old value again wants the rollout to stop.
+  const changed = overtaken(edits, keys);
+  if (changed.length > 0) return changedMeanwhile(changed, keys);
+  const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
+  return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;
+}
+
+/** The edits whose key was written since it was read. */
+export function overtaken(edits: readonly Edit[], keys: Snapshot): readonly Edit[] {
+  return edits.filter(({ key, beforeRevision }) => (keys.get(key)?.modRevision ?? 0) !== beforeRevision);
+}
+
+export function changedMeanwhile(edits: readonly Edit[], keys: Snapshot): string {
+  const named = edits.map(({ key }) => keyWithRevision(key, keys));
+  return `somebody changed ${someOf(named)} meanwhile`;
+}
+
+export function keyWithRevision(key: string, keys: Snapshot): string {
+  const revision = keys.get(key)?.modRevision;
+  return `${key} (${revision === undefined ? "deleted" : `revision ${revision}`})`;
+}
+
+function plainKeysWithStaged({ prefix, keys }: FleetKeys): readonly string[] {
+  const suffixLength = stagedKey("").length;
+  return [...keys.keys()].flatMap((key) =>
+    settingOfKey(prefix, key)?.isStaged ? key.slice(0, -suffixLength) : [],
+  );
+}
+
+function isStagedBy(id: string, value: Uint8Array | undefined): boolean {
+  return readStaged(value)?.rollout === id;
+}

@@ -1,0 +1,14 @@
+import { counted } from "../../base/counted.ts";
+import { someOf } from "../../base/some-of.ts";
+
+/** `3 hosts (a, b, c)` */
+export function namedHosts(ips: readonly string[]): string {
+  return `${counted(ips.length, "host")} (${someOf(ips)})`;
+}
+
+/** `web-2` comes before `web-10`, and `10.0.0.9` before `10.0.0.10`, on each machine. */
+export function byName(a: string, b: string): number {
+  return collator.compare(a, b) || Number(a > b) - Number(a < b);
+}
+
+const collator = new Intl.Collator("en", { numeric: true });

@@ -1,0 +1,135 @@
+import { systemClock } from "../../../base/clock.ts";
+import { systemRandom } from "../../../base/random.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
+import type { Session } from "../../cli/session.ts";
+import { UsageError } from "../../errors.ts";
+import { goQuote } from "../../format/go-text.ts";
+import { printedCause } from "../../printed-error.ts";
+import type { Verdict } from "./results.ts";
+import { Tally } from "./tally.ts";
+
+export interface CheckFlags {
+  readonly prefix: string;
+  readonly autoCompact: boolean;
+  readonly autoDefrag: boolean;
+}
+
+export interface Puts {
+  /** Without the prefix. At least 8. */
+  readonly keyBytes: number;
+  readonly valueBytes: number;
+  /** A client asks this before each put. False: it stops. */
+  readonly next: () => boolean | Promise<boolean>;
+}
+
+/** A slow answer is what a check measures. So a call has this long, or `--command-timeout` if that is longer. */
+const CALL_MS_MIN = 30_000;
+/** So many clients connect and log in at once. */
+const CONNECTING_MAX = 10;
+
+/** What both checks do: find the prefix empty, put keys below it from many clients, and take them away again. */
+export class CheckRun {
+  readonly #session: Session;
+  readonly #flags: CheckFlags;
+  readonly #clients: readonly StoreClient[];
+  readonly #cleaner: StoreClient;
+
+  private constructor(
+    session: Session,
+    flags: CheckFlags,
+    writers: readonly StoreClient[],
+    cleaner: StoreClient,
+  ) {
+    this.#session = session;
+    this.#flags = flags;
+    this.#clients = writers;
+    this.#cleaner = cleaner;
+  }
+
+  /** Throws UsageError if the prefix has keys: the end of the check would delete them. `quote` goes around the hint. */
+  static async open(
+    session: Session,
+    flags: CheckFlags,
+    { clients: count, quote }: { readonly clients: number; readonly quote: string },
+  ): Promise<CheckRun> {
+    const { prefix } = flags;
+    const { signal } = session;
+    const { kvs } = await (await session.client()).range(prefix, { prefix: true, limit: 1, signal });
+    if (kvs.length > 0) {
+      if (prefix === "") throw new UsageError('prefix "" has keys. Give a --prefix that has none');
+      const hint = `${quote}logctl del --prefix ${prefix}${quote}`;
+      throw new UsageError(`prefix ${goQuote(Buffer.from(prefix))} has keys. Delete with ${hint} first`);
+    }
+    const usual = await session.clientOptions();
+    const callMs = Math.max(CALL_MS_MIN, usual.limits?.callTimeoutMs ?? 0);
+    const options = { ...usual, limits: { ...usual.limits, tryTimeoutMs: callMs, callTimeoutMs: callMs } };
+    // The time of a connection and a login is not that of a put.
+    const connect = async (): Promise<StoreClient> => {
+      const client = await session.clientWith(options);
+      await client.range(prefix, { prefix: true, limit: 1, serializable: true, signal });
+      return client;
+    };
+    const writers: StoreClient[] = [];
+    while (writers.length < count) {
+      const length = Math.min(CONNECTING_MAX, count - writers.length);
+      writers.push(...(await Promise.all(Array.from({ length }, connect))));
+    }
+    return new CheckRun(session, flags, writers, await session.clientWith(options));
+  }
+
+  /** Resolves when each client has stopped, and has the answer to its last put. So no key comes after the clean-up. */
+  async put({ keyBytes, valueBytes, next }: Puts): Promise<Tally> {
+    const tally = new Tally();
+    const prefix = Buffer.from(this.#flags.prefix);
+    const value = Buffer.alloc(valueBytes);
+    const write = async (client: StoreClient): Promise<void> => {
+      const options = unstoppable();
+      while ((await next()) && !this.#session.signal.aborted) {
+        const key = Buffer.concat([prefix], prefix.length + keyBytes);
+        key.writeBigUInt64BE(systemRandom.uint64(), prefix.length);
+        const startMs = systemClock.monotonicMs();
+        try {
+          await client.put(key, value, options);
+          tally.succeeded(systemClock.monotonicMs() - startMs);
+        } catch (error) {
+          if (!(error instanceof ClientError)) throw error;
+          tally.failed(printedCause(error));
+        }
+      }
+    };
+    await Promise.all(this.#clients.map(write));
+    return tally;
+  }
+
+  /** Deletes the keys, also after a signal. Returns the revision of that. Throws ClientError. */
+  async deleteKeys(): Promise<number> {
+    const { header } = await this.#cleaner.delete(this.#flags.prefix, { prefix: true, ...unstoppable() });
+    return header.revision;
+  }
+
+  /** Compacts and defragments, where the flags ask for it and no signal has come. Throws ClientError. */
+  async giveSpaceBack(revision: number): Promise<void> {
+    const { io, signal } = this.#session;
+    if (signal.aborted) return;
+    if (this.#flags.autoCompact) {
+      io.out(`Compacting with revision ${revision}\n`);
+      await this.#cleaner.compact(revision, { physical: true, signal });
+      io.out(`Compacted with revision ${revision}\n`);
+    }
+    for (const endpoint of this.#flags.autoDefrag ? await this.#session.endpoints() : []) {
+      io.out(`Defragmenting ${JSON.stringify(endpoint)}\n`);
+      await this.#cleaner.defragment(endpoint, { signal });
+      io.out(`Defragmented ${JSON.stringify(endpoint)}\n`);
+    }
+  }
+
+  tell({ passes, lines }: Verdict): void {
+    for (const line of lines) this.#session.io.out(`${line}\n`);
+    if (!passes) this.#session.exitCode = 1;
+  }
+}
+
+function unstoppable(): { readonly signal: AbortSignal } {
+  return { signal: new AbortController().signal };
+}

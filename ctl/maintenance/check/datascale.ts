@@ -1,0 +1,52 @@
+import { errorMessage } from "../../../base/errors.ts";
+import type { Session } from "../../cli/session.ts";
+import { type CheckFlags, CheckRun } from "./check-run.ts";
+import type { Load } from "./loads.ts";
+import { showProgress } from "./progress.ts";
+import { RESIDENT_METRIC, residentBytes } from "./resident-bytes.ts";
+import { datascaleVerdict } from "./results.ts";
+import type { Tally } from "./tally.ts";
+
+const SIZES = { keyBytes: 512, valueBytes: 512 };
+
+/** `check datascale`. It deletes its keys also when it fails, and after a signal. */
+export async function checkDatascale(session: Session, load: Load, flags: CheckFlags): Promise<void> {
+  const run = await CheckRun.open(session, flags, { clients: load.clients, quote: "" });
+  const before = await measure(session, run, "before");
+  if (before === undefined) return;
+  const pairs = `${load.keys} key-value pairs, ${SIZES.keyBytes + SIZES.valueBytes} bytes per key-value`;
+  session.io.out(`Start data scale check for work load [${pairs}, ${load.clients} concurrent clients].\n`);
+  const tally = await putAll(session, run, load);
+  const after = await measure(session, run, "after");
+  const revision = await run.deleteKeys();
+  session.signal.throwIfAborted();
+  if (after === undefined) return;
+  await run.giveSpaceBack(revision);
+  run.tell(datascaleVerdict(tally, after - before));
+}
+
+async function putAll({ io }: Session, run: CheckRun, { keys }: Load): Promise<Tally> {
+  let begun = 0;
+  using _progress = showProgress(io, keys, () => begun);
+  return await run.put({ ...SIZES, next: () => begun++ < keys });
+}
+
+/** Undefined: it has said why there is no number, or a signal has come. */
+async function measure(
+  session: Session,
+  run: CheckRun,
+  when: "before" | "after",
+): Promise<number | undefined> {
+  try {
+    return await residentBytes(await session.clientOptions(), session);
+  } catch (error) {
+    if (session.signal.aborted && when === "before") throw error;
+    if (session.signal.aborted) return undefined;
+    const lines = [
+      errorMessage(error),
+      `FAIL: Could not read ${RESIDENT_METRIC} ${when} the put operations.`,
+    ];
+    run.tell({ passes: false, lines });
+    return undefined;
+  }
+}

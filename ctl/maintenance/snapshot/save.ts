@@ -1,0 +1,70 @@
+import { createHash } from "node:crypto";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { nodeDisk } from "../../../base/node-disk.ts";
+import { writeAll } from "../../../base/write-all.ts";
+import { HASH_BYTES, hasHash } from "../../../store/backup/snapshot-hash.ts";
+import type { SnapshotResponse } from "../../../store/proto/gen/rpc.ts";
+import type { Session } from "../../cli/session.ts";
+import { CommandFailed } from "../../errors.ts";
+import { parseDuration } from "../../format/go-text.ts";
+import { fetchSnapshot } from "./fetch-snapshot.ts";
+
+/** `snapshot save`. The file gets its name when it is whole, checked and synced. Until then an older one of that name stays. */
+export async function save(
+  session: Session,
+  { path, hasDeadline }: { readonly path: string; readonly hasDeadline: () => boolean },
+): Promise<void> {
+  const { io, options, signal } = session;
+  const client = await session.clientOptions();
+  if (client.endpoints.length !== 1) {
+    throw new CommandFailed(
+      `snapshot must be requested to one selected node, not multiple [${client.endpoints.join(" ")}]`,
+    );
+  }
+  const deadlines = hasDeadline()
+    ? [AbortSignal.timeout(Math.ceil(parseDuration(options.commandTimeout)))]
+    : [];
+  const part = `${path}.part`;
+  await using file = await open(part, "w", 0o600).catch((error: unknown) => {
+    throw new CommandFailed(`could not open ${part} (${errorMessage(error)})`);
+  });
+  try {
+    const ending = AbortSignal.any([signal, ...deadlines]);
+    const version = await fetchSnapshot(client, (pieces) => receive(pieces, file), { signal: ending });
+    await file.sync();
+    await rename(part, path);
+    await nodeDisk.syncFolder(dirname(path)).catch((error: unknown) => {
+      // A drop folder for backups may be written to, and not read.
+      if (errorCode(error) !== "EACCES") throw error;
+    });
+    io.out(`Snapshot saved at ${path}\n${version === "" ? "" : `Server version ${version}\n`}`);
+  } catch (error) {
+    await rm(part, { force: true });
+    throw deadlines.some(({ aborted }) => aborted) ? new CommandFailed("context deadline exceeded") : error;
+  }
+}
+
+/** Writes the file from its start. Returns the server's version. */
+async function receive(pieces: AsyncIterable<SnapshotResponse>, file: FileHandle): Promise<string> {
+  await file.truncate(0);
+  const hash = createHash("sha256");
+  /** The last bytes so far: the hash, if nothing follows. */
+  let end = Buffer.alloc(0);
+  let bytes = 0;
+  let version = "";
+  for await (const piece of pieces) {
+    await writeAll(file, [piece.blob], bytes);
+    bytes += piece.blob.length;
+    const unhashed = Buffer.concat([end, piece.blob]);
+    hash.update(unhashed.subarray(0, -HASH_BYTES));
+    end = unhashed.subarray(-HASH_BYTES);
+    version ||= piece.version;
+  }
+  if (!hasHash(bytes)) throw new CommandFailed(`sha256 checksum not found [bytes: ${bytes}]`);
+  const [expected, found] = [end.toString("hex"), hash.digest("hex")];
+  if (found !== expected)
+    throw new CommandFailed(`the snapshot came damaged: expected sha256 ${expected}, got ${found}`);
+  return version;
+}

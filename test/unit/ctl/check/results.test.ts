@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Pace } from "../../../../ctl/maintenance/check/pace.ts";
+import { datascaleVerdict, perfVerdict } from "../../../../ctl/maintenance/check/results.ts";
+import { Tally } from "../../../../ctl/maintenance/check/tally.ts";
+
+function tallyOf(timesMs: readonly number[], errors: readonly string[] = []): Tally {
+  const tally = new Tally();
+  for (const ms of timesMs) tally.succeeded(ms);
+  for (const text of errors) tally.failed(text);
+  return tally;
+}
+
+const judged = (tally: Tally, writesPerSecond: number) =>
+  perfVerdict(tally, { tookMs: 1000, writesPerSecond }).lines;
+
+test("perfVerdict() passes at etcdctl's bounds", () => {
+  assert.deepEqual(judged(tallyOf([300, 500]), 2), [
+    "PASS: Throughput is 3 writes/s",
+    "PASS: Slowest request took 0.500000s",
+    "PASS: Stddev is 0.100000s",
+    "PASS",
+  ]);
+});
+
+test("perfVerdict() fails for each of them alone, and for one error", () => {
+  for (const [tally, writesPerSecond, failures] of [
+    [tallyOf(Array(9).fill(1)), 10, ["FAIL: Throughput too low: 10 writes/s"]],
+    [tallyOf([]), 10, ["FAIL: Throughput too low: 1 writes/s"]],
+    [tallyOf([501]), 1, ["Slowest request took too long: 0.501000s"]],
+    [tallyOf([1, 203]), 2, ["Stddev too high: 0.101000s"]],
+    [tallyOf([1], ["no", "no"]), 1, ["FAIL: too many errors", "FAIL: ERROR(no) -> 2"]],
+  ] as const) {
+    assert.deepEqual(
+      judged(tally, writesPerSecond).filter((line) => !line.startsWith("PASS: ")),
+      [...failures, "FAIL"],
+    );
+  }
+});
+
+test("datascaleVerdict() gives megabytes of 1024 × 1024 bytes, and none after an error", () => {
+  assert.deepEqual(datascaleVerdict(tallyOf([1]), 1.5 * 2 ** 20).lines, [
+    "PASS: Approximate system memory used : 1.50 MB.",
+  ]);
+  assert.deepEqual(datascaleVerdict(tallyOf([1], ["no"]), 1), {
+    passes: false,
+    lines: ["FAIL: too many errors", "FAIL: ERROR(no) -> 1"],
+  });
+});
+
+test("Tally.failed() keeps a limited number of texts, and counts all errors", () => {
+  const { errors } = tallyOf(
+    [],
+    Array.from({ length: 500 }, (_, index) => `error ${index}`),
+  );
+  assert.deepEqual([errors.size, errors.get("other errors")], [101, 400]);
+});
+
+test("Pace.take() keeps its rate, and makes up for no more than its backlog after a stall", () => {
+  const pace = new Pace({ startMs: 0, perSecond: 100, backlog: 2 });
+  const due = [0, 0, 25, 1000, 1000, 1000, 1000].map((nowMs) => pace.take(nowMs));
+  assert.deepEqual(due, [0, 10, 20, 980, 990, 1000, 1010]);
+});

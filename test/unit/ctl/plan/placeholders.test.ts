@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { withStandIns } from "../../../../ctl/fleet/lists/placeholders.ts";
+import { alive, fleetOf } from "./planned-fleet.ts";
+
+const HOSTNAME = `\${hostname}`;
+
+/** The hosts that would refuse the entry. Each is named by its place among the hostnames. */
+function refusing(entry: object, { allow, hostnames }: Record<"allow" | "hostnames", string[]>): number[] {
+  const hosts = hostnames.map((hostname, index) =>
+    alive(`h${index}`, { accepts: { allow, variables: { hostname } } }),
+  );
+  const setting = { kind: "group list", group: "all" } as const;
+  const { refusals } = judgePut(
+    { setting, value: Buffer.from(JSON.stringify([entry])) },
+    fleetOf(Object.assign({}, ...hosts)),
+  );
+  assert.doesNotMatch(refusals.join(), /QQ/);
+  return hostnames.flatMap((_, index) => (new RegExp(`\\bh${index}\\b`).test(refusals.join()) ? index : []));
+}
+
+test("withStandIns() gives hosts whose names have one length the same rules", () => {
+  const rulesOf = (hostname: string) =>
+    withStandIns({ allow: ["/var/log/**", "/srv/*/*.log"], variables: { hostname } });
+  assert.ok(rulesOf("web-17"));
+  assert.deepEqual(rulesOf("web-17"), rulesOf("db.eu1"));
+});
+
+test("judgePut() still tells hosts apart whose own names decide", () => {
+  const inPath = { path: `/var/log/${HOSTNAME}/a.log`, topic: "a" };
+  const hostnames = ["web1", "db-1", "db-2"];
+  assert.deepEqual(refusing(inPath, { allow: ["/var/log/**"], hostnames }), []);
+  assert.deepEqual(refusing(inPath, { allow: ["/var/log/web1/**"], hostnames }), [1, 2]);
+  assert.deepEqual(refusing(inPath, { allow: ["/var/log/*1/**"], hostnames }), [2]);
+  for (const level of ["[A-Z]*", "*Q"])
+    assert.deepEqual(refusing(inPath, { allow: [`/var/log/${level}/**`], hostnames: ["web1", "WebQ"] }), [0]);
+  const inTopic = { path: "/var/log/a.log", topic: `t-${HOSTNAME}` };
+  const odd = ["web1", "a::1", "we b", "w".repeat(250)];
+  assert.deepEqual(refusing(inTopic, { allow: ["/var/log/**"], hostnames: odd }), [1, 2, 3]);
+});
