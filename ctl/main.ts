@@ -3,9 +3,7 @@ import { arrangeArguments } from "./cli/arguments.ts";
 import { arrangeHelp } from "./cli/help.ts";
 import { type Io, processIo } from "./cli/io.ts";
 import { Session } from "./cli/session.ts";
-import { CommandFailed, UsageError } from "./errors.ts";
-import { Interrupted } from "./interrupted.ts";
-import { printedError } from "./printed-error.ts";
+import { CommandFailed, Interrupted, printedError, UsageError } from "./errors.ts";
 import { addVerbs, createProgram } from "./program.ts";
 
 const DONE = 0;

@@ -2,10 +2,10 @@ import { Command, Help, type Option } from "commander";
 import { redactCommandError, redactOptionError } from "../base/redact.ts";
 import { addGlobalOptions } from "./cli/global-options.ts";
 import type { Io } from "./cli/io.ts";
+import { escapedMessage } from "./cli/io.ts";
 import type { Session } from "./cli/session.ts";
 import { fullName, verbIndex } from "./cli/verbs.ts";
 import { versionText } from "./commands/version.ts";
-import { escapedMessage } from "./escaped-io.ts";
 
 type AddVerb = (program: Command, session: Session) => void;
 

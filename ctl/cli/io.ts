@@ -1,8 +1,9 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
+import { printableLines } from "../../base/printable.ts";
+import { redactLoginFlags, redactUrls } from "../../base/redact.ts";
 import { onStopRequest } from "../../base/stop-requests.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
-import { hideTyping } from "../hide-typing.ts";
-import { Interrupted } from "../interrupted.ts";
+import { CommandFailed, Interrupted } from "../errors.ts";
 
 /** Where a command reads from and writes to, so that it can run inside another program. */
 export interface Io {
@@ -97,4 +98,45 @@ function failOutput(error: unknown): void {
   process.once("exit", () => {
     process.exitCode = 1;
   });
+}
+
+/**
+ * Escapes control characters in all text that a command prints, so text from the store or an agent cannot control the terminal. Data
+ * stays exact: bytes (keys and values), and all of stdout while `isData` returns true.
+ */
+export function escapedIo(io: Io, isData: () => boolean): Io {
+  const escaping: Pick<Io, "out" | "err"> = {
+    out: (chunk) => io.out(typeof chunk === "string" && !isData() ? printableLines(chunk) : chunk),
+    err: (text) => io.err(escapedMessage(text)),
+  };
+  // A spread would call the getter `input`, which opens stdin.
+  return Object.assign(Object.create(io), escaping);
+}
+
+/** Text for stderr. A progress bar begins with a carriage return, which stays. */
+export function escapedMessage(text: string): string {
+  return redactLoginFlags(redactUrls(text)).replace(
+    /^(\r?)(.*)$/s,
+    (_, start, rest) => start + printableLines(rest),
+  );
+}
+
+/**
+ * Turns the terminal's echo off, until the result is disposed of. Undefined: the input is no terminal. Throws CommandFailed.
+ * Node's raw mode would also turn off the editing of the line, and Ctrl-C.
+ */
+export function hideTyping(): Disposable | undefined {
+  if (!process.getBuiltinModule("node:tty").isatty(0)) return undefined;
+  const problem = stty("-echo");
+  if (problem !== undefined)
+    throw new CommandFailed(`cannot hide the password while it is typed: ${problem}`);
+  // If this fails, Node restores the terminal when the process ends.
+  return { [Symbol.dispose]: () => void stty("echo") };
+}
+
+/** Returns what went wrong. */
+function stty(setting: string): string | undefined {
+  const { spawnSync } = process.getBuiltinModule("node:child_process");
+  const { error, status } = spawnSync("stty", [setting], { stdio: ["inherit", "ignore", "ignore"] });
+  return error?.message ?? (status === 0 ? undefined : `stty ended with ${status}`);
 }

@@ -1,17 +1,16 @@
 import type { Command } from "commander";
 import type { StoreClient, StoreClientOptions } from "../../store/client/client.ts";
 import { UsageError } from "../errors.ts";
-import { escapedIo } from "../escaped-io.ts";
 import { fieldsFormat } from "../format/fields.ts";
 import { FORMATS, type Format, type FormatName, type FormatOptions } from "../format/format.ts";
 import { jsonFormat } from "../format/json.ts";
 import { simpleFormat } from "../format/simple.ts";
 import { tableFormat } from "../format/table.ts";
-import { askPassword } from "../password.ts";
 import { findEndpoints } from "./find-endpoints.ts";
 import { clientOptions, type GlobalOptions, readGlobalOptions } from "./global-options.ts";
-import { SharedInput } from "./input.ts";
+import { askPassword, SharedInput } from "./input.ts";
 import type { Io } from "./io.ts";
+import { escapedIo } from "./io.ts";
 
 /** Formats for programs. They do their own quoting. */
 const DATA_FORMATS: readonly string[] = ["json", "fields", "protobuf"] satisfies FormatName[];
@@ -149,4 +148,12 @@ export class Session implements Disposable {
         return name satisfies never;
     }
   }
+}
+
+/** The endpoints that a verb asks one by one: those that were named, or with `--cluster` those of the member list. */
+export async function endpointsOf(session: Session, command: Command): Promise<readonly string[]> {
+  if (!command.opts<{ readonly cluster: boolean }>().cluster) return session.endpoints();
+  const client = await session.client();
+  const { members } = await client.memberList({ signal: session.signal });
+  return members.flatMap((member) => member.clientUrls);
 }

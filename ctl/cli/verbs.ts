@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { UsageError } from "../errors.ts";
 import { findOption } from "./flags.ts";
 
 /** Verbs that etcdctl does not have. They take no short form away from one that it has: `p` is `put`, and `ro` is `role`. */
@@ -52,4 +53,21 @@ export function splitVerbs(
 
 function namesBelow(command: Command): string[] {
   return command.commands.map((one) => one.name());
+}
+
+/** Adds a verb that takes just these arguments. Any other number of them is wrong usage, told by `otherwise`. */
+export function verbWithArguments(
+  parent: Command,
+  verb: {
+    readonly name: string;
+    readonly description: string;
+    readonly takes: readonly string[];
+    readonly otherwise: string;
+  },
+): Command {
+  const command = parent.command(verb.name).description(verb.description).allowExcessArguments();
+  for (const name of verb.takes) command.argument(`[${name}]`);
+  return command.hook("preAction", ({ args }) => {
+    if (args.length !== verb.takes.length) throw new UsageError(verb.otherwise);
+  });
 }

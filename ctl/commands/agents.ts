@@ -5,9 +5,9 @@ import { ClientError } from "../../store/client/client-error.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
 import { canRedraw } from "../cli/screen.ts";
 import type { Session } from "../cli/session.ts";
-import { CommandFailed, UsageError } from "../errors.ts";
+import { CommandFailed, printedError, UsageError } from "../errors.ts";
+import { agentsWriter } from "../fleet/agents/agent-format.ts";
 import { agentPage } from "../fleet/agents/agent-page.ts";
-import { agentsWriter } from "../fleet/agents/agents-format.ts";
 import { checkText, failingAgents } from "../fleet/agents/check.ts";
 import { countGroups, countsLine, groupsTable } from "../fleet/agents/counts.ts";
 import { groupHint } from "../fleet/agents/group-findings.ts";
@@ -19,8 +19,7 @@ import { watchAgents } from "../fleet/agents/watch-agents.ts";
 import { changesView, type Overview, overviewView, screenView } from "../fleet/agents/watch-views.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
 import { goJson } from "../format/go-json.ts";
-import { oneLine } from "../one-line.ts";
-import { printedError } from "../printed-error.ts";
+import { oneLine } from "../format/text.ts";
 
 /** Where to look: all agents below a prefix (without a slash at its end), or one of them. */
 interface Wanted extends AgentsOptions {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { Session } from "../cli/session.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 
 const NO_ROOT_ROLE = "etcdserver: root user does not have root role";
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Session } from "../cli/session.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { parseCount } from "../format/go-text.ts";
 
 /** `compaction [options] <revision>` */

@@ -1,7 +1,6 @@
 import { type Command, Option } from "commander";
-import { offersFor } from "../cli/completion.ts";
+import { offersFor, SCRIPTS } from "../cli/completion.ts";
 import type { Session } from "../cli/session.ts";
-import { SCRIPTS } from "../completion/scripts.ts";
 import { UsageError } from "../errors.ts";
 
 /** `completion bash | zsh | fish | powershell` */

@@ -1,7 +1,6 @@
 import { type Command, Option } from "commander";
-import { addOpposites } from "../cli/flags.ts";
+import { addOpposites, addPrefixOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { addPrefixOption } from "../prefix-option.ts";
 
 export function addConsole(program: Command, session: Session): void {
   const command = program

@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { Session } from "../cli/session.ts";
-import { endpointsOf } from "../endpoints-of.ts";
+import { endpointsOf } from "../cli/session.ts";
+import { printedCause } from "../errors.ts";
 import { formatDuration } from "../format/go-text.ts";
-import { printedCause } from "../printed-error.ts";
 
 /** `defrag [--cluster]`: one member after another, so that the others serve meanwhile. */
 export function addDefrag(program: Command, session: Session): void {

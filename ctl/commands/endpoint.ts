@@ -2,14 +2,12 @@ import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
-import { addOpposites } from "../cli/flags.ts";
+import { addOpposites, countOption } from "../cli/flags.ts";
 import { readVariables } from "../cli/global-options.ts";
 import type { Session } from "../cli/session.ts";
-import { countOption } from "../count-option.ts";
-import { endpointsOf } from "../endpoints-of.ts";
-import { CommandFailed } from "../errors.ts";
+import { endpointsOf } from "../cli/session.ts";
+import { CommandFailed, printedCause } from "../errors.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/format.ts";
-import { printedCause } from "../printed-error.ts";
 
 /** `endpoint status | health | hashkv`, each endpoint asked for itself. */
 export function addEndpoint(program: Command, session: Session): void {

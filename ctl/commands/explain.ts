@@ -1,11 +1,11 @@
 import type { Command } from "commander";
+import { addPrefixOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { readIdentity, unknownAgent } from "../fleet/agents/read-fleet.ts";
 import { explain } from "../fleet/explain/explanation.ts";
 import { explanationText } from "../fleet/explain/explanation-text.ts";
 import { readRunningLists } from "../fleet/running-lists.ts";
-import { addPrefixOption } from "../prefix-option.ts";
 
 /** `explain <ip> [--prefix /logagent]` */
 export function addExplain(program: Command, session: Session): void {

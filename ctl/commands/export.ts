@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { printable } from "../../base/printable.ts";
+import { addPrefixOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { exportFleet, exportJson, exportText } from "../fleet/plan/export-fleet.ts";
 import { FILE_BYTES_MAX } from "../fleet/plan/fleet-file.ts";
-import { addPrefixOption } from "../prefix-option.ts";
 
 /** `export [--prefix /logagent]`: the fleet's file, from what the store has. */
 export function addExport(program: Command, session: Session): void {

@@ -4,12 +4,11 @@ import type { Command } from "commander";
 import { stringify } from "yaml";
 import { hostKeys, reservedIdentity } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
-import { flagWithNo } from "../cli/flags.ts";
+import { addPrefixOption, DEFAULT_PREFIX, flagWithNo } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { type Enrolled, enroll } from "../fleet/enroll.ts";
 import { statusKeyOf } from "../fleet/key-names.ts";
-import { addPrefixOption, DEFAULT_PREFIX } from "../prefix-option.ts";
 
 interface EnrollFlags {
   readonly ip: string;

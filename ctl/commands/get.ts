@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { RangeOptions, SortTarget } from "../../store/client/operations.ts";
+import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { countOption } from "../count-option.ts";
 import { UsageError } from "../errors.ts";
 import { tellNearMiss } from "../fleet/guards/near-miss.ts";
 

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/clock.ts";
 import { ClientError } from "../../store/client/client-error.ts";
+import { parseLeaseId } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
 import { leaseHex } from "../format/format.ts";
 import { parseCount } from "../format/go-text.ts";
-import { parseLeaseId } from "../lease-id.ts";
 
 /** `lease grant | revoke | timetolive | list | keep-alive` */
 export function addLease(program: Command, session: Session): void {

@@ -1,13 +1,12 @@
 import type { Command } from "commander";
 import type { StoreClient } from "../../store/client/client.ts";
-import { addOpposites, flagWithNo } from "../cli/flags.ts";
+import { addOpposites, countOption, flagWithNo } from "../cli/flags.ts";
 import { clientOptions, endpointList } from "../cli/global-options.ts";
+import { askPassword } from "../cli/input.ts";
 import type { Session } from "../cli/session.ts";
-import { countOption } from "../count-option.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { UsageError } from "../errors.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
 import { runMirror } from "../maintenance/mirror.ts";
-import { askPassword } from "../password.ts";
 
 interface MirrorFlags {
   readonly prefix: string;

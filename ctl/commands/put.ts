@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import type { PutOptions } from "../../store/client/operations.ts";
+import { parseLeaseId } from "../cli/flags.ts";
 import { readAll } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { guardConfig, guardKey } from "../fleet/guards/guard-put.ts";
-import { parseLeaseId } from "../lease-id.ts";
 
 interface PutFlags {
   readonly lease: string;

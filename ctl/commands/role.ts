@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import { prefixEnd } from "../../store/client/key-range.ts";
 import type { Permission } from "../../store/client/results.ts";
 import type { Session } from "../cli/session.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { UsageError } from "../errors.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
-import { joined, rangeText } from "../format/simple-auth.ts";
+import { joined, rangeText } from "../format/simple.ts";
 
 interface RangeFlags {
   readonly prefix: boolean;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { printable } from "../../base/printable.ts";
+import { addPrefixOption, countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { countOption } from "../count-option.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import {
@@ -38,7 +38,6 @@ import { momentsOf, type Owner, ownerName, timelineOf } from "../fleet/rollout/h
 import { refuseUnusable, wayBack } from "../fleet/rollout/history/undo.ts";
 import type { Ports } from "../fleet/rollout/storage/context.ts";
 import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
-import { addPrefixOption } from "../prefix-option.ts";
 
 /** Each verb has some of them. */
 interface Flags extends WaitFlags, PaceFlags {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { countOption } from "../count-option.ts";
 import { UsageError } from "../errors.ts";
 import type { RestoreFlags } from "../maintenance/snapshot/restore.ts";
 

@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import type { Operation } from "../../store/client/operations.ts";
 import { readLines } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { UsageError } from "../errors.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
 import { guardKey, guardPlace } from "../fleet/guards/guard-put.ts";
 import { parseCompare, parseOperation } from "../txn-lines.ts";
 

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { addOpposites, flagWithNo } from "../cli/flags.ts";
+import { newPassword } from "../cli/input.ts";
 import type { Session } from "../cli/session.ts";
+import { verbWithArguments } from "../cli/verbs.ts";
 import { UsageError } from "../errors.ts";
-import { verbWithArguments } from "../exact-arguments.ts";
-import { newPassword } from "../password.ts";
 
 interface AddFlags {
   readonly interactive: boolean;

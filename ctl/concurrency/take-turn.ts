@@ -2,8 +2,7 @@ import { once } from "node:events";
 import { systemClock } from "../../base/clock.ts";
 import type { RangeResult } from "../../store/client/results.ts";
 import type { Session } from "../cli/session.ts";
-import { CommandFailed } from "../errors.ts";
-import { printedError } from "../printed-error.ts";
+import { CommandFailed, printedError } from "../errors.ts";
 import { KeptLease } from "./kept-lease.ts";
 import { waitForTurn } from "./queue.ts";
 

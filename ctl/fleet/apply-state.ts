@@ -2,8 +2,7 @@
 import type { AgentStatus } from "../../conf/agent-status.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
-import { fleetHost, listsMeantFor, listsOf, outcomeOf } from "./hosts.ts";
-import { unfollowedGroups } from "./unfollowed-groups.ts";
+import { fleetHost, listsMeantFor, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";
 
 /** "late": alive, and without an answer so far. An object is a refusal. */
 export type HostStanding =

@@ -5,6 +5,7 @@ import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts"
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
 import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
 import { readUntrusted } from "../../conf/fleet/untrusted-json.ts";
+import { type Problem, problem } from "../../conf/problems.ts";
 import type { Variables } from "../../conf/variables-in-text.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
@@ -140,4 +141,20 @@ function withSharedFields(status: AgentStatus): AgentStatus {
     status.knownFields = lastFields;
   else lastFields = knownFields;
   return status;
+}
+
+/** Why an agent whose status has no `groups` does not run the lists of these groups. */
+export function unfollowedGroups(status: AgentStatus, groups: readonly string[]): string {
+  return status.flags.includes("groups-not-readable")
+    ? `it does not follow ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}: its login may not read groups`
+    : unfollowedProblem(status, groups).message;
+}
+
+/** The same for an agent that does not have the flag `groups-not-readable`. */
+export function unfollowedProblem({ knownFields, version }: AgentStatus, names: readonly string[]): Problem {
+  const groups = names.join(", ");
+  // The field came with groups.
+  return knownFields.includes("off")
+    ? problem("groups-key-layout", { groups })
+    : problem("groups-unsupported", { groups, version });
 }

@@ -14,6 +14,7 @@ import type {
   MemberAddResult,
   MemberListResult,
   NamesResult,
+  OperationResult,
   PutResult,
   RangeResult,
   RoleResult,
@@ -106,4 +107,27 @@ export interface FormatOptions {
 /** A lease id as people write it: 16 hexadecimal digits. */
 export function leaseHex(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
+}
+
+/** Writes the answer to one operation of a transaction as the verb's own answer is written. */
+export function writeResponse(
+  format: Pick<Format, "get" | "put" | "del" | "txn">,
+  result: OperationResult,
+): void {
+  switch (result.kind) {
+    case "range":
+      format.get(result, { valueOnly: false });
+      break;
+    case "put":
+      format.put(result);
+      break;
+    case "delete":
+      format.del(result);
+      break;
+    case "txn":
+      format.txn(result);
+      break;
+    default:
+      result satisfies never;
+  }
 }

@@ -3,7 +3,7 @@ import { sleepUnlessAborted } from "../../../base/clock.ts";
 import { Wakeable } from "../../../base/wakeable.ts";
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import { HostChanges } from "../../../ctl/fleet/host-changes.ts";
+import { HostChanges } from "../../../ctl/fleet/live-keys.ts";
 import { digestOrNull, textOf } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { ChangeMessage, Target, Version } from "../../protocol/change.ts";
 import type { ViewParams, Visit } from "../http/part.ts";

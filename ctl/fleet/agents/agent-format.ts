@@ -1,11 +1,50 @@
 import { printable } from "../../../base/printable.ts";
 import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { type Json, omitEmpty } from "../../format/go-json.ts";
+import { UsageError } from "../../errors.ts";
+import { fieldsWriter } from "../../format/fields.ts";
+import type { FormatName, FormatOptions } from "../../format/format.ts";
+import { goJson, type Json, omitEmpty } from "../../format/go-json.ts";
 import { formatBytes, formatDuration, formatSeconds } from "../../format/go-text.ts";
 import type { Rows } from "../../format/rows.ts";
-import { oneLine } from "../../one-line.ts";
+import { drawTable } from "../../format/table.ts";
+import { oneLine } from "../../format/text.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
+
+type AgentsWriter = (list: readonly AgentReport[]) => void;
+
+/**
+ * How the agents are written in each format. It stands apart from what etcdctl has too: the schema of their status comes with
+ * it, and a `put` has no use for that.
+ */
+export function agentsWriter(name: FormatName, options: FormatOptions): AgentsWriter {
+  switch (name) {
+    case "simple":
+    case "table":
+      return (list) => options.out(drawTable(agentRows(list, options)));
+    case "json":
+      return (list) => options.out(`${goJson(list.map(agentJson))}\n`);
+    case "fields":
+      return writeFields(options);
+    case "protobuf":
+      throw new UsageError("protobuf not supported as output format");
+    default:
+      return name satisfies never;
+  }
+}
+
+function writeFields(options: FormatOptions): AgentsWriter {
+  const { field, text, gap } = fieldsWriter(options);
+  return (list) => {
+    for (const agent of list) {
+      for (const [name, value] of agentFields(agent)) {
+        if (typeof value === "string") text(name, value);
+        else field(name, value);
+      }
+      gap();
+    }
+  };
+}
 
 /** How much of an agent's trouble fits into its row on a screen; `logctl agents IP` has all of it. */
 const PROBLEM_CHARACTERS_MAX = 100;

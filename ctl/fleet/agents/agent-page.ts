@@ -3,7 +3,7 @@ import { STATUS_WORST_TASKS_MAX } from "../../../conf/agent-status.ts";
 import { isDerivedPath } from "../../../conf/written-entry.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { drawTable } from "../../format/table.ts";
-import { oneLine } from "../../one-line.ts";
+import { oneLine } from "../../format/text.ts";
 import { configText } from "./agent-format.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import { type Finding, isToActOn } from "./findings.ts";

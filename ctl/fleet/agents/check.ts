@@ -1,6 +1,6 @@
 import { counted } from "../../../base/counted.ts";
 import { printable } from "../../../base/printable.ts";
-import { oneLine } from "../../one-line.ts";
+import { oneLine } from "../../format/text.ts";
 import type { Finding } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 

@@ -1,7 +1,7 @@
 import { counted } from "../../../base/counted.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { drawTable } from "../../format/table.ts";
-import { oneLine } from "../../one-line.ts";
+import { oneLine } from "../../format/text.ts";
 import type { AgentReport } from "./report.ts";
 import { hasProblem, STATES } from "./selection.ts";
 

@@ -5,7 +5,7 @@ import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 import { nearestName } from "../../../conf/nearest.ts";
 import { type Problem, problem } from "../../../conf/problems.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
-import { unfollowedProblem } from "../unfollowed-groups.ts";
+import { unfollowedProblem } from "../hosts.ts";
 
 /** The problem of a group without a list. Undefined: it has one, or a rollout brings one. */
 export type ListlessGroups = (group: string) => Problem | undefined;

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { nearestHint } from "../../../conf/nearest.ts";
-import { addPrefixOption } from "../../prefix-option.ts";
+import { addPrefixOption } from "../../cli/flags.ts";
 import { type Filters, type Lag, readLag, SORT_COLUMNS, type SortColumn, STATES } from "./selection.ts";
 
 export interface AgentsOptions extends Filters {

@@ -1,6 +1,6 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
-import { HostChanges } from "../host-changes.ts";
 import type { LiveKeys } from "../live-keys.ts";
+import { HostChanges } from "../live-keys.ts";
 import { type AgentReport, identityReports, joinedReports } from "./report.ts";
 
 /** The fleet at one moment. */

@@ -4,7 +4,7 @@ import type { Io } from "../../cli/io.ts";
 import { Screen, type ScreenIo } from "../../cli/screen.ts";
 import { goJson } from "../../format/go-json.ts";
 import { formatBytes } from "../../format/go-text.ts";
-import { oneLine } from "../../one-line.ts";
+import { oneLine } from "../../format/text.ts";
 import { agentJson, configText, problemsText } from "./agent-format.ts";
 import { countsLine } from "./counts.ts";
 import type { AgentReport } from "./report.ts";

@@ -9,10 +9,16 @@ import type { Conflict, PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
 import { placeOf, readSwitch } from "../../../conf/fleet/staging.ts";
 import type { AgentReport } from "../agents/report.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
-import { type ConfigOutcome, type FleetHost, followsGroups, listsMeantFor, listsOf } from "../hosts.ts";
+import {
+  type ConfigOutcome,
+  type FleetHost,
+  followsGroups,
+  listsMeantFor,
+  listsOf,
+  unfollowedGroups,
+} from "../hosts.ts";
 import { orProblem } from "../lists/entries.ts";
 import { type ListPlace, mergedFor, type RunningLists } from "../running-lists.ts";
-import { unfollowedGroups } from "../unfollowed-groups.ts";
 
 /** Where a value lies. `key` is the staged one for the value of a rollout. */
 export interface Origin {

@@ -10,10 +10,9 @@ import { messagesOf } from "../../../conf/problems.ts";
 import { namedHosts } from "../../format/text.ts";
 import { conflictProblem, listlessGroups } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
-import { fleetHost, fleetHosts, listsMeantFor } from "../hosts.ts";
+import { fleetHost, fleetHosts, listsMeantFor, unfollowedGroups } from "../hosts.ts";
 import { namesOf } from "../known-names.ts";
 import { HostJudge, type Verdict } from "../lists/host-validator.ts";
-import { unfollowedGroups } from "../unfollowed-groups.ts";
 
 export interface PutJudgement {
   /** Sentences that name the hosts. */

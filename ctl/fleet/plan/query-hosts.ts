@@ -4,8 +4,8 @@ import { type Answer, type Matches, readAnswer } from "../../../conf/fleet/quest
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/operations.ts";
+import { printedError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
-import { printedError } from "../../printed-error.ts";
 import { type Questions, questionText, type Subject } from "./choose-queries.ts";
 
 /** Of one transaction: a store takes 128 operations and 1.5 MiB, unless it is told otherwise. */

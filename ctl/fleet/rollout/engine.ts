@@ -31,9 +31,8 @@ import {
   type Standing,
   TRIES_MAX,
 } from "./storage/lock.ts";
-import { sweepingBegins } from "./storage/phase-writes.ts";
 import { type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
-import { setSwitch, stagingWrites } from "./storage/staging.ts";
+import { setSwitch, stagingWrites, sweepingBegins } from "./storage/staging.ts";
 
 /** The store may take a moment to notice that a lease has run out. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;

@@ -2,12 +2,11 @@ import { systemClock } from "../../../base/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
+import type { Io } from "../../cli/io.ts";
 import type { Session } from "../../cli/session.ts";
-import { UsageError } from "../../errors.ts";
+import { printedCause, UsageError } from "../../errors.ts";
 import { goQuote } from "../../format/go-text.ts";
-import { printedCause } from "../../printed-error.ts";
-import type { Verdict } from "./results.ts";
-import { Tally } from "./tally.ts";
+import { Tally, type Verdict } from "./results.ts";
 
 export interface CheckFlags {
   readonly prefix: string;
@@ -132,4 +131,28 @@ export class CheckRun {
 
 function unstoppable(): { readonly signal: AbortSignal } {
   return { signal: new AbortController().signal };
+}
+
+const DRAW_EVERY_MS = 500;
+const BAR_COLUMNS = 40;
+
+/** Shows a person how far a check is, until the result is disposed of. A script gets nothing. */
+export function showProgress(
+  io: Pick<Io, "err" | "isTerminal">,
+  total: number,
+  done: () => number,
+): Disposable {
+  if (!io.isTerminal) return { [Symbol.dispose]: () => undefined };
+  const draw = (): void => {
+    const count = Math.min(total, Math.floor(done()));
+    io.err(`\r${count} / ${total} [${"=".repeat((BAR_COLUMNS * count) / total).padEnd(BAR_COLUMNS)}]`);
+  };
+  const timer = setInterval(draw, DRAW_EVERY_MS);
+  return {
+    [Symbol.dispose]: () => {
+      clearInterval(timer);
+      draw();
+      io.err("\n");
+    },
+  };
 }

@@ -1,11 +1,10 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { Session } from "../../cli/session.ts";
-import { type CheckFlags, CheckRun } from "./check-run.ts";
+import { type CheckFlags, CheckRun, showProgress } from "./check-run.ts";
 import type { Load } from "./loads.ts";
-import { showProgress } from "./progress.ts";
 import { RESIDENT_METRIC, residentBytes } from "./resident-bytes.ts";
+import type { Tally } from "./results.ts";
 import { datascaleVerdict } from "./results.ts";
-import type { Tally } from "./tally.ts";
 
 const SIZES = { keyBytes: 512, valueBytes: 512 };
 

@@ -1,13 +1,10 @@
 import { sleepUnlessAborted, systemClock } from "../../../base/clock.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Session } from "../../cli/session.ts";
-import { printedCause } from "../../printed-error.ts";
-import { type CheckFlags, CheckRun } from "./check-run.ts";
+import { printedCause } from "../../errors.ts";
+import { type CheckFlags, CheckRun, showProgress } from "./check-run.ts";
 import type { Load } from "./loads.ts";
-import { Pace } from "./pace.ts";
-import { showProgress } from "./progress.ts";
-import { perfVerdict } from "./results.ts";
-import type { Tally } from "./tally.ts";
+import { perfVerdict, type Tally } from "./results.ts";
 
 const SIZES = { keyBytes: 256, valueBytes: 1024 };
 /** Above this share of its time at work, logctl sends no more puts however fast the store is. */
@@ -48,4 +45,25 @@ async function putSteadily(
     return true;
   };
   return await run.put({ ...SIZES, next });
+}
+
+/** When each put of a steady load is due. Times are milliseconds of one monotonic clock. */
+export class Pace {
+  readonly #gapMs: number;
+  readonly #backlogMs: number;
+  #nextMs: number;
+
+  /** `backlog`: so many puts that are overdue are still sent. A store that stalls for longer loses throughput for good. */
+  constructor(options: { readonly startMs: number; readonly perSecond: number; readonly backlog: number }) {
+    this.#gapMs = 1000 / options.perSecond;
+    this.#backlogMs = options.backlog * this.#gapMs;
+    this.#nextMs = options.startMs;
+  }
+
+  /** Takes the next put, and returns when it is due. That may be in the past. */
+  take(nowMs: number): number {
+    const dueMs = Math.max(this.#nextMs, nowMs - this.#backlogMs);
+    this.#nextMs = dueMs + this.#gapMs;
+    return dueMs;
+  }
 }

@@ -5,11 +5,13 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import { writeAll } from "../../../base/write-all.ts";
 import { HASH_BYTES, hasHash } from "../../../store/backup/snapshot-hash.ts";
-import type { SnapshotResponse } from "../../../store/proto/gen/rpc.ts";
+import { callWithRetries } from "../../../store/client/call.ts";
+import { callContextOf, type StoreClientOptions } from "../../../store/client/client.ts";
+import type { Method } from "../../../store/client/method.ts";
+import { SnapshotRequest, SnapshotResponse } from "../../../store/proto/gen/rpc.ts";
 import type { Session } from "../../cli/session.ts";
 import { CommandFailed } from "../../errors.ts";
 import { parseDuration } from "../../format/go-text.ts";
-import { fetchSnapshot } from "./fetch-snapshot.ts";
 
 /** `snapshot save`. The file gets its name when it is whole, checked and synced. Until then an older one of that name stays. */
 export async function save(
@@ -67,4 +69,49 @@ async function receive(pieces: AsyncIterable<SnapshotResponse>, file: FileHandle
   if (found !== expected)
     throw new CommandFailed(`the snapshot came damaged: expected sha256 ${expected}, got ${found}`);
   return version;
+}
+
+const SNAPSHOT: Method<SnapshotRequest, SnapshotResponse> = {
+  path: "/etcdserverpb.Maintenance/Snapshot",
+  serialize: (message) => SnapshotRequest.encode(message).finish(),
+  deserialize: (bytes) => SnapshotResponse.decode(bytes),
+};
+
+/**
+ * Asks a member for its snapshot, over a connection of its own. The pieces come as fast as `receive` takes them, for as long as that
+ * lasts. A new try calls `receive` again, from the first piece. Throws ClientError, the signal's reason, and what `receive` throws.
+ */
+export async function fetchSnapshot<Result>(
+  options: StoreClientOptions,
+  receive: (pieces: AsyncIterable<SnapshotResponse>) => Promise<Result>,
+  { signal }: { readonly signal: AbortSignal },
+): Promise<Result> {
+  const context = callContextOf(options);
+  const plan = { what: "fetch a snapshot", repeatable: true, signal };
+  try {
+    return await callWithRetries(context, plan, async ({ connection, metadata }) => {
+      signal.throwIfAborted();
+      const call = connection.stream(SNAPSHOT, metadata);
+      const cancel = () => call.cancel();
+      // The library tells of an error once, perhaps before anybody reads, and ends the stream as if all were well.
+      let failure: unknown;
+      call.on("error", (error) => {
+        failure = error;
+      });
+      const pieces = async function* (): AsyncGenerator<SnapshotResponse> {
+        yield* call;
+        if (failure !== undefined) throw failure;
+      };
+      signal.addEventListener("abort", cancel, { once: true });
+      try {
+        call.end({});
+        return await receive(pieces());
+      } finally {
+        signal.removeEventListener("abort", cancel);
+        cancel();
+      }
+    });
+  } finally {
+    context.connections.close();
+  }
 }

@@ -1,4 +1,4 @@
-import { SCRIPTS } from "../../../ctl/completion/scripts.ts";
+import { SCRIPTS } from "../../../ctl/cli/completion.ts";
 import { allVerbs, type Verb } from "./verbs.ts";
 
 /** The completion of a command for bash. That of logctl asks the program. The others have their words in them, and start nothing. */

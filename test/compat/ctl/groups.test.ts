@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { digestOf, placeOf } from "../../../conf/fleet/staging.ts";
-import { Interrupted } from "../../../ctl/interrupted.ts";
+import { Interrupted } from "../../../ctl/errors.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";

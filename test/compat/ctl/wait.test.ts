@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
-import { waitForHosts } from "../../../ctl/fleet/rollout/cli/wait.ts";
-import { WaitView } from "../../../ctl/fleet/rollout/cli/wait-view.ts";
+import { WaitView, waitForHosts } from "../../../ctl/fleet/rollout/cli/wait.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
 import { ManualClock } from "../../support/manual-clock.ts";

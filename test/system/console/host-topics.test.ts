@@ -12,7 +12,7 @@ import { fleetPart } from "../../../console/server/fleet/fleet-part.ts";
 import { hostPart } from "../../../console/server/host/host-part.ts";
 import type { Topic } from "../../../console/server/http/part.ts";
 import { Refusal } from "../../../console/server/http/refusal.ts";
-import { agentRights } from "../../../ctl/enroll/agent-rights.ts";
+import { agentRights } from "../../../ctl/fleet/enroll.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
 import type { Permission } from "../../../store/client/results.ts";

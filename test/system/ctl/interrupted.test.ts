@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { Interrupted } from "../../../ctl/interrupted.ts";
+import { Interrupted } from "../../../ctl/errors.ts";
 import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

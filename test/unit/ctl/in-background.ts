@@ -1,4 +1,4 @@
-import { Interrupted } from "../../../ctl/interrupted.ts";
+import { Interrupted } from "../../../ctl/errors.ts";
 import { etcdProgram } from "../../support/etcd.ts";
 import { startProcess } from "../../support/process.ts";
 import { type LogctlResult, logctl } from "./run-logctl.ts";

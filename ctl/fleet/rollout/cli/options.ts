@@ -1,9 +1,9 @@
 /** The options that `plan`, `apply` and `rollout` share. */
 
 import { type Command, InvalidArgumentError } from "commander";
+import { addPrefixOption } from "../../../cli/flags.ts";
 import { UsageError } from "../../../errors.ts";
 import { formatDuration } from "../../../format/go-text.ts";
-import { addPrefixOption } from "../../../prefix-option.ts";
 import { DEFAULT_GATES, type GateName } from "../gates/gates.ts";
 import {
   BAKE_DEFAULT_MS,

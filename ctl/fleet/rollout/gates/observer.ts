@@ -4,7 +4,17 @@ import type { Ports } from "../storage/context.ts";
 import type { Edit, RolloutState } from "../storage/schema.ts";
 import { type Failure, failedGates, failingHosts } from "./gates.ts";
 import { Lookout } from "./host-tracker.ts";
-import { type HostsByState, hostsByState } from "./hosts-by-state.ts";
+import type { Subject } from "./step-or-roll-back.ts";
+
+/** The living hosts whose lists change. */
+export interface HostsByState {
+  readonly applied: readonly string[];
+  readonly waiting: readonly string[];
+  readonly refused: readonly string[];
+  readonly notReached: readonly string[];
+  /** Too old for steps. */
+  readonly atTheEnd: readonly string[];
+}
 
 export interface Observation {
   readonly hosts: HostsByState;
@@ -62,4 +72,17 @@ export async function readFleetAt(ports: Ports, revision: number): Promise<Fleet
     return { ...result, header: { ...result.header, revision } };
   };
   return readFleetKeys({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
+}
+
+export function hostsByState(hosts: readonly Subject[]): HostsByState {
+  const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
+  const ips = (...names: Parameters<typeof byState.get>[0][]) =>
+    names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);
+  return {
+    applied: ips("applied"),
+    waiting: ips("waiting"),
+    refused: ips("refused"),
+    notReached: ips("entries", "text"),
+    atTheEnd: ips("at the end"),
+  };
 }

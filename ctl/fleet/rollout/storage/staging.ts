@@ -1,5 +1,7 @@
 /** The writes of a staged change. Each list follows from the keys as they are, so any terminal can go on where another has died. */
 
+/** The writes that change what hosts run. The state and the switch change together, so they never disagree. */
+
 import { someOf } from "../../../../base/some-of.ts";
 import type { Snapshot } from "../../../../conf/fleet/host-lists.ts";
 import { settingOfKey, stagedKey, switchKey } from "../../../../conf/fleet/keys.ts";
@@ -8,7 +10,30 @@ import type { Operation } from "../../../../store/client/operations.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
 import { digestOrNull } from "./edits.ts";
-import type { Edit } from "./schema.ts";
+import type { SeatWrite } from "./lock.ts";
+import type { Edit, Reach, RolloutState } from "./schema.ts";
+
+/** The change counts for more hosts. */
+export function stepBegins(prefix: string, state: RolloutState, reach: Reach): SeatWrite {
+  const success = [setSwitch(prefix, { id: state.change.id, percent: reach.percent })];
+  return { state: { ...state, reaches: [...state.reaches, reach] }, success };
+}
+
+/** The change counts for all hosts, and for good. */
+export function settlingBegins(prefix: string, { paused: _, ...state }: RolloutState): SeatWrite {
+  const isAtAll = state.reaches.at(-1)?.percent === 100;
+  const success = isAtAll ? [] : [setSwitch(prefix, { id: state.change.id, percent: 100 })];
+  return { state: { ...state, phase: "settling" }, success };
+}
+
+/** The change counts for no host. */
+export function sweepingBegins(
+  prefix: string,
+  { paused: _, ...state }: RolloutState,
+  why: string,
+): SeatWrite {
+  return { state: { ...state, phase: "sweeping", why }, success: [setSwitch(prefix, null)] };
+}
 
 export function stagingWrites(id: string, edits: readonly Edit[]): readonly Writes[] {
   return edits.map(({ key, beforeDigest, beforeRevision, after }) => {

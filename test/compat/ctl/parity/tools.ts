@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { Interrupted } from "../../../../ctl/interrupted.ts";
+import { Interrupted } from "../../../../ctl/errors.ts";
 import { etcdProgram } from "../../../support/etcd.ts";
 import { logctl } from "../../../unit/ctl/run-logctl.ts";
 

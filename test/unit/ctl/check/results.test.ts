@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Pace } from "../../../../ctl/maintenance/check/pace.ts";
-import { datascaleVerdict, perfVerdict } from "../../../../ctl/maintenance/check/results.ts";
-import { Tally } from "../../../../ctl/maintenance/check/tally.ts";
+import { Pace } from "../../../../ctl/maintenance/check/perf.ts";
+import { datascaleVerdict, perfVerdict, Tally } from "../../../../ctl/maintenance/check/results.ts";
 
 function tallyOf(timesMs: readonly number[], errors: readonly string[] = []): Tally {
   const tally = new Tally();
