@@ -51,11 +51,11 @@ if (long.length + quick.length === 0) {
     timeout: TIMEOUT_MS,
     execArgv: [
       "--disable-warning=TimeoutNegativeWarning",
-      `--import=${path.join(root, "test", "support", "runner", "end-of-file.ts")}`,
+      `--import=${path.join(root, "test/support/runner/exit-watchdog.ts")}`,
     ],
     // Starts the broker that they share.
     ...(long.some(brokerUsers(read)) && {
-      globalSetupPath: path.join(root, "test", "support", "global.ts"),
+      globalSetupPath: path.join(root, "test/support/runner/shared-kafka.ts"),
     }),
   });
   results.on("test:fail", () => {

@@ -4,7 +4,7 @@ import { ensureKafka, type KafkaPart } from "./deps/programs.js";
 import { classArchive, type NodeOptions, startKafkaNode } from "./kafka-node.ts";
 import { eventually, freePort, type RunningProcess, temporaryFolder } from "./process.ts";
 
-/** Set by test/support/global.ts for the test files of one run. */
+/** Set by test/support/runner/shared-kafka.ts for the test files of one run. */
 const SHARED_BROKERS_VARIABLE = "TEST_KAFKA_BROKERS";
 
 export interface KafkaServer extends AsyncDisposable {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { Browser } from "../../e2e/console/harness/browser.ts";
-import { startProcess } from "../../support/process.ts";
-import { onTerminal } from "../../unit/ctl/on-terminal.ts";
-import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
+import { Browser } from "../e2e/console/harness/browser.ts";
+import { startProcess } from "../support/process.ts";
+import { TOUR_LIMIT_MS, tourCommand } from "../system/tour/tour-command.ts";
+import { onTerminal } from "../unit/ctl/on-terminal.ts";
 
 const LAST_LINE = /The console is at (http:\S+)\s*$/;
 

@@ -17,7 +17,7 @@ if (lack === undefined) {
     process.execPath,
     ...process.execArgv,
     ...matching,
-    path.join(import.meta.dirname, "all-cures.ts"),
+    path.join(import.meta.dirname, "all-cases.ts"),
   ];
   const env = { ...process.env, [PROGRAMS_VARIABLE]: await builtPackage() };
   // In a network of their own the programs reach nothing else. No mount outlives the run.
