@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { ensurePart } from "../../scripts/build/dependency-cache.js";
+import { ensureDependency } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
 import { run } from "../../test/support/process.ts";
 import { usageOf } from "../runner/usage.ts";
@@ -15,7 +15,7 @@ export const PUT = ["put", "--key-size=8", "--val-size=256", "--sequential-keys"
 
 /** Builds etcd's own `benchmark` once, with Go, and returns its path. */
 export async function etcdTool(): Promise<string> {
-  const folder = await ensurePart("etcd-benchmark", RECIPE, async (target) => {
+  const folder = await ensureDependency("etcd-benchmark", RECIPE, async (target) => {
     const args = ["build", "-trimpath", "-buildvcs=false", "-o", join(target, "benchmark"), PACKAGE];
     const env = { ...process.env, CGO_ENABLED: "0" };
     await runWithProgress("building etcd's benchmark with Go", "go", args, { cwd: RECIPE, env });

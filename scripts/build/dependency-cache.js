@@ -20,7 +20,7 @@ export const GO_BUILD = {
 };
 
 /** A part cannot be had; the message says what is missing and how to get it. */
-export class PartError extends Error {
+export class DependencyError extends Error {
   /**
    * @param {string} message
    * @param {string} [output] the end of what the failed command printed
@@ -41,8 +41,8 @@ export class PartError extends Error {
  * @param {(target: string) => Promise<void>} make
  * @returns {Promise<string>} the part's folder
  */
-export async function ensurePart(name, recipe, make) {
-  const folder = await partFolder(name, recipe);
+export async function ensureDependency(name, recipe, make) {
+  const folder = await dependencyFolder(name, recipe);
   if (existsSync(folder)) return folder;
   await mkdir(path.dirname(folder), { recursive: true });
   const target = await mkdtemp(`${folder}.making-`);
@@ -62,8 +62,8 @@ export async function ensurePart(name, recipe, make) {
  * @param {string} name
  * @param {string} recipe
  */
-export async function findPart(name, recipe) {
-  const folder = await partFolder(name, recipe);
+export async function findDependency(name, recipe) {
+  const folder = await dependencyFolder(name, recipe);
   return existsSync(folder) ? folder : undefined;
 }
 
@@ -71,7 +71,7 @@ export async function findPart(name, recipe) {
  * @param {string} name
  * @param {string} recipe
  */
-async function partFolder(name, recipe) {
+async function dependencyFolder(name, recipe) {
   const hash = createHash("sha256");
   for (const file of (await readdir(recipe)).sort())
     hash.update(file).update(await readFile(path.join(recipe, file)));
@@ -91,7 +91,7 @@ export async function translated(what, work) {
     await work();
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    throw new PartError(
+    throw new DependencyError(
       `${what} cannot be had: ${error.message}. It is fetched over the network once, and kept after that.`,
       error.output,
     );

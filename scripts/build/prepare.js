@@ -6,7 +6,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { ensureTestParts } from "../../test/support/deps/programs.js";
 import { ensurePage } from "./build-page.js";
-import { PartError } from "./dependency-cache.js";
+import { DependencyError } from "./dependency-cache.js";
 import { CommandError, runWithProgress } from "./progress.js";
 
 /** @typedef {{ version?: string, resolved?: string, integrity?: string, optional?: boolean, link?: boolean }} LockedPackage */
@@ -18,7 +18,7 @@ try {
   await ensurePage();
   if (process.argv[2] === "tests") await ensureTestParts();
 } catch (error) {
-  if (!(error instanceof CommandError || error instanceof PartError)) throw error;
+  if (!(error instanceof CommandError || error instanceof DependencyError)) throw error;
   process.stderr.write(`\n${error.message}\n`);
   if (error.output !== "") process.stderr.write(`\nThe end of its output:\n${error.output}\n`);
   process.exitCode = 1;

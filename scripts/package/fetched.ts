@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
-import { ensurePart, GO_BUILD, onPath, PartError, root } from "../build/dependency-cache.js";
+import { DependencyError, ensureDependency, GO_BUILD, onPath, root } from "../build/dependency-cache.js";
 import { runWithProgress } from "../build/progress.js";
 import type { Arch } from "./programs.ts";
 
@@ -28,9 +28,9 @@ export async function ensureLocked(name: string, source = root): Promise<string>
 
 /** nfpm, and the xz that it has inside as a command. Go builds them once. Their output is the same on each machine. */
 export async function ensurePackers(): Promise<{ readonly nfpm: string; readonly xz: string }> {
-  const folder = await ensurePart("nfpm", NFPM_RECIPE, (target) => {
+  const folder = await ensureDependency("nfpm", NFPM_RECIPE, (target) => {
     if (!onPath("go"))
-      throw new PartError("nfpm cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
+      throw new DependencyError("nfpm cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
     return runWithProgress(
       "nfpm: building it with Go",
       "go",
@@ -51,10 +51,10 @@ function ensureNpmPackage(
   members: readonly string[],
 ): Promise<string> {
   if (pin?.integrity === undefined)
-    throw new PartError(`${name} cannot be fetched: no version and integrity are pinned for it.`);
+    throw new DependencyError(`${name} cannot be fetched: no version and integrity are pinned for it.`);
   const spec = `${name}@${pin.version}`;
   const pinned = createHash("sha256").update(pin.integrity).digest("hex").slice(0, 8);
-  return ensurePart(`${path.basename(name)}-${pin.version}-${pinned}`, NODE_RECIPE, async (target) => {
+  return ensureDependency(`${path.basename(name)}-${pin.version}-${pinned}`, NODE_RECIPE, async (target) => {
     await runWithProgress(`${spec}: fetching it with npm`, "npm", ["pack", "--prefer-offline", spec], {
       cwd: target,
     });
@@ -63,7 +63,7 @@ function ensureNpmPackage(
       .update(await readFile(archive))
       .digest("base64")}`;
     if (integrity !== pin.integrity)
-      throw new PartError(
+      throw new DependencyError(
         `${spec} is not what is pinned: its integrity is ${integrity}, expected ${pin.integrity}.`,
       );
     const args = ["-xzf", archive, "--strip-components=1", "--no-same-owner"];

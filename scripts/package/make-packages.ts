@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import os from "node:os";
 import path from "node:path";
 import PQueue from "p-queue";
-import { PartError, root } from "../build/dependency-cache.js";
+import { DependencyError, root } from "../build/dependency-cache.js";
 import { type Bundle, bundleCommand } from "./bundle.ts";
 import { documentFiles } from "./document-files.ts";
 import { ensureLocked, ensureNode, ensurePackers } from "./fetched.ts";
@@ -88,7 +88,7 @@ async function pack({ target, files, needs }: Job, folder: string, tarballs: Tar
 function timeOfCommit(): number {
   const text = process.env.SOURCE_DATE_EPOCH || askGit();
   if (!/^[1-9]\d*$/.test(text))
-    throw new PartError(`SOURCE_DATE_EPOCH is "${text}", expected the seconds since 1970.`);
+    throw new DependencyError(`SOURCE_DATE_EPOCH is "${text}", expected the seconds since 1970.`);
   return Number(text);
 }
 
@@ -97,7 +97,7 @@ function askGit(): string {
     const args = ["log", "-1", "--no-show-signature", "--format=%ct"];
     return execFileSync("git", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
   } catch {
-    throw new PartError(
+    throw new DependencyError(
       "git does not tell the time of this commit. Set SOURCE_DATE_EPOCH to it, in seconds since 1970.",
     );
   }

@@ -2,7 +2,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import kafkajs, { type Admin } from "kafkajs";
-import type { KafkaPart } from "./deps/programs.js";
+import type { KafkaDistribution } from "./deps/programs.js";
 import { CLUSTER_ID_DEFAULT, type Settings, startKafkaNode, writeProperties } from "./kafka-node.ts";
 import type { KafkaWires } from "./kafka-wires.ts";
 import { freePort, type RunningProcess, temporaryFolder } from "./process.ts";
@@ -12,7 +12,7 @@ const HEAP_MIB = 320;
 
 /** What the brokers of one cluster share. */
 export interface ClusterParts {
-  readonly part: KafkaPart;
+  readonly part: KafkaDistribution;
   readonly wires: KafkaWires;
   readonly settings: Settings;
 }

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { KafkaPart } from "./deps/programs.js";
+import type { KafkaDistribution } from "./deps/programs.js";
 import { type RunningProcess, run, startProcess } from "./process.ts";
 
 /** A broker needs seven seconds of a core, which on a busy machine take their time; one that fails ends. */
@@ -27,7 +27,7 @@ export interface NodeOptions {
 }
 
 export interface KafkaNode extends NodeOptions {
-  readonly part: KafkaPart;
+  readonly part: KafkaDistribution;
   /** It holds the settings, the log and the folder `data`. */
   readonly dataDir: string;
   readonly settings: Settings;

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import kafkajs, { type Admin } from "kafkajs";
-import { ensureKafka, type KafkaPart } from "./deps/programs.js";
+import { ensureKafka, type KafkaDistribution } from "./deps/programs.js";
 import { classArchive, type NodeOptions, startKafkaNode } from "./kafka-node.ts";
 import { eventually, freePort, type RunningProcess, temporaryFolder } from "./process.ts";
 
@@ -130,7 +130,7 @@ class ForeignKafka implements KafkaServer {
 }
 
 interface OwnParts {
-  readonly part: KafkaPart;
+  readonly part: KafkaDistribution;
   readonly options: KafkaOptions;
   readonly dataDir: string;
   readonly port: number;

@@ -1,7 +1,7 @@
 // What etcd's users monitor it with: its alert rules and dashboard ("mixin"), and promtool, which evaluates them.
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import path from "node:path";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../scripts/build/dependency-cache.js";
+import { DependencyError, ensureDependency, GO_BUILD, onPath } from "../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../scripts/build/progress.js";
 import { unpackPackages } from "./deps/debian-packages.js";
 import { run } from "./process.ts";
@@ -24,7 +24,7 @@ export interface Mixin {
  */
 export async function etcdMixin(): Promise<Mixin> {
   const recipe = path.join(RECIPES, "etcd-mixin");
-  const folder = await ensurePart("etcd-mixin", recipe, (target) => renderMixin(recipe, target));
+  const folder = await ensureDependency("etcd-mixin", recipe, (target) => renderMixin(recipe, target));
   const rulesFile = path.join(folder, "rules.json");
   const { groups } = JSON.parse(await readFile(rulesFile, "utf8")) as {
     groups: { rules: Mixin["alerts"] }[];
@@ -44,9 +44,9 @@ export async function etcdMixin(): Promise<Mixin> {
  */
 export async function promtoolProgram(): Promise<string> {
   const recipe = path.join(RECIPES, "promtool");
-  const folder = await ensurePart("promtool", recipe, async (target) => {
+  const folder = await ensureDependency("promtool", recipe, async (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
-      throw new PartError(
+      throw new DependencyError(
         "promtool cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian.",
       );
     await unpackPackages("promtool", recipe, target);
@@ -57,7 +57,7 @@ export async function promtoolProgram(): Promise<string> {
 
 async function renderMixin(recipe: string, target: string): Promise<void> {
   if (!onPath("go"))
-    throw new PartError(
+    throw new DependencyError(
       "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.26 or newer.",
     );
   const go = { cwd: recipe, env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" } };

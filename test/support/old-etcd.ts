@@ -1,6 +1,6 @@
 // etcd 3.4 out of Debian's packages. It judges what etcd 3.7 no longer has: the v2 API, and discovery by a URL.
 import path from "node:path";
-import { ensurePart, onPath, PartError } from "../../scripts/build/dependency-cache.js";
+import { DependencyError, ensureDependency, onPath } from "../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "./deps/debian-packages.js";
 import {
   freePort,
@@ -67,9 +67,9 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
  */
 export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
   const recipe = path.join(import.meta.dirname, "deps/recipes/old-etcd");
-  const folder = await ensurePart("old-etcd", recipe, (target) => {
+  const folder = await ensureDependency("old-etcd", recipe, (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
-      throw new PartError(
+      throw new DependencyError(
         "etcd 3.4 cannot be had: apt-get and dpkg, which fetch it, are not on the PATH. Run the test on Debian 12.",
       );
     return unpackPackages("etcd 3.4", recipe, target);

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
-import { PartError } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError } from "../../../scripts/build/dependency-cache.js";
 import { builtPackage } from "../../../test/support/built-package.ts";
 import { ensureKafka, ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { startLogstore } from "../../../test/support/harness.ts";
@@ -37,7 +37,7 @@ cleanUpOnSignals();
 try {
   report(await measure());
 } catch (error) {
-  console.error(error instanceof PartError ? `${error.message}\n${error.output}` : error);
+  console.error(error instanceof DependencyError ? `${error.message}\n${error.output}` : error);
   // Other trials are still running. They end with this process.
   process.exit(1);
 }

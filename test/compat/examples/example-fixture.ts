@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { errorCode } from "../../../base/errors.ts";
-import { ensurePart, root } from "../../../scripts/build/dependency-cache.js";
+import { ensureDependency, root } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { etcdctl } from "../../support/etcd.ts";
 import { type HarnessStore, startLogstore } from "../../support/harness.ts";
@@ -117,7 +117,7 @@ async function ensureModules(): Promise<string> {
   const recipe = temporaryFolder("examples-recipe");
   for (const file of ["package.json", "package-lock.json"])
     cpSync(path.join(root, "examples", file), path.join(recipe, file));
-  const part = await ensurePart("examples", recipe, (target) => {
+  const part = await ensureDependency("examples", recipe, (target) => {
     cpSync(recipe, target, { recursive: true });
     const args = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
     return runWithProgress("examples: fetching etcd3 with npm", "npm", args, { cwd: target });

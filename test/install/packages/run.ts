@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { PartError } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError } from "../../../scripts/build/dependency-cache.js";
 import { CommandError } from "../../../scripts/build/progress.js";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { temporaryFolder } from "../../support/process.ts";
@@ -15,9 +15,11 @@ import { PACKAGES_VARIABLE } from "./packages.ts";
 const { values } = parseArgs({ options: { match: { type: "string" }, packages: { type: "string" } } });
 try {
   if (process.getuid?.() !== 0)
-    throw new PartError("npm run installs boots systems, and only root may do that.");
+    throw new DependencyError("npm run installs boots systems, and only root may do that.");
   if ((await ensureKafka()).kind !== "jars")
-    throw new PartError("npm run installs starts Kafka in a network of its own. Install Java 17 and Maven.");
+    throw new DependencyError(
+      "npm run installs starts Kafka in a network of its own. Install Java 17 and Maven.",
+    );
   await ensureDebianRoot();
   const packages = path.resolve(values.packages ?? temporaryFolder("packages"));
   await makePackages(packages);
@@ -36,7 +38,7 @@ try {
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;
 } catch (error) {
-  if (!(error instanceof CommandError || error instanceof PartError)) throw error;
+  if (!(error instanceof CommandError || error instanceof DependencyError)) throw error;
   process.stderr.write(`\n${error.message}\n${error.output}\n`);
   process.exitCode = 1;
 }

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { parseArgs } from "node:util";
-import { PartError } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError } from "../../../scripts/build/dependency-cache.js";
 import { openClient } from "../../support/harness.ts";
 import { freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { describe, HEADING, isRight } from "./report.ts";
@@ -59,7 +59,7 @@ async function runAll(): Promise<number> {
       } catch (error) {
         counts.notRun += 1;
         const reason = error instanceof Error ? error.message : String(error);
-        const printed = error instanceof PartError ? error.output : "";
+        const printed = error instanceof DependencyError ? error.output : "";
         console.log(`${writer.name} was not run: ${reason}\n${printed}`.trimEnd());
       }
     }

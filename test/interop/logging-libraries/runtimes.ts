@@ -1,5 +1,5 @@
 import path from "node:path";
-import { onPath, PartError } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError, onPath } from "../../../scripts/build/dependency-cache.js";
 import {
   ensureDebianPrograms,
   ensureGoProgram,
@@ -68,5 +68,5 @@ async function programOf(
 
 function needed(program: string): string {
   if (onPath(program)) return program;
-  throw new PartError(`${program} cannot be found on the PATH`);
+  throw new DependencyError(`${program} cannot be found on the PATH`);
 }

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { ensurePart } from "../../../scripts/build/dependency-cache.js";
+import { ensureDependency } from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "../../support/deps/debian-packages.js";
 import { type RunningProcess, startProcess, temporaryFolder } from "../../support/process.ts";
 
@@ -49,7 +49,7 @@ export async function startSyslogNg({
 }
 
 async function place() {
-  const root = await ensurePart(NAME, RECIPE, (target) => unpackPackages(NAME, RECIPE, target));
+  const root = await ensureDependency(NAME, RECIPE, (target) => unpackPackages(NAME, RECIPE, target));
   const libraries = await librariesIn(root);
   const folder = temporaryFolder("daemon");
   const env = { LD_LIBRARY_PATH: [...libraries, `${root}/usr/lib/syslog-ng`].join(":") };

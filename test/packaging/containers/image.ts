@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { ensurePart } from "../../../scripts/build/dependency-cache.js";
+import { ensureDependency } from "../../../scripts/build/dependency-cache.js";
 import { unpackPackages } from "../../support/deps/debian-packages.js";
 import { must } from "../../support/namespace.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
@@ -61,7 +61,7 @@ export async function runBuildStage(): Promise<string> {
 /** The unpacked packages of the base. */
 export function ensureBase(): Promise<string> {
   const recipe = path.join(root, "test/support/deps/recipes/debian-slim");
-  return ensurePart("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
+  return ensureDependency("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
 }
 
 /** It needs root, or a namespace with users. */

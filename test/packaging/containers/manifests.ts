@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { parseAllDocuments } from "yaml";
-import { ensurePart, GO_BUILD, onPath, PartError } from "../../../scripts/build/dependency-cache.js";
+import {
+  DependencyError,
+  ensureDependency,
+  GO_BUILD,
+  onPath,
+} from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";
@@ -113,9 +118,11 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
 
 export async function ensureKustomize(): Promise<string> {
   const recipe = path.join(root, "test/support/deps/recipes/kustomize");
-  const folder = await ensurePart("kustomize", recipe, (target) => {
+  const folder = await ensureDependency("kustomize", recipe, (target) => {
     if (!onPath("go"))
-      throw new PartError("kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
+      throw new DependencyError(
+        "kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.",
+      );
     const args = [
       ...GO_BUILD.args,
       "-o",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import { ensurePart } from "../../../scripts/build/dependency-cache.js";
+import { ensureDependency } from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "../../support/deps/debian-packages.js";
 import { run } from "../../support/process.ts";
 import { root, units } from "./deployed-files.ts";
@@ -10,7 +10,7 @@ import { root, units } from "./deployed-files.ts";
 const EXPOSURE_MAX = 2.0;
 
 const recipe = path.join(root, "test/support/deps/recipes/systemd-analyze");
-const part = await ensurePart("systemd-analyze", recipe, (target) =>
+const part = await ensureDependency("systemd-analyze", recipe, (target) =>
   unpackPackages("systemd-analyze", recipe, target),
 );
 const libraries = (await librariesIn(part)).flatMap((folder) => [folder, path.join(folder, "systemd")]);

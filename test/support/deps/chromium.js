@@ -3,7 +3,13 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
-import { ensurePart, findPart, onPath, PartError, root } from "../../../scripts/build/dependency-cache.js";
+import {
+  DependencyError,
+  ensureDependency,
+  findDependency,
+  onPath,
+  root,
+} from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const recipe = path.join(root, "test/support/deps/recipes/chromium");
@@ -31,12 +37,14 @@ export async function ensureChromium() {
   const named = process.env.TEST_BROWSER;
   if (named) {
     if (existsSync(named)) return { program: named, env: {} };
-    throw new PartError(`TEST_BROWSER is "${named}", expected the path of a Chromium or Chrome`);
+    throw new DependencyError(`TEST_BROWSER is "${named}", expected the path of a Chromium or Chrome`);
   }
-  const built = await findPart("chromium", recipe);
+  const built = await findDependency("chromium", recipe);
   if (built === undefined && !(onPath("apt-get") && onPath("dpkg")))
-    throw new PartError(`Chromium cannot be fetched: apt-get and dpkg are not on the PATH. ${OTHER_WAY}`);
-  const folder = built ?? (await ensurePart("chromium", recipe, unpack).catch(withOtherWay));
+    throw new DependencyError(
+      `Chromium cannot be fetched: apt-get and dpkg are not on the PATH. ${OTHER_WAY}`,
+    );
+  const folder = built ?? (await ensureDependency("chromium", recipe, unpack).catch(withOtherWay));
   const libraries = (await librariesIn(folder)).flatMap((one) => [one, path.join(one, "pulseaudio")]);
   return {
     program: path.join(folder, "usr", "lib", "chromium", "chromium-headless-shell"),
@@ -57,5 +65,7 @@ async function unpack(target) {
  * @returns {never}
  */
 function withOtherWay(error) {
-  throw error instanceof PartError ? new PartError(`${error.message} ${OTHER_WAY}`, error.output) : error;
+  throw error instanceof DependencyError
+    ? new DependencyError(`${error.message} ${OTHER_WAY}`, error.output)
+    : error;
 }

@@ -1,6 +1,12 @@
 // journalctl, and the programs that write real journal files without a running systemd.
 import path from "node:path";
-import { ensurePart, findPart, onPath, PartError, root } from "../../../scripts/build/dependency-cache.js";
+import {
+  DependencyError,
+  ensureDependency,
+  findDependency,
+  onPath,
+  root,
+} from "../../../scripts/build/dependency-cache.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
 const recipe = path.join(root, "test/support/deps/recipes/journal");
@@ -12,13 +18,14 @@ const recipe = path.join(root, "test/support/deps/recipes/journal");
  * @throws {PartError}
  */
 export async function ensureJournalTools() {
-  const built = await findPart("journal", recipe);
+  const built = await findDependency("journal", recipe);
   if (built === undefined && !(onPath("apt-get") && onPath("dpkg")))
-    throw new PartError(
+    throw new DependencyError(
       "journalctl and systemd-journal-remote cannot be fetched: apt-get and dpkg are not on the PATH. Run the tests on Debian 12.",
     );
   const folder =
-    built ?? (await ensurePart("journal", recipe, (target) => unpackPackages("journal", recipe, target)));
+    built ??
+    (await ensureDependency("journal", recipe, (target) => unpackPackages("journal", recipe, target)));
   const libraries = await librariesIn(folder);
   return {
     journalctl: path.join(folder, "bin", "journalctl"),

@@ -4,7 +4,12 @@ import { existsSync } from "node:fs";
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
-import { ensurePart, findPart, onPath, PartError } from "../../../scripts/build/dependency-cache.js";
+import {
+  DependencyError,
+  ensureDependency,
+  findDependency,
+  onPath,
+} from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
@@ -136,11 +141,11 @@ export async function ensureDebianPrograms(recipe) {
 async function ensureWith(programs, recipe, make) {
   const owner = path.basename(recipe);
   const name = `${path.basename(path.dirname(recipe)) === "writers" ? "writer" : "reader"}-${owner}`;
-  const made = await findPart(name, recipe);
+  const made = await findDependency(name, recipe);
   if (made !== undefined) return made;
   const missing = programs.filter((program) => !onPath(program));
-  if (missing.length > 0) throw new PartError(`${missing.join(" and ")} cannot be found on the PATH`);
-  return ensurePart(name, recipe, (target) =>
+  if (missing.length > 0) throw new DependencyError(`${missing.join(" and ")} cannot be found on the PATH`);
+  return ensureDependency(name, recipe, (target) =>
     make(`${owner}: fetching what it needs with ${programs.join(" and ")}`, target),
   );
 }

@@ -8,11 +8,11 @@ import path from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import {
-  ensurePart,
-  findPart,
+  DependencyError,
+  ensureDependency,
+  findDependency,
   GO_BUILD,
   onPath,
-  PartError,
   root,
   translated,
 } from "../../../scripts/build/dependency-cache.js";
@@ -71,7 +71,7 @@ export async function ensureKafka() {
   if (java && onPath("mvn")) {
     return { kind: "jars", folder: await ensureJars(KAFKA_VERSION, path.join(recipes, "kafka")) };
   }
-  const built = await findPart(`kafka-${KAFKA_VERSION}`, path.join(recipes, "kafka"));
+  const built = await findDependency(`kafka-${KAFKA_VERSION}`, path.join(recipes, "kafka"));
   if (java && built !== undefined) return { kind: "jars", folder: built };
   if (onPath("docker")) {
     await translated("Kafka", () =>
@@ -83,7 +83,7 @@ export async function ensureKafka() {
     );
     return { kind: "image", image: KAFKA_IMAGE };
   }
-  throw new PartError(
+  throw new DependencyError(
     `Kafka cannot be fetched: ${java ? "mvn" : "java"} is not on the PATH. ` +
       "Install Java 17 and Maven 3.6 or newer, or Docker, or set KAFKA_BROKERS to the address of a broker of yours.",
   );
@@ -97,10 +97,10 @@ export async function ensureKafka() {
  */
 export async function ensureOldestKafka() {
   const recipe = path.join(recipes, "oldest-kafka");
-  const built = await findPart(`kafka-${OLDEST_KAFKA_VERSION}`, recipe);
+  const built = await findDependency(`kafka-${OLDEST_KAFKA_VERSION}`, recipe);
   if (onPath("java") && (built !== undefined || onPath("mvn")))
     return ensureJars(OLDEST_KAFKA_VERSION, recipe);
-  throw new PartError(
+  throw new DependencyError(
     `Kafka ${OLDEST_KAFKA_VERSION} cannot be had: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 17 and Maven 3.6 or newer.`,
   );
 }
@@ -110,7 +110,7 @@ export async function ensureOldestKafka() {
  * @param {string} recipe
  */
 function ensureJars(version, recipe) {
-  return ensurePart(`kafka-${version}`, recipe, (target) =>
+  return ensureDependency(`kafka-${version}`, recipe, (target) =>
     runWithProgress(`Kafka ${version}: fetching its jars with Maven`, "mvn", [
       "--batch-mode",
       "--no-transfer-progress",
@@ -132,11 +132,12 @@ function ensureJars(version, recipe) {
 export async function ensureEtcd() {
   const recipe = path.join(recipes, "etcd");
   const name = `etcd-${ETCD_VERSION}`;
-  const built = await findPart(name, recipe);
+  const built = await findDependency(name, recipe);
   if (built !== undefined) return built;
-  if (onPath("go")) return ensurePart(name, recipe, (target) => buildEtcd(recipe, target));
-  if (process.platform === "linux" && onPath("docker")) return ensurePart(name, recipe, copyEtcdFromImage);
-  throw new PartError(
+  if (onPath("go")) return ensureDependency(name, recipe, (target) => buildEtcd(recipe, target));
+  if (process.platform === "linux" && onPath("docker"))
+    return ensureDependency(name, recipe, copyEtcdFromImage);
+  throw new DependencyError(
     "etcd cannot be built: go is not on the PATH. Install Go 1.24 or newer (it fetches the release that etcd needs), or Docker.",
   );
 }
@@ -196,11 +197,11 @@ async function copyEtcdFromImage(target) {
 export async function ensureRaftScripts() {
   const recipe = path.join(recipes, "raft");
   const name = `raft-scripts-${RAFT_VERSION}`;
-  const built = await findPart(name, recipe);
+  const built = await findDependency(name, recipe);
   if (built !== undefined) return built;
-  if (onPath("go")) return ensurePart(name, recipe, (target) => copyRaftScripts(recipe, target));
-  if (onPath("docker")) return ensurePart(name, recipe, copyRaftScriptsFromImage);
-  throw new PartError(
+  if (onPath("go")) return ensureDependency(name, recipe, (target) => copyRaftScripts(recipe, target));
+  if (onPath("docker")) return ensureDependency(name, recipe, copyRaftScriptsFromImage);
+  throw new DependencyError(
     `The test scripts of etcd-io/raft ${RAFT_VERSION} cannot be fetched: go is not on the PATH. Install Go 1.24 or newer, or Docker.`,
   );
 }
@@ -261,16 +262,17 @@ async function copyRaftScriptsFromImage(target) {
  */
 export async function ensureLogrotate() {
   const recipe = path.join(recipes, "logrotate");
-  const built = await findPart("logrotate", recipe);
+  const built = await findDependency("logrotate", recipe);
   if (built === undefined && !(onPath("apt-get") && onPath("dpkg"))) {
     const program = ["/usr/sbin/logrotate", "/usr/bin/logrotate"].find((file) => existsSync(file));
     if (program !== undefined) return { program, libraries: [] };
-    throw new PartError(
+    throw new DependencyError(
       "logrotate cannot be had: it is not installed, and neither are apt-get and dpkg, which fetch it. Install logrotate.",
     );
   }
   const folder =
-    built ?? (await ensurePart("logrotate", recipe, (target) => unpackPackages("logrotate", recipe, target)));
+    built ??
+    (await ensureDependency("logrotate", recipe, (target) => unpackPackages("logrotate", recipe, target)));
   const libraries = await librariesIn(folder);
   return { program: path.join(folder, "usr", "sbin", "logrotate"), libraries };
 }
@@ -285,7 +287,7 @@ async function main(names) {
     else if (name === "logrotate") await ensureLogrotate();
     else if (name === "chromium") await ensureChromium();
     else
-      throw new PartError(
+      throw new DependencyError(
         `Unknown part "${name}": the parts are kafka, oldest-kafka, etcd, raft, logrotate and chromium`,
       );
   }
@@ -295,7 +297,7 @@ if (process.argv[1] !== undefined && path.resolve(process.argv[1]) === fileURLTo
   try {
     await main(process.argv.slice(2));
   } catch (error) {
-    if (!(error instanceof PartError)) throw error;
+    if (!(error instanceof DependencyError)) throw error;
     process.stderr.write(`\n${error.message}\n${error.output}\n`);
     process.exitCode = 1;
   }
