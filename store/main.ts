@@ -14,10 +14,10 @@ import { loadStoreConfig, type StoreCommand } from "../conf/load-store-config.ts
 import { UsageError } from "../conf/store-command-line.ts";
 import { idText } from "./raft/id-text.ts";
 import { NONE } from "./raft/types.ts";
-import type { BoundAddress } from "./server/client-listeners.ts";
-import type { ConsoleChildOptions } from "./server/console-child.ts";
-import { warnIfOpenToAll } from "./server/open-to-all.ts";
+import type { ConsoleChildOptions } from "./server/console/console-child.ts";
 import { StoreServer } from "./server/store-server.ts";
+import type { BoundAddress } from "./server/transport/client-listeners.ts";
+import { warnIfOpenToAll } from "./server/transport/insecure-warning.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
 import { YoungGeneration } from "./server/young-generation.ts";
 
@@ -113,7 +113,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
 
 /** A store without a console does not load its code. */
 async function startConsole(options: ConsoleChildOptions): Promise<AsyncDisposable> {
-  return (await import("./server/console-child.ts")).startConsoleChild(options);
+  return (await import("./server/console/console-child.ts")).startConsoleChild(options);
 }
 
 /** The first member of a cluster has no leader until the second one runs. `systemctl start` and the boot do not wait for that. */

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Session } from "../cli/session.ts";
+import { DEFAULT_TTL_SECONDS, holdUntilStopped, takeTurn } from "../concurrency/acquire.ts";
 import { leaders } from "../concurrency/queue.ts";
-import { DEFAULT_TTL_SECONDS, holdUntilStopped, takeTurn } from "../concurrency/take-turn.ts";
 import { UsageError } from "../errors.ts";
 
 const EXPIRED = "elect: session expired";

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
+import { DEFAULT_TTL_SECONDS, holdUntilStopped, type Turn, takeTurn } from "../concurrency/acquire.ts";
 import { runCommand } from "../concurrency/run-command.ts";
-import { DEFAULT_TTL_SECONDS, holdUntilStopped, type Turn, takeTurn } from "../concurrency/take-turn.ts";
 import { UsageError } from "../errors.ts";
 
 const TTL_SECONDS = 10;

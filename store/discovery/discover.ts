@@ -7,10 +7,10 @@ import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
 import type { FirstMembers } from "../membership/first-members.ts";
 import { memberId } from "../membership/member-id.ts";
 import { idText } from "../raft/id-text.ts";
-import { refusal, untilReached } from "./failures.ts";
-import { meet } from "./meet.ts";
-import type { DiscoveryPorts, Registry } from "./ports.ts";
+import { refusal, untilReached } from "./errors.ts";
+import { meet } from "./rendezvous.ts";
 import { membersBySrv } from "./srv-members.ts";
+import type { DiscoveryPorts, Registry } from "./types.ts";
 
 /** How long another member may take to say who has started. */
 const WITNESS_TIMEOUT_MS = 2_000;

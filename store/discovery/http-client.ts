@@ -8,7 +8,7 @@ import { httpRequest, serverOf } from "../../base/net/http-request.ts";
 import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
 import type { Abortable } from "../../base/until-aborted.ts";
 import type { V2Discovery } from "../../conf/discovery-settings.ts";
-import { refusal, unreachable } from "./failures.ts";
+import { refusal, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 
 const ANSWER_BYTES_MAX = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { errorMessage } from "../../base/errors.ts";
 import { readTlsFiles, type TlsFiles } from "../../base/tls-files.ts";
 import type { DiscoveryService } from "../../conf/discovery-settings.ts";
-import { refusal } from "./failures.ts";
+import { refusal } from "./errors.ts";
 
 const FLAGS = { ca: "--discovery-cacert", cert: "--discovery-cert", key: "--discovery-key" };
 

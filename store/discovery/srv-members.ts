@@ -4,7 +4,7 @@ import { type SrvQuery, srvName } from "../../base/srv-records.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { BootstrapPorts, NewClusterConfig } from "../membership/bootstrap-plan.ts";
 import { sameUrls } from "../membership/same-urls.ts";
-import { refusal, unreachable } from "./failures.ts";
+import { refusal, unreachable } from "./errors.ts";
 
 /** With these codes DNS says that there is no such record. After any other, asking again may help. */
 const FINAL_CODES: readonly unknown[] = ["ENOTFOUND", "ENODATA", "EBADNAME"];

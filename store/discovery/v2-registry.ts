@@ -1,9 +1,9 @@
 import { posix } from "node:path";
 import { z } from "zod";
 import type { V2Discovery } from "../../conf/discovery-settings.ts";
-import { refusal, unreachable } from "./failures.ts";
+import { refusal, unreachable } from "./errors.ts";
 import { type HttpAsking, HttpClient } from "./http-client.ts";
-import type { Registry } from "./ports.ts";
+import type { Registry } from "./types.ts";
 
 /** Error codes of the v2 keys API. */
 const KEY_NOT_FOUND = 100;

@@ -2,9 +2,9 @@ import { posix } from "node:path";
 import type { V3Discovery } from "../../conf/discovery-settings.ts";
 import { StoreClient } from "../client/client.ts";
 import { ClientError } from "../client/client-error.ts";
-import { refusal, unreachable } from "./failures.ts";
-import type { Registry } from "./ports.ts";
+import { refusal, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
+import type { Registry } from "./types.ts";
 
 /** The registry of etcd's v3 discovery protocol. Throws CodedError EDISCOVERY or EINVAL for files or endpoints that can't be used. */
 export async function openV3Registry(discovery: V3Discovery): Promise<Registry> {

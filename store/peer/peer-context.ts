@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Later } from "../../base/later.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
-import type { TlsDialer } from "../tls/port.ts";
+import type { TlsDialer } from "../tls/types.ts";
 import type { PeerLimits } from "./peer-limits.ts";
 import type { PeerHandler } from "./transport.ts";
 

@@ -2,7 +2,7 @@ import type { Server, Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import { idText } from "../raft/id-text.ts";
-import type { TlsAcceptor } from "../tls/port.ts";
+import type { TlsAcceptor } from "../tls/types.ts";
 import { FrameChannel } from "./frame-channel.ts";
 import { decodeHello, encodeAnswer, type Hello, type Refusal } from "./handshake.ts";
 import type { PeerContext } from "./peer-context.ts";

@@ -4,7 +4,7 @@ import { withoutBrackets } from "../../base/host-port.ts";
 import { listenOn } from "../../base/listen.ts";
 import { dial } from "../../base/net/dial.ts";
 import { type SocketAddress, socketPathOf } from "../../base/socket-address.ts";
-import type { TlsAcceptor, TlsDialer } from "../tls/port.ts";
+import type { TlsAcceptor, TlsDialer } from "../tls/types.ts";
 import { PeerError } from "./peer-error.ts";
 
 /** Where sockets between members are made, and secured. */

@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message, SnapshotMessage } from "../raft/message.ts";
-import type { TlsDialer } from "../tls/port.ts";
+import type { TlsDialer } from "../tls/types.ts";
 import { type CallHandler, CallServer } from "./call-server.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import type { ConnectionKind, Hello, Refusal } from "./handshake.ts";

@@ -4,7 +4,7 @@ import { dial as dialAddress } from "../../base/net/dial.ts";
 import type { TlsClientOptions } from "../../base/net/tls-client.ts";
 import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { Endpoint } from "../client/endpoint.ts";
-import { tlsFailureText } from "../tls/failure-text.ts";
+import { tlsFailureText } from "../tls/handshake-errors.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 
 /** Connects to a member, with TLS if `tls` is given. Rejects with an Error whose message is a clause. */

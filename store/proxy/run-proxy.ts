@@ -4,8 +4,8 @@ import { createLogger, type Logger } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
 import { openNotifier } from "../../base/systemd/open-notifier.ts";
 import { loadProxyConfig, type ProxyKind } from "../../conf/proxy-command-line.ts";
-import { Gateway } from "./gateway.ts";
-import { GrpcProxy } from "./grpc-proxy.ts";
+import { Gateway } from "./gateway/gateway.ts";
+import { GrpcProxy } from "./grpc/grpc-proxy.ts";
 
 /** What a proxy shares with a member's process. */
 export interface ProcessHooks {

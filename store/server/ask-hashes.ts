@@ -3,8 +3,8 @@ import type { Logger } from "../../base/log.ts";
 import type { Member } from "../membership/types.ts";
 import { HashKVRequest, HashKVResponse } from "../proto/gen/rpc.ts";
 import { idText } from "../raft/id-text.ts";
-import type { CallMember } from "./call-member.ts";
-import type { HeldHash } from "./corrupt-members.ts";
+import type { HeldHash } from "./corruption/compare-hashes.ts";
+import type { CallMember } from "./peers/call-member.ts";
 
 /**
  * Asks members what they hold at a revision, all at once; without those that cannot be compared, with a line in the log for

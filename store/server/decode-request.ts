@@ -1,6 +1,6 @@
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { GRPC_CODE } from "../proto/errors.ts";
-import { CallError } from "./service.ts";
+import { CallError } from "./rpc/service.ts";
 
 /**
  * Decodes a client's message with one of the generated decoders. Throws CallError INTERNAL for bytes that are not such a

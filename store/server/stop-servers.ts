@@ -1,4 +1,4 @@
-import { STOP_LIMIT_MS } from "./grpc-adapter.ts";
+import { STOP_LIMIT_MS } from "./transport/grpc-adapter.ts";
 
 interface Stoppable {
   /** Asks the calls under way to end. */

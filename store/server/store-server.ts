@@ -7,24 +7,24 @@ import type { Random } from "../../base/random.ts";
 import { runInSlices } from "../../base/steps.ts";
 import type { StoreSettings } from "../../conf/store-settings.ts";
 import { StoreError } from "../proto/errors.ts";
-import { answerKnowsUsers } from "./auth-old-members.ts";
-import { type AuthSetup, readAuthSetup } from "./auth-setup.ts";
-import { runAutoCompaction } from "./auto-compaction.ts";
+import { type AuthSetup, readAuthSetup } from "./auth/auth-setup.ts";
+import { answerKnowsUsers } from "./auth/legacy-members.ts";
 import { autoCompactionPolicy } from "./auto-compaction-policy.ts";
-import { bootstrapConfig, memberPlan } from "./bootstrap-config.ts";
-import { type CallMember, callMember as callPlainMember } from "./call-member.ts";
-import { type BoundAddress, bind } from "./client-listeners.ts";
-import { type ClientSide, clientSide } from "./client-side.ts";
-import { checkInitialCorruption } from "./corruption-check-initial.ts";
-import { OwnAdapter } from "./grpc/own-adapter.ts";
-import type { GrpcAdapterClass } from "./grpc-adapter.ts";
+import { bootstrapConfig, memberPlan } from "./bootstrap/bootstrap-config.ts";
+import { withQuickWrites } from "./bootstrap/inline-writes.ts";
+import { type MemberTls, openMemberTls } from "./bootstrap/member-tls.ts";
+import { type OpenedMember, openMember } from "./bootstrap/open-member.ts";
+import { checkInitialCorruption } from "./corruption/initial-check.ts";
+import { runAutoCompaction } from "./kv/auto-compaction.ts";
 import { MemberServices } from "./member-services.ts";
-import { type MemberTls, openMemberTls } from "./member-tls.ts";
 import { measuredDisk } from "./metrics/measured-disk.ts";
 import { StoreMetrics } from "./metrics/store-metrics.ts";
-import { type OpenedMember, openMember } from "./open-member.ts";
-import { fetchMembers, PeerCalls } from "./peer-calls.ts";
-import { withQuickWrites } from "./quick-writes.ts";
+import { type CallMember, callMember as callPlainMember } from "./peers/call-member.ts";
+import { fetchMembers, PeerCalls } from "./peers/peer-calls.ts";
+import { type BoundAddress, bind } from "./transport/client-listeners.ts";
+import { type ClientSide, clientSide } from "./transport/frontend.ts";
+import { OwnAdapter } from "./transport/grpc/own-adapter.ts";
+import type { GrpcAdapterClass } from "./transport/grpc-adapter.ts";
 
 export interface StoreServerOptions {
   readonly settings: StoreSettings;
@@ -238,7 +238,7 @@ export class StoreServer implements AsyncDisposable {
 /** The library is loaded only if it is asked for, because it costs memory and time at the start. */
 async function loadAdapter({ flags }: StoreSettings): Promise<GrpcAdapterClass> {
   if (flags["grpc-transport"] === "own") return OwnAdapter;
-  return (await import("./grpc-js/grpc-js-adapter.ts")).GrpcJsAdapter;
+  return (await import("./transport/grpc-js/grpc-js-adapter.ts")).GrpcJsAdapter;
 }
 
 /** etcd server/config ReqTimeout: for the disk, and for an election and the one that it takes to notice. */

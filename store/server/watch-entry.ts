@@ -1,5 +1,5 @@
 import type { Watcher, WatchOutlet, WatchOutput } from "../watch/types.ts";
-import type { WatchClaim } from "./auth-watches.ts";
+import type { WatchClaim } from "./auth/watch-guard.ts";
 
 /** The stream that a watch belongs to. */
 export interface EntryHost {

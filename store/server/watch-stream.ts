@@ -4,19 +4,19 @@ import { COMPLETE_WATCH_KEY } from "../proto/complete-watch.ts";
 import { STORE_ERRORS } from "../proto/errors.ts";
 import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../proto/gen/rpc.ts";
 import type { WatchOutput, WatchSpec } from "../watch/types.ts";
-import type { GuardedStream, WatchClaim } from "./auth-watches.ts";
+import type { GuardedStream, WatchClaim } from "./auth/watch-guard.ts";
 import { decodeRequest } from "./decode-request.ts";
-import { OutboundQueue } from "./outbound-queue.ts";
-import type { CallContext } from "./service.ts";
-import { type EntryHost, WatchEntry } from "./watch-entry.ts";
+import type { CallContext } from "./rpc/service.ts";
+import { OutboundQueue } from "./watch/outbound-queue.ts";
 import {
   cutIntoPieces,
   encodeEvents,
   encodeWatchResponse,
   eventsBytes,
   type WatchNotice,
-} from "./watch-response.ts";
-import type { WatchServiceOptions } from "./watch-service.ts";
+} from "./watch/watch-response.ts";
+import type { WatchServiceOptions } from "./watch/watch-service.ts";
+import { type EntryHost, WatchEntry } from "./watch-entry.ts";
 
 /** Stands for the whole stream in a response (etcd clientv3 InvalidWatchID). */
 const NO_WATCH_ID = -1;

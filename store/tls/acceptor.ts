@@ -5,10 +5,10 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { LogLimits } from "../../base/log-limits.ts";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
-import { tlsFailureText } from "./failure-text.ts";
-import { addressRefusalOf, otherSideOf, refusalOf } from "./other-side.ts";
-import type { OnConnection, TlsAcceptor } from "./port.ts";
+import { tlsFailureText } from "./handshake-errors.ts";
+import { addressRefusalOf, otherSideOf, refusalOf } from "./remote-certificate.ts";
 import type { Revocations } from "./revocations.ts";
+import type { OnConnection, TlsAcceptor } from "./types.ts";
 
 /** For the handshake and its checks together. */
 export const HANDSHAKE_MS = 10_000;

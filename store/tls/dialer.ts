@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import { startTls } from "../../base/net/tls-client.ts";
 import type { CredentialFiles } from "./credentials.ts";
-import { tlsFailureText } from "./failure-text.ts";
-import { otherSideOf, refusalOf } from "./other-side.ts";
-import type { TlsDialer } from "./port.ts";
+import { tlsFailureText } from "./handshake-errors.ts";
+import { otherSideOf, refusalOf } from "./remote-certificate.ts";
 import type { Revocations } from "./revocations.ts";
+import type { TlsDialer } from "./types.ts";
 
 interface Dialing {
   readonly files: CredentialFiles;

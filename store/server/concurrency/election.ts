@@ -14,8 +14,8 @@ import {
 import { Event_EventType, type KeyValue } from "../../proto/gen/kv.ts";
 import { ResponseHeader, WatchCreateRequest_FilterType } from "../../proto/gen/rpc.ts";
 import { decodeRequest } from "../decode-request.ts";
-import { LocalCalls } from "../local-calls.ts";
-import { type CallContext, CallError } from "../service.ts";
+import { LocalCalls } from "../rpc/local-calls.ts";
+import { type CallContext, CallError } from "../rpc/service.ts";
 import {
   assertNotRefused,
   firstOf,

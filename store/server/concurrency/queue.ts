@@ -14,8 +14,8 @@ import {
   WatchCreateRequest_FilterType,
   type WatchResponse,
 } from "../../proto/gen/rpc.ts";
-import { LocalCalls } from "../local-calls.ts";
-import { type CallContext, CallError } from "../service.ts";
+import { LocalCalls } from "../rpc/local-calls.ts";
+import { type CallContext, CallError } from "../rpc/service.ts";
 import type { ConcurrencyOptions } from "./services.ts";
 
 /** Of the lease that a caller without one gets (etcd concurrency.Session). */

@@ -1,7 +1,7 @@
 import type { Logger } from "../../../base/log.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
-import type { Callers } from "../auth-callers.ts";
-import { type CallContext, CallError, type Handler, type ServiceTable } from "../service.ts";
+import type { Callers } from "../auth/callers.ts";
+import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
 
 export interface ConcurrencyOptions {
   /** The member's whole table, with all its checks. These services are a part of it. */

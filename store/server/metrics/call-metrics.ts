@@ -1,7 +1,7 @@
 import { Counter, Histogram, type Registry } from "prom-client";
 import type { Clock } from "../../../base/clock.ts";
 import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
-import type { Handler, ServiceTable } from "../service.ts";
+import type { Handler, ServiceTable } from "../rpc/service.ts";
 
 const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"] as const;
 type MethodLabels = Record<(typeof METHOD_LABELS)[number], string>;

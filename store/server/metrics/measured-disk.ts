@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
 import type { Backend } from "../../backend/port.ts";
-import { wrappedDisk } from "../wrapped-disk.ts";
+import { wrappedDisk } from "../bootstrap/wrapped-disk.ts";
 
 /** A disk that tells how long each sync of a file took, in seconds. */
 export function measuredDisk(

@@ -1,8 +1,8 @@
 import type { Clock } from "../../../base/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
-import { isRefusedLogin } from "./basic-logins.ts";
+import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../transport/http/exchange.ts";
+import { isRefusedLogin } from "./basic-auth.ts";
 import type { Change } from "./core/change.ts";
 import { parseForm } from "./core/form.ts";
 import { changeJson, errorJson, listingJson } from "./core/json.ts";
@@ -11,7 +11,7 @@ import { planWrite } from "./core/plan.ts";
 import { V2_ERRORS, V2Error } from "./core/v2-error.ts";
 import type { Tree } from "./tree.ts";
 import { openWait } from "./wait.ts";
-import type { WriteLines } from "./write-lines.ts";
+import type { WriteLines } from "./write-queues.ts";
 
 const FORM_TYPE = /^\s*application\/x-www-form-urlencoded\s*(?:;|$)/i;
 /** A byte of a value takes up to three in a form. */

@@ -3,9 +3,9 @@ import { StoreError } from "../../proto/errors.ts";
 import { type Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type HttpAnswer, JSON_TYPE } from "../http/exchange.ts";
-import type { ServiceTable } from "../service.ts";
-import { type AsUser, isRefusedLogin } from "./basic-logins.ts";
+import type { ServiceTable } from "../rpc/service.ts";
+import { type HttpAnswer, JSON_TYPE } from "../transport/http/exchange.ts";
+import { type AsUser, isRefusedLogin } from "./basic-auth.ts";
 
 export interface MembersOptions {
   readonly table: ServiceTable;

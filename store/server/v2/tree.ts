@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { KeyValue } from "../../proto/gen/kv.ts";
 import type { RequestOp, TxnResponse } from "../../proto/gen/rpc.ts";
-import type { AsUser } from "./basic-logins.ts";
+import type { AsUser } from "./basic-auth.ts";
 import { isHiddenFrom } from "./core/change.ts";
 import { type Listing, ROOT_NODE } from "./core/json.ts";
 import type { Get } from "./core/key-request.ts";

@@ -3,16 +3,16 @@ import type { Logger } from "../../../base/log.ts";
 import { ROOT } from "../../auth/types.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { AnswerHttp, HttpAnswer, HttpRequest } from "../http/exchange.ts";
-import type { ServiceTable } from "../service.ts";
-import { BasicLogins } from "./basic-logins.ts";
+import type { ServiceTable } from "../rpc/service.ts";
+import type { AnswerHttp, HttpAnswer, HttpRequest } from "../transport/http/exchange.ts";
+import { BasicLogins } from "./basic-auth.ts";
 import { cleanPath, decodePath, encodePath } from "./core/form.ts";
 import type { KeyMethod } from "./core/key-request.ts";
 import { runExpiry } from "./expiry.ts";
 import { answerKeys } from "./keys.ts";
 import { answerMembers } from "./members.ts";
 import { Tree } from "./tree.ts";
-import { WriteLines } from "./write-lines.ts";
+import { WriteLines } from "./write-queues.ts";
 
 const KEY_METHODS: readonly KeyMethod[] = ["HEAD", "GET", "PUT", "POST", "DELETE"];
 

@@ -1,4 +1,4 @@
-import { NOT_FOUND } from "../http/exchange.ts";
+import { NOT_FOUND } from "../transport/http/exchange.ts";
 import type { V2Api, V2ApiOptions } from "./v2-api.ts";
 
 const prefix = "/v2/";

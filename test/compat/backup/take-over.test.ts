@@ -6,7 +6,7 @@ import { before, test } from "node:test";
 import type { Disk } from "../../../base/disk.ts";
 import { nodeDisk } from "../../../base/node-disk.ts";
 import { runAtOnce } from "../../../base/steps.ts";
-import { openMember } from "../../../store/server/open-member.ts";
+import { openMember } from "../../../store/server/bootstrap/open-member.ts";
 import { etcdctl } from "../../support/etcd.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 import { loneMember } from "../../unit/store/server/lone-member.ts";

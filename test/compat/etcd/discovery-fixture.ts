@@ -5,8 +5,8 @@ import { systemRandom } from "../../../base/random.ts";
 import { loadStoreConfig } from "../../../conf/load-store-config.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { BootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
-import { memberPlan } from "../../../store/server/bootstrap-config.ts";
-import { fetchMembers } from "../../../store/server/peer-calls.ts";
+import { memberPlan } from "../../../store/server/bootstrap/bootstrap-config.ts";
+import { fetchMembers } from "../../../store/server/peers/peer-calls.ts";
 import { eventually } from "../../support/process.ts";
 import type { Seat } from "./seats.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BinaryWriter } from "../../../store/proto/binary-writer.ts";
-import { encodeRaftRequest } from "../../../store/server/raft-request.ts";
+import { encodeRaftRequest } from "../../../store/server/rpc/raft-request.ts";
 
 test("encodeRaftRequest() writes the header and then the request, for ids of each length", () => {
   for (let bits = 0n; bits < 64n; bits += 1n)

@@ -9,7 +9,7 @@ import { encodeHeaders } from "../../../store/http2/hpack-encoder.ts";
 import { FRAME } from "../../../store/http2/protocol.ts";
 import { GRPC_CODE } from "../../../store/proto/errors.ts";
 import { RangeRequest, WatchRequest } from "../../../store/proto/gen/rpc.ts";
-import { SNAPSHOT_LIMITS } from "../../../store/server/snapshot-stream.ts";
+import { SNAPSHOT_LIMITS } from "../../../store/server/maintenance/snapshot-stream.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 import { StoreFixture } from "../../system/crash/store-fixture.ts";
 import { block, frame, framesOf, HELLO } from "../../unit/store/http2/client-frames.ts";

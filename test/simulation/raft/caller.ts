@@ -1,5 +1,5 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import type { CallContext, Handler, ServiceTable } from "../../../store/server/service.ts";
+import type { CallContext, Handler, ServiceTable } from "../../../store/server/rpc/service.ts";
 import type { Chance } from "./chance.ts";
 import type { SimProcess } from "./sim-process.ts";
 

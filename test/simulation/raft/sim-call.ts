@@ -1,5 +1,5 @@
 import { CodedError } from "../../../base/errors.ts";
-import type { CallMember } from "../../../store/server/call-member.ts";
+import type { CallMember } from "../../../store/server/peers/call-member.ts";
 import type { PeerNetwork, SimTransport } from "./sim-transport.ts";
 
 /** Until a broken connection is noticed. */

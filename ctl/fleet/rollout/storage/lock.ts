@@ -3,7 +3,7 @@ import { ClientError } from "../../../../store/client/client-error.ts";
 import type { Operation } from "../../../../store/client/operations.ts";
 import type { OperationResult } from "../../../../store/client/results.ts";
 import type { KeyValue } from "../../../../store/client/types.ts";
-import { KeptLease } from "../../../concurrency/kept-lease.ts";
+import { KeptLease } from "../../../concurrency/lease-session.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
 import { type Ports, timeNow } from "./context.ts";
 import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer } from "./schema.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { socketAddressText } from "../../../../base/socket-address.ts";
 import { loadStoreConfig } from "../../../../conf/load-store-config.ts";
-import { consoleArguments, nodeTlsFlags } from "../../../../store/server/console-arguments.ts";
+import { consoleArguments, nodeTlsFlags } from "../../../../store/server/console/console-arguments.ts";
 
 function commandOf(flags: string): string {
   const command = loadStoreConfig(flags.split(" "), {});

@@ -5,7 +5,7 @@ import { type Caller, NOBODY, THE_MEMBER } from "../../../../store/auth/types.ts
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
-import { encodeRaftRequestOf, type RaftRequestKind } from "../../../../store/server/raft-request.ts";
+import { encodeRaftRequestOf, type RaftRequestKind } from "../../../../store/server/rpc/raft-request.ts";
 import { keys, method } from "../auth/methods.ts";
 import { configurer } from "../membership/configurer.ts";
 import { countedSteps, MemberFixture } from "./install-fixture.ts";

@@ -4,7 +4,7 @@ import { decodeEntry, findPlainPut } from "../../../../store/apply/plain-put.ts"
 import { requestCostBytes } from "../../../../store/apply/quota.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
 import { PutRequest } from "../../../../store/proto/gen/rpc.ts";
-import { encodeRaftRequest } from "../../../../store/server/raft-request.ts";
+import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
 
 function putOf(fields: Partial<PutRequest>): Buffer {
   return PutRequest.encode(

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
 import { Connection, type ConnectionOptions } from "../../../../store/http2/connection.ts";
 import { FrameWriter } from "../../../../store/http2/frame-writer.ts";
-import { router } from "../../../../store/server/grpc/route.ts";
-import type { Handler } from "../../../../store/server/service.ts";
+import type { Handler } from "../../../../store/server/rpc/service.ts";
+import { router } from "../../../../store/server/transport/grpc/route.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { block, framesOf, HELLO, type SeenFrame } from "./client-frames.ts";
 

@@ -4,7 +4,7 @@ import { encodeHeaders } from "../../../../store/http2/hpack-encoder.ts";
 import { HTTP2_LIMITS as LIMITS } from "../../../../store/http2/http2-limits.ts";
 import { ERROR, FLAG, FRAME, SETTING } from "../../../../store/http2/protocol.ts";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
-import { UNREAD_BYTES_MAX } from "../../../../store/server/grpc/call.ts";
+import { UNREAD_BYTES_MAX } from "../../../../store/server/transport/grpc/call.ts";
 import {
   block,
   bodyOf,

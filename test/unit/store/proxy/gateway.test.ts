@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { chooseTarget } from "../../../../store/proxy/choose-target.ts";
+import { chooseTarget } from "../../../../store/proxy/gateway/choose-target.ts";
 import { type RunningProxy, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
 import { startDnsServer } from "../../../support/dns-server.ts";
 import { freePort } from "../../../support/process.ts";

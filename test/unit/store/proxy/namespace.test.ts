@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Namespace } from "../../../../store/proxy/namespace.ts";
+import { Namespace } from "../../../../store/proxy/grpc/namespace.ts";
 
 const namespace = new Namespace("ns/");
 const of = (path: string) => namespace.translationOf(path) ?? assert.fail(path);

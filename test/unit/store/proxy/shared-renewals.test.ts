@@ -6,11 +6,11 @@ import { systemClock } from "../../../../base/clock.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
 import { LeaseKeepAliveRequest } from "../../../../store/proto/gen/rpc.ts";
-import { unavailable } from "../../../../store/proxy/member-call.ts";
-import type { Members } from "../../../../store/proxy/members.ts";
+import { unavailable } from "../../../../store/proxy/grpc/member-call.ts";
+import type { Members } from "../../../../store/proxy/grpc/member-pool.ts";
+import { SharedRenewals } from "../../../../store/proxy/grpc/shared-renewals.ts";
 import { PROXY_LIMITS } from "../../../../store/proxy/proxy-limits.ts";
-import { SharedRenewals } from "../../../../store/proxy/shared-renewals.ts";
-import { CallError } from "../../../../store/server/service.ts";
+import { CallError } from "../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../support/process.ts";
 
 /** Renewals before a member that answers only when the test says so. */

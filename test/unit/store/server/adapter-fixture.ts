@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
-import { OwnAdapter } from "../../../../store/server/grpc/own-adapter.ts";
+import type { Handler } from "../../../../store/server/rpc/service.ts";
+import { OwnAdapter } from "../../../../store/server/transport/grpc/own-adapter.ts";
 import type {
   GrpcAdapter,
   GrpcAdapterClass,
   GrpcAdapterOptions,
-} from "../../../../store/server/grpc-adapter.ts";
-import { GrpcJsAdapter } from "../../../../store/server/grpc-js/grpc-js-adapter.ts";
-import type { Handler } from "../../../../store/server/service.ts";
+} from "../../../../store/server/transport/grpc-adapter.ts";
+import { GrpcJsAdapter } from "../../../../store/server/transport/grpc-js/grpc-js-adapter.ts";
 
 /** Each test of an adapter's behaviour runs on both. */
 export const ADAPTERS = [OwnAdapter, GrpcJsAdapter].map((Adapter) => ({

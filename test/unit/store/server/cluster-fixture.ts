@@ -8,9 +8,9 @@ import { type ConfChange, encodeConfChange } from "../../../../store/raft/conf-c
 import type { ProgressView } from "../../../../store/raft/progress.ts";
 import type { RaftStatus } from "../../../../store/raft/types.ts";
 import type { Replica } from "../../../../store/replica/replica.ts";
-import { clusterService, type PromoteAtLeader } from "../../../../store/server/cluster-service.ts";
-import { MemberChanges } from "../../../../store/server/member-changes.ts";
-import { ResponseHeaders } from "../../../../store/server/response-header.ts";
+import { clusterService, type PromoteAtLeader } from "../../../../store/server/cluster/cluster-service.ts";
+import { MemberChanges } from "../../../../store/server/cluster/member-changes.ts";
+import { ResponseHeaders } from "../../../../store/server/rpc/response-header.ts";
 import { StateFixture } from "../apply/state-fixture.ts";
 
 export const CLUSTER = 0xc1n;

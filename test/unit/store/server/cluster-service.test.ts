@@ -15,7 +15,7 @@ import {
   MemberUpdateRequest,
   MemberUpdateResponse,
 } from "../../../../store/proto/gen/rpc.ts";
-import type { Handler } from "../../../../store/server/service.ts";
+import type { Handler } from "../../../../store/server/rpc/service.ts";
 import { CLUSTER, ClusterFixture, started } from "./cluster-fixture.ts";
 
 interface Codec<Message> {

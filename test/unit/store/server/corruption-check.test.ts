@@ -6,7 +6,7 @@ import {
   AlarmResponse,
   AlarmType,
 } from "../../../../store/proto/gen/rpc.ts";
-import { corruptMembers } from "../../../../store/server/corrupt-members.ts";
+import { corruptMembers } from "../../../../store/server/corruption/compare-hashes.ts";
 import { eventually } from "../../../support/process.ts";
 import { damage } from "./damage.ts";
 import { type FixtureMember, MembersFixture } from "./members-fixture.ts";

@@ -4,7 +4,7 @@ import { connect, type OutgoingHttpHeaders, type Settings } from "node:http2";
 import { test } from "node:test";
 import { deflateSync, gzipSync } from "node:zlib";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
-import { CallError, type Handler } from "../../../../store/server/service.ts";
+import { CallError, type Handler } from "../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../support/process.ts";
 import { message } from "../http2/client-frames.ts";
 import { HANDLERS } from "../http2/connection-fixture.ts";

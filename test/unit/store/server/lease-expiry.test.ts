@@ -6,7 +6,7 @@ import { ReplicatedLessor } from "../../../../store/lease/replicated-lessor.ts";
 import { StoreError } from "../../../../store/proto/errors.ts";
 import { LeaseRevokeRequest } from "../../../../store/proto/gen/rpc.ts";
 import type { RaftStatus, SoftState } from "../../../../store/raft/types.ts";
-import { LeaseExpiry } from "../../../../store/server/lease-expiry.ts";
+import { LeaseExpiry } from "../../../../store/server/lease/lease-expiry.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 const PAUSE_MS = 1_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { answersOf, LocalCalls, only } from "../../../../store/server/local-calls.ts";
-import type { CallContext, StreamHandler } from "../../../../store/server/service.ts";
+import { answersOf, LocalCalls, only } from "../../../../store/server/rpc/local-calls.ts";
+import type { CallContext, StreamHandler } from "../../../../store/server/rpc/service.ts";
 import { MemberFixture } from "./member-fixture.ts";
 
 const key = Buffer.from("k");

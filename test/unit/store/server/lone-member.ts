@@ -5,7 +5,7 @@ import { nodeDisk } from "../../../../base/node-disk.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { type BootstrapConfig, bootstrapPlan } from "../../../../store/membership/bootstrap-plan.ts";
 import { clusterId, memberId } from "../../../../store/membership/member-id.ts";
-import type { MemberOptions } from "../../../../store/server/open-member.ts";
+import type { MemberOptions } from "../../../../store/server/bootstrap/open-member.ts";
 
 const PEER_URLS = ["http://p:2380"];
 const TOKEN = "lone";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { StoreError } from "../../../../store/proto/errors.ts";
+import { type OpenedMember, openMember } from "../../../../store/server/bootstrap/open-member.ts";
 import { MemberServices, type MemberServicesOptions } from "../../../../store/server/member-services.ts";
-import { type OpenedMember, openMember } from "../../../../store/server/open-member.ts";
-import type { CallContext, StreamHandler } from "../../../../store/server/service.ts";
+import type { CallContext, StreamHandler } from "../../../../store/server/rpc/service.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { loneMember } from "./lone-member.ts";
 

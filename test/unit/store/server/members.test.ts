@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseRevokeRequest } from "../../../../store/proto/gen/rpc.ts";
-import { encodeRaftRequest } from "../../../../store/server/raft-request.ts";
+import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
 import { MembersFixture } from "./members-fixture.ts";
 
 test("members serve writes and linearizable reads, whichever is asked, and go on when the leader is parted from them", async () => {

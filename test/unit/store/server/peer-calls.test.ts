@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/clock.ts";
 import { HashKVRequest, HashKVResponse } from "../../../../store/proto/gen/rpc.ts";
-import { KvHashes } from "../../../../store/server/kv-hashes.ts";
+import { KvHashes } from "../../../../store/server/corruption/kv-hashes.ts";
 import {
   COMPACTION_HASH_CALL,
   fetchMembers,
   HASH_CALL,
   PeerCalls,
-} from "../../../../store/server/peer-calls.ts";
-import { Turns } from "../../../../store/server/turns.ts";
+} from "../../../../store/server/peers/peer-calls.ts";
+import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
 import { TestMember } from "../peer/peer-fixture.ts";
 import { CLUSTER, ClusterFixture, started } from "./cluster-fixture.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeRequest } from "../../../../store/proto/gen/rpc.ts";
-import { refuseLearner } from "../../../../store/server/refuse-learner.ts";
-import type { Handler } from "../../../../store/server/service.ts";
+import { refuseLearner } from "../../../../store/server/rpc/refuse-learner.ts";
+import type { Handler } from "../../../../store/server/rpc/service.ts";
 import { ClusterFixture, started } from "./cluster-fixture.ts";
 
 const UNARY = [

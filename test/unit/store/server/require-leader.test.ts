@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import type { SoftState } from "../../../../store/raft/types.ts";
 import { LeaderLoss } from "../../../../store/server/leader-loss.ts";
-import { requireLeader } from "../../../../store/server/require-leader.ts";
-import type { CallContext, Handler } from "../../../../store/server/service.ts";
+import { requireLeader } from "../../../../store/server/rpc/require-leader.ts";
+import type { CallContext, Handler } from "../../../../store/server/rpc/service.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 import { ClusterFixture, started } from "./cluster-fixture.ts";
 

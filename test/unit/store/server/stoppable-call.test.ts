@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StoppableCall } from "../../../../store/server/stoppable-call.ts";
+import { StoppableCall } from "../../../../store/server/rpc/stoppable-call.ts";
 
 function silentCall({ signal } = new AbortController()): StoppableCall {
   const requests = { [Symbol.asyncIterator]: () => ({ next: () => Promise.withResolvers<never>().promise }) };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Disk } from "../../../../base/disk.ts";
-import { wrappedDisk } from "../../../../store/server/wrapped-disk.ts";
+import { wrappedDisk } from "../../../../store/server/bootstrap/wrapped-disk.ts";
 import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 /** The power goes, and takes with it whatever was not synced. */

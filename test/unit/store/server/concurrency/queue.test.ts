@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Permission_Type } from "../../../../../store/proto/gen/auth.ts";
 import { LeaderRequest, LeaderResponse } from "../../../../../store/proto/gen/election.ts";
 import type { KeyValue } from "../../../../../store/proto/gen/kv.ts";
-import type { CallContext } from "../../../../../store/server/service.ts";
+import type { CallContext } from "../../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../../support/process.ts";
 import { keys, type Message } from "../../auth/methods.ts";
 import { MemberFixture } from "../member-fixture.ts";

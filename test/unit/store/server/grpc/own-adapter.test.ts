@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { HTTP2_LIMITS } from "../../../../../store/http2/http2-limits.ts";
 import { ERROR, FRAME, SETTING } from "../../../../../store/http2/protocol.ts";
-import { OwnAdapter } from "../../../../../store/server/grpc/own-adapter.ts";
-import type { Handler } from "../../../../../store/server/service.ts";
+import type { Handler } from "../../../../../store/server/rpc/service.ts";
+import { OwnAdapter } from "../../../../../store/server/transport/grpc/own-adapter.ts";
 import { eventually } from "../../../../support/process.ts";
 import {
   block,

@@ -4,8 +4,12 @@ import { request as requestHttp1 } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { describe, test } from "node:test";
-import { OwnAdapter } from "../../../../../store/server/grpc/own-adapter.ts";
-import { type AnswerHttp, readBody, textAnswer } from "../../../../../store/server/http/exchange.ts";
+import { OwnAdapter } from "../../../../../store/server/transport/grpc/own-adapter.ts";
+import {
+  type AnswerHttp,
+  readBody,
+  textAnswer,
+} from "../../../../../store/server/transport/http/exchange.ts";
 import { eventually } from "../../../../support/process.ts";
 import { MIB, withAdapterOf } from "../adapter-fixture.ts";
 

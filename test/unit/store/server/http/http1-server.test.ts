@@ -2,9 +2,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { OwnAdapter } from "../../../../../store/server/grpc/own-adapter.ts";
-import { type AnswerHttp, textAnswer } from "../../../../../store/server/http/exchange.ts";
-import { Http1Server, PIPELINED_REQUESTS_MAX } from "../../../../../store/server/http/http1-server.ts";
+import { OwnAdapter } from "../../../../../store/server/transport/grpc/own-adapter.ts";
+import { type AnswerHttp, textAnswer } from "../../../../../store/server/transport/http/exchange.ts";
+import {
+  Http1Server,
+  PIPELINED_REQUESTS_MAX,
+} from "../../../../../store/server/transport/http/http1-server.ts";
 import { eventually } from "../../../../support/process.ts";
 import { withAdapterOf } from "../adapter-fixture.ts";
 

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { NESTED_OBJECTS_MAX, splitObjects } from "../../../../../store/server/json/split-objects.ts";
+import {
+  NESTED_OBJECTS_MAX,
+  splitObjects,
+} from "../../../../../store/server/transport/json/split-objects.ts";
 
 async function split(pieces: Iterable<Uint8Array>, bytesMax = 1_000_000): Promise<string[]> {
   const objects = [];

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { GRPC_CODE } from "../../../../../store/proto/errors.ts";
 import { CallMetrics } from "../../../../../store/server/metrics/call-metrics.ts";
-import type { Handler } from "../../../../../store/server/service.ts";
+import type { Handler } from "../../../../../store/server/rpc/service.ts";
 
 const CONTEXT = { metadata: new Map(), signal: new AbortController().signal, peer: "test" };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../../../base/clock.ts";
-import { LocalCalls } from "../../../../../store/server/local-calls.ts";
-import type { AsUser } from "../../../../../store/server/v2/basic-logins.ts";
+import { LocalCalls } from "../../../../../store/server/rpc/local-calls.ts";
+import type { AsUser } from "../../../../../store/server/v2/basic-auth.ts";
 import { parseForm } from "../../../../../store/server/v2/core/form.ts";
 import { changeJson, listingJson } from "../../../../../store/server/v2/core/json.ts";
 import { type KeyMethod, parseKeyRequest } from "../../../../../store/server/v2/core/key-request.ts";

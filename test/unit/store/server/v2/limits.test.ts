@@ -4,7 +4,7 @@ import { systemClock } from "../../../../../base/clock.ts";
 import { KeyValue } from "../../../../../store/proto/gen/kv.ts";
 import { type TxnRequest, TxnResponse } from "../../../../../store/proto/gen/rpc.ts";
 import type { Replica } from "../../../../../store/replica/replica.ts";
-import type { LocalCalls } from "../../../../../store/server/local-calls.ts";
+import type { LocalCalls } from "../../../../../store/server/rpc/local-calls.ts";
 import { FIELDS_MAX, parseForm } from "../../../../../store/server/v2/core/form.ts";
 import { parseKeyRequest } from "../../../../../store/server/v2/core/key-request.ts";
 import {

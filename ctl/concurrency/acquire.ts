@@ -1,0 +1,65 @@
+import { once } from "node:events";
+import { systemClock } from "../../base/clock.ts";
+import type { RangeResult } from "../../store/client/results.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed, printedError } from "../errors.ts";
+import { KeptLease } from "./lease-session.ts";
+import { waitForTurn } from "./queue.ts";
+
+/** What etcd's clients give a lease for which nobody has named a time. */
+export const DEFAULT_TTL_SECONDS = 60;
+
+export interface Candidate {
+  readonly name: string;
+  readonly value: string;
+  readonly ttlSeconds: number;
+  /** The error when the lease is lost before the turn has come. */
+  readonly whenLost: string;
+}
+
+export interface Turn {
+  /** The own key, read when the turn had come. */
+  readonly own: RangeResult;
+  /** Aborted when somebody else may have the turn. */
+  readonly lost: AbortSignal;
+}
+
+/** Waits in the queue of a lock or an election, runs `act`, and leaves the queue however that ends. */
+export async function takeTurn(
+  session: Session,
+  candidate: Candidate,
+  act: (turn: Turn) => Promise<void>,
+): Promise<void> {
+  const { name, value, ttlSeconds } = candidate;
+  const client = await session.client();
+  const lease = await KeptLease.grant({ client, clock: systemClock }, { ttlSeconds, signal: session.signal });
+  const { lost } = lease;
+  try {
+    const signal = AbortSignal.any([session.signal, lost]);
+    const own = await waitForTurn({ client, name }, { lease: lease.id, value, signal }).catch((error) => {
+      if (!signal.aborted) throw error;
+    });
+    if (own === undefined && session.signal.aborted) {
+      session.io.err("Error: context canceled\n");
+      session.exitCode = 1;
+      return;
+    }
+    if (own === undefined || own.kvs.length === 0 || lost.aborted)
+      throw new CommandFailed(candidate.whenLost);
+    await act({ own, lost });
+  } finally {
+    await lease.release().catch((error) => {
+      session.io.err(
+        `Error: cannot give up ${name}, it is free when its lease runs out: ${printedError(error)}\n`,
+      );
+      session.exitCode ||= 1;
+    });
+  }
+}
+
+/** Resolves when the command is told to stop. Throws CommandFailed with `whenLost` when the turn is lost first. */
+export async function holdUntilStopped(session: Session, { lost }: Turn, whenLost: string): Promise<void> {
+  const either = AbortSignal.any([session.signal, lost]);
+  if (!either.aborted) await once(either, "abort");
+  if (!session.signal.aborted) throw new CommandFailed(whenLost);
+}

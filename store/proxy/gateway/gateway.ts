@@ -1,0 +1,127 @@
+import { setMaxListeners } from "node:events";
+import type { Socket } from "node:net";
+import { checkServerIdentity } from "node:tls";
+import { errorMessage } from "../../../base/errors.ts";
+import { hostPortText } from "../../../base/host-port.ts";
+import { LogLimits } from "../../../base/log-limits.ts";
+import type { GatewaySettings } from "../../../conf/proxy-settings.ts";
+import { bind } from "../../server/transport/client-listeners.ts";
+import { ClientPorts } from "../../server/transport/client-ports.ts";
+import { CredentialFiles } from "../../tls/credentials.ts";
+import type { World } from "../deps.ts";
+import { dial } from "../dial.ts";
+import { findMembers, type Target } from "../find-members.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { chooseTarget } from "./choose-target.ts";
+
+/** `logstore gateway start`: joins each connection of a client to one of a member. It does not look at the bytes. */
+export class Gateway implements AsyncDisposable {
+  readonly #settings: GatewaySettings;
+  readonly #world: World;
+  readonly #targets: readonly Target[];
+  readonly #ports: ClientPorts;
+  readonly #logLimits: LogLimits;
+  readonly #failedAtMs = new Map<Target, number>();
+  readonly #sockets = new Set<Socket>();
+  readonly #closing = new AbortController();
+  #turn = 0;
+
+  private constructor(settings: GatewaySettings, targets: readonly Target[], world: World) {
+    this.#settings = settings;
+    this.#world = world;
+    this.#targets = targets;
+    this.#ports = new ClientPorts((socket) => void this.#serve(socket), world.logger);
+    this.#logLimits = new LogLimits({ clock: world.clock, intervalMs: PROXY_LIMITS.logEveryMs });
+    // Each dial under way listens.
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  /** Throws CodedError. */
+  static async open(settings: GatewaySettings, world: World): Promise<Gateway> {
+    const { memberTls, srv } = settings;
+    const files = srv && memberTls && (await CredentialFiles.open(memberTls, world));
+    const check = files && ((target: Target) => checkCertificate(target, files, srv.domain));
+    return new Gateway(settings, await findMembers(settings, { logger: world.logger, check }), world);
+  }
+
+  /** Resolves with fields for the log. Throws CodedError ELISTEN. */
+  async listen(): Promise<object> {
+    const wanted = this.#settings.address;
+    const { address } = await bind(wanted, () => this.#ports.listen(hostPortText(wanted)));
+    return { address, endpoints: this.#targets.map((target) => target.address) };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
+    const closed = this.#ports.close();
+    for (const socket of this.#sockets) socket.destroy();
+    await closed;
+  }
+
+  async #serve(client: Socket): Promise<void> {
+    this.#keep(client);
+    const member = await this.#connect(client);
+    if (member !== undefined) this.#keep(member);
+    if (member === undefined || client.destroyed) {
+      client.destroy();
+      member?.destroy();
+      return;
+    }
+    for (const [from, to] of [
+      [client, member],
+      [member, client],
+    ] as const) {
+      from.pipe(to);
+      // After an orderly end, what was sent before it still arrives.
+      from.once("close", (hadError) => (hadError ? to.destroy() : to.destroySoon()));
+    }
+  }
+
+  #keep(socket: Socket): void {
+    this.#sockets.add(socket);
+    // A client may end its side and still wait for the answer.
+    socket.allowHalfOpen = true;
+    socket.setKeepAlive(true, PROXY_LIMITS.tcpKeepaliveMs);
+    socket.on("error", () => socket.destroy()).once("close", () => this.#sockets.delete(socket));
+  }
+
+  /** Tries each member once. Those that failed a short time ago come last, because even they are better than none. */
+  async #connect(client: Socket): Promise<Socket | undefined> {
+    const { clock, random, logger } = this.#world;
+    const { signal } = this.#closing;
+    const untried = new Set(this.#targets);
+    while (!client.destroyed) {
+      const sinceMs = clock.monotonicMs() - this.#settings.retryDelayMs;
+      const rested = [...untried].filter((one) => (this.#failedAtMs.get(one) ?? sinceMs) <= sinceMs);
+      const choice = { turn: this.#turn++, chance: random.next() };
+      const target = chooseTarget(rested.length > 0 ? rested : [...untried], choice);
+      if (target === undefined) break;
+      untried.delete(target);
+      // One client finds out whether the member is back. The others do not wait for that.
+      if (this.#failedAtMs.has(target)) this.#failedAtMs.set(target, clock.monotonicMs());
+      try {
+        const socket = await dial(target, { signal });
+        if (this.#failedAtMs.delete(target)) logger.info({ endpoint: target.text }, "a member is back");
+        return socket;
+      } catch (error) {
+        this.#failedAtMs.set(target, clock.monotonicMs());
+        if (!signal.aborted && this.#logLimits.admit(target.address) !== undefined)
+          logger.warn({ endpoint: target.text, reason: errorMessage(error) }, "cannot use a member");
+      }
+    }
+    return undefined;
+  }
+}
+
+/** The certificate must be for the member's host, or for the whole domain. */
+async function checkCertificate(target: Target, files: CredentialFiles, domain: string): Promise<void> {
+  const socket = await dial(target, {
+    signal: new AbortController().signal,
+    tls: {
+      secureContext: (await files.current()).dialing,
+      checkServerIdentity: (host, shown) =>
+        checkServerIdentity(domain, shown) && checkServerIdentity(host, shown),
+    },
+  });
+  socket.destroy();
+}

@@ -1,0 +1,239 @@
+import { untilAborted } from "../../../base/until-aborted.ts";
+import { STORE_ERRORS } from "../../proto/errors.ts";
+import {
+  ResponseHeader,
+  type WatchCreateRequest,
+  WatchCreateRequest_FilterType,
+  WatchRequest,
+  WatchResponse,
+} from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../../server/decode-request.ts";
+import type { CallContext } from "../../server/rpc/service.ts";
+import { OutboundQueue } from "../../server/watch/outbound-queue.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { requiresLeader } from "./login.ts";
+import { tooLarge, unavailable } from "./member-call.ts";
+import type { SharedWatches, WatchClient } from "./shared-watches.ts";
+import { type Feed, NO_WATCH_ID, revisionOf, type Subscriber } from "./watch-broadcasts.ts";
+
+export interface ClientWatchOptions {
+  readonly answerBytesMax: number;
+  /** An event went to a client, and a watcher of its own was not needed for that. */
+  readonly onEventsShared: (count: number) => void;
+  /** A watcher was set aside, because its client is slow. */
+  readonly onSlow: () => void;
+  /** The stream has ended. */
+  readonly onLeft: () => void;
+}
+
+interface Watch extends Subscriber {
+  /** Undefined until the client is told of it. */
+  id: number | undefined;
+}
+
+/** The words of the members, which clients match on. */
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const FROM_FIRST_KEY = Buffer.from([0]);
+const FILTERS = [WatchCreateRequest_FilterType.NOPUT, WatchCreateRequest_FilterType.NODELETE];
+/** What a decoded response or event takes in memory beside its keys and values. */
+const OBJECT_BYTES = 512;
+
+/** One client's watch stream: its ids, and what waits to be sent to it. */
+export class ClientWatches implements WatchClient {
+  readonly requiresLeader: boolean;
+  readonly #shared: SharedWatches;
+  readonly #options: ClientWatchOptions;
+  readonly #queue: OutboundQueue;
+  readonly #ended = new AbortController();
+  readonly #watches = new Map<number, Watch>();
+  /** These have no feed while the queue is full. The member's history keeps their events, and the proxy does not. */
+  readonly #setAside = new Set<Watch>();
+  /** One at a time, because a client tells the answers apart by their order. */
+  #creating: { readonly watch: Watch; readonly done: () => void } | undefined;
+  #nextId = 0;
+  #toldRevision = 0;
+
+  constructor(
+    shared: SharedWatches,
+    call: { readonly respond: (message: Uint8Array) => Promise<void>; readonly context: CallContext },
+    options: ClientWatchOptions,
+  ) {
+    this.requiresLeader = requiresLeader(call.context);
+    this.#shared = shared;
+    this.#options = options;
+    this.#queue = new OutboundQueue({
+      respond: (message) => {
+        const { answerBytesMax } = options;
+        if (message.length <= answerBytesMax) return call.respond(message);
+        this.fail(tooLarge("answer", message.length, answerBytesMax));
+        return Promise.resolve();
+      },
+      bytesMax: PROXY_LIMITS.clientQueueBytes,
+      onRoom: () => this.#resume(),
+    });
+  }
+
+  get size(): number {
+    return this.#watches.size;
+  }
+
+  /** Ends only by throwing. As at a member, a client that has ended its requests still gets events. */
+  async serve(requests: AsyncIterable<Uint8Array>, { signal }: CallContext): Promise<void> {
+    this.#shared.clients.add(this);
+    if (signal.aborted) this.fail(signal.reason);
+    signal.addEventListener("abort", () => this.fail(signal.reason));
+    this.#read(requests).catch((error: unknown) => this.fail(error));
+    await untilAborted(new Promise(() => undefined), this.#ended);
+  }
+
+  fail(error: unknown): void {
+    if (this.#ended.signal.aborted) return;
+    this.#ended.abort(error);
+    this.#queue.discard();
+    for (const watch of this.#watches.values()) this.#shared.feeds.remove(watch);
+    if (this.#creating !== undefined) this.#shared.feeds.remove(this.#creating.watch);
+    this.#creating?.done();
+    this.#setAside.clear();
+    this.#shared.leave(this);
+    this.#options.onLeft();
+  }
+
+  tellProgress(response: WatchResponse): boolean {
+    if (this.#queue.isFull || this.#creating !== undefined || revisionOf(response) < this.#toldRevision)
+      return false;
+    for (const watch of this.#watches.values()) {
+      // A client would go on from this revision after a break, also with a watcher that begins later.
+      if (!this.#shared.feeds.isCovered(watch) || watch.next > revisionOf(response) + 1) return false;
+    }
+    if (this.#watches.size > 0) this.#send(response);
+    return true;
+  }
+
+  async #read(requests: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const bytes of requests) {
+      // A client that only asks and never reads is not read from either.
+      await this.#queue.room();
+      if (this.#ended.signal.aborted) return;
+      // The keys of a watch live long. As a copy they do not keep a whole chunk of the socket in memory.
+      const request = decodeRequest(WatchRequest, new Uint8Array(bytes)).requestUnion;
+      if (request?.$case === "createRequest") await this.#create(request.value);
+      else if (request?.$case === "cancelRequest") this.#cancel(request.value.watchId);
+      else if (request?.$case === "progressRequest" && this.#watches.size > 0) this.#shared.askProgress(this);
+    }
+  }
+
+  async #create(request: WatchCreateRequest): Promise<void> {
+    const cancelReason = this.#refusalOf(request);
+    if (cancelReason !== undefined)
+      return this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason });
+    const watch: Watch = {
+      request: {
+        ...request,
+        key: request.key.length === 0 ? FROM_FIRST_KEY : request.key,
+        filters: FILTERS.filter((filter) => request.filters.includes(filter)),
+      },
+      id: undefined,
+      next: request.startRevision,
+      feed: undefined,
+      onCreated: (response) => this.#created(watch, response),
+      onEvents: (pieces) => this.#sendEvents(watch, pieces),
+      onProgress: (response) => {
+        if (request.progressNotify && !this.#queue.isFull)
+          this.#send({ ...response, watchId: watch.id ?? 0 });
+      },
+      onEnded: (response) => this.#watchEnded(watch, response),
+    };
+    await new Promise<void>((done) => {
+      this.#creating = { watch, done };
+      this.#shared.add(watch);
+    });
+  }
+
+  #refusalOf({ key, rangeEnd, startRevision, watchId }: WatchCreateRequest): string | undefined {
+    const { watchKeyBytes } = PROXY_LIMITS;
+    if (startRevision < 0) return STORE_ERRORS.Compacted[1];
+    if (key.length + rangeEnd.length > watchKeyBytes)
+      return `logstore grpc-proxy: the keys of a watch have ${watchKeyBytes} bytes at most`;
+    return watchId !== 0 && this.#watches.has(watchId) ? DUPLICATE_ID : undefined;
+  }
+
+  #created(watch: Watch, response: WatchResponse): void {
+    if (watch.id !== undefined) return;
+    if (watch.request.watchId === 0) while (this.#watches.has(this.#nextId)) this.#nextId += 1;
+    watch.id = watch.request.watchId || this.#nextId++;
+    this.#watches.set(watch.id, watch);
+    this.#answerCreate({ ...response, watchId: watch.id });
+  }
+
+  #answerCreate(response: WatchResponse): void {
+    this.#send(response);
+    this.#creating?.done();
+    this.#creating = undefined;
+  }
+
+  #watchEnded({ id }: Watch, response: WatchResponse): void {
+    if (id === undefined) this.#answerCreate(response);
+    // Its token may have run out since it began. A client logs in again when its stream breaks, and goes on where it was.
+    else if (response.created) this.fail(unavailable(`cannot go on with a watch: ${response.cancelReason}`));
+    else {
+      this.#watches.delete(id);
+      this.#send({ ...response, watchId: id });
+    }
+  }
+
+  #cancel(watchId: number): void {
+    const watch = this.#watches.get(watchId);
+    if (watch === undefined) return;
+    this.#watches.delete(watchId);
+    this.#setAside.delete(watch);
+    this.#shared.feeds.remove(watch);
+    this.#notify({ watchId, canceled: true });
+  }
+
+  #sendEvents(watch: Watch, pieces: readonly WatchResponse[]): void {
+    if (this.#queue.isFull) {
+      this.#shared.feeds.remove(watch);
+      this.#setAside.add(watch);
+      this.#options.onSlow();
+      return;
+    }
+    const { next, id: watchId = 0 } = watch;
+    for (const piece of pieces) {
+      const isAllNew = (piece.events[0]?.kv?.modRevision ?? next) >= next;
+      const events = isAllNew
+        ? piece.events
+        : piece.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= next);
+      if (events.length === 0 && piece.fragment) continue;
+      this.#send({ ...piece, watchId, events }, piece);
+      if (!isFirstOf(watch.feed, watch)) this.#options.onEventsShared(events.length);
+    }
+  }
+
+  #resume(): void {
+    for (const watch of this.#setAside) this.#shared.add(watch);
+    this.#setAside.clear();
+  }
+
+  #notify(fields: Partial<WatchResponse>): void {
+    // Clients count on a header, also before a member has sent one.
+    const header = this.#shared.newest ?? ResponseHeader.fromPartial({});
+    this.#send({ ...WatchResponse.fromPartial({}), header, ...fields });
+  }
+
+  /** `whole`: the member's response, which stays in memory as long as a part of it does. */
+  #send(response: WatchResponse, whole = response): void {
+    this.#toldRevision = Math.max(this.#toldRevision, revisionOf(response));
+    this.#queue.put({ bytes: bytesOf(whole), encode: () => [WatchResponse.encode(response).finish()] });
+  }
+}
+
+function isFirstOf(feed: Feed | undefined, watch: Watch): boolean {
+  return feed?.subscribers.values().next().value === watch;
+}
+
+function bytesOf({ events }: WatchResponse): number {
+  let bytes = OBJECT_BYTES;
+  for (const { kv, prevKv } of events)
+    bytes += OBJECT_BYTES + 2 * (kv?.key.length ?? 0) + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+  return bytes;
+}

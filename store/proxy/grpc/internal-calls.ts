@@ -1,0 +1,72 @@
+import type { Abortable } from "../../../base/until-aborted.ts";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  MemberListRequest,
+  MemberListResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+} from "../../proto/gen/rpc.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import type { Login } from "./login.ts";
+import { unavailable } from "./member-call.ts";
+import type { CallPlan } from "./member-connection.ts";
+import type { Members } from "./member-pool.ts";
+
+interface Types<Request, Answer> {
+  /** "KV/Put" */
+  readonly method: string;
+  readonly request: {
+    encode(message: Request): { finish(): Uint8Array };
+    fromPartial(fields: object): Request;
+  };
+  readonly answer: { decode(bytes: Uint8Array): Answer };
+}
+
+export const RANGE = { method: "KV/Range", request: RangeRequest, answer: RangeResponse };
+export const PUT = { method: "KV/Put", request: PutRequest, answer: PutResponse };
+export const GRANT = { method: "Lease/LeaseGrant", request: LeaseGrantRequest, answer: LeaseGrantResponse };
+export const RENEW = {
+  method: "Lease/LeaseKeepAlive",
+  request: LeaseKeepAliveRequest,
+  answer: LeaseKeepAliveResponse,
+};
+export const REVOKE = {
+  method: "Lease/LeaseRevoke",
+  request: LeaseRevokeRequest,
+  answer: LeaseRevokeResponse,
+};
+export const MEMBER_LIST = {
+  method: "Cluster/MemberList",
+  request: MemberListRequest,
+  answer: MemberListResponse,
+};
+
+/** A call that the proxy makes up itself, with a time limit. Throws CallError, or the signal's reason. */
+export async function ask<Request, Answer>(
+  { method, request, answer }: Types<Request, Answer>,
+  fields: Partial<Request>,
+  { members, login, signal }: Partial<Abortable> & { readonly members: Members; readonly login: Login },
+): Promise<Answer> {
+  const { ownCallMs } = PROXY_LIMITS;
+  const ended = new AbortController();
+  const timer = setTimeout(() => ended.abort(unavailable(`no answer within ${ownCallMs} ms`)), ownCallMs);
+  const onAbort = () => ended.abort(signal?.reason);
+  signal?.addEventListener("abort", onAbort);
+  try {
+    signal?.throwIfAborted();
+    const plan: CallPlan = { path: `/etcdserverpb.${method}`, login, requiresLeader: true };
+    return answer.decode(
+      await members.unary(plan, request.encode(request.fromPartial(fields)).finish(), ended),
+    );
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", onAbort);
+  }
+}

@@ -1,0 +1,51 @@
+import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../../server/decode-request.ts";
+import type { StreamHandler } from "../../server/rpc/service.ts";
+import type { World } from "../deps.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { type Token, tokenOf } from "./login.ts";
+import type { Members } from "./member-pool.ts";
+import { SharedRenewals } from "./shared-renewals.ts";
+
+/** The method LeaseKeepAlive. As with watches, only clients with the same token share a stream. */
+export class LeaseProxy {
+  readonly #options: World & { readonly members: Members };
+  readonly #byToken = new Map<Token, SharedRenewals>();
+
+  constructor(options: World & { readonly members: Members }) {
+    this.#options = options;
+  }
+
+  /** The streams that stand at the member. */
+  get streams(): number {
+    return [...this.#byToken.values()].reduce((sum, shared) => sum + shared.streams, 0);
+  }
+
+  /** Answers in the order of the requests, also those of a client that has ended its side. */
+  readonly serve: StreamHandler = async (requests, respond, context) => {
+    const token = tokenOf(context);
+    let answered = Promise.resolve();
+    let count = 0;
+    for await (const bytes of requests) {
+      const answer = this.#sharedOf(token).renew(decodeRequest(LeaseKeepAliveRequest, bytes).ID, context);
+      // Its failure is told when its turn comes.
+      answer.catch(() => undefined);
+      answered = answered.then(() => answer).then(respond);
+      answered.catch((error: unknown) => context.stop?.(error));
+      if (++count % PROXY_LIMITS.renewalsUnderWay === 0) await answered;
+    }
+    await answered;
+  };
+
+  /** Idempotent. */
+  close(): void {
+    for (const shared of this.#byToken.values()) shared.close();
+  }
+
+  #sharedOf(token: Token): SharedRenewals {
+    const onIdle = () => void this.#byToken.delete(token);
+    const shared = this.#byToken.get(token) ?? new SharedRenewals(token, { ...this.#options, onIdle });
+    this.#byToken.set(token, shared);
+    return shared;
+  }
+}

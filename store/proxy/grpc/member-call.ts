@@ -1,0 +1,144 @@
+import { once } from "node:events";
+import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import { unescape as percentDecoded } from "node:querystring";
+import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
+import { CallError } from "../../server/rpc/service.ts";
+import { Inbox } from "../../server/transport/grpc/receive-buffer.ts";
+import { prefixOf } from "../../server/transport/grpc/wire.ts";
+import type { Translation } from "./namespace.ts";
+
+export interface MemberCallOptions {
+  readonly translation: Translation | undefined;
+  readonly answerBytesMax: number;
+  /** The member has sent something. */
+  readonly onHeard: () => void;
+}
+
+/** One gRPC call to a member, over marshalled messages. Whoever opens it must read its answers to their end, or cancel it. */
+export class MemberCall {
+  readonly #stream: ClientHttp2Stream;
+  readonly #options: MemberCallOptions;
+  /** Ends the stream with a reset. `close()` would first end the requests, and a member would take that for a whole call. */
+  readonly #reset: AbortController;
+  #status: IncomingHttpHeaders | undefined;
+  #failure: unknown;
+
+  /** `open` must pass the signal to the request. */
+  constructor(open: (signal: AbortSignal) => ClientHttp2Stream, options: MemberCallOptions) {
+    this.#reset = new AbortController();
+    this.#stream = open(this.#reset.signal);
+    this.#options = options;
+    const see = (headers: IncomingHttpHeaders) => {
+      options.onHeard();
+      if (headers["grpc-status"] === undefined) return;
+      this.#status = headers;
+    };
+    // The reader learns of an error by the missing status.
+    this.#stream
+      .on("response", see)
+      .on("trailers", see)
+      .on("error", () => undefined);
+  }
+
+  /** The member has ended the call with a status of its own. */
+  get hasStatus(): boolean {
+    return this.#status !== undefined;
+  }
+
+  onClose(listener: () => void): void {
+    this.#stream.once("close", listener);
+  }
+
+  /** Does nothing after the call's end. Throws CallError for a message that cannot be put into the namespace. */
+  send(request: Uint8Array): void {
+    const message = this.#options.translation?.request(request) ?? request;
+    if (this.#stream.writable) this.#stream.write(Buffer.concat([prefixOf(message.length), message]));
+  }
+
+  /** Resolves when more can be sent, or when the call is over. */
+  async room(): Promise<void> {
+    if (!this.#stream.writableNeedDrain) return;
+    await once(this.#stream, "drain", { signal: this.#reset.signal }).catch(() => undefined);
+  }
+
+  endRequests(): void {
+    if (this.#stream.writable) this.#stream.end();
+  }
+
+  /** `answers()` then throws the reason. The first reason counts. */
+  cancel(reason: unknown = CANCELLED): void {
+    this.#failure ??= reason;
+    this.#reset.abort(CANCELLED);
+  }
+
+  /** Sends the only request, and resolves with the answer when the call has ended. Throws CallError. */
+  async exchange(request: Uint8Array): Promise<Uint8Array> {
+    let last: Uint8Array | undefined;
+    this.send(request);
+    this.endRequests();
+    for await (const answer of this.answers()) last = answer;
+    if (last === undefined) throw unavailable("the member has ended the call without an answer");
+    return last;
+  }
+
+  /** The member sends only as fast as this is read. Throws CallError unless the call ends with OK. */
+  async *answers(): AsyncGenerator<Uint8Array, void> {
+    const { translation, answerBytesMax, onHeard } = this.#options;
+    const inbox = new Inbox({ unreadBytes: 0 });
+    try {
+      for await (const bytes of this.#chunks()) {
+        onHeard();
+        inbox.add({ bytes, start: 0, end: bytes.length });
+        while (inbox.messageBytes <= answerBytesMax && inbox.hasMessage && this.#failure === undefined) {
+          const message = inbox.take();
+          yield translation?.answer(message) ?? message;
+        }
+        if (inbox.messageBytes > answerBytesMax) throw tooLarge("answer", inbox.messageBytes, answerBytesMax);
+        inbox.keep();
+      }
+      const failure = this.#failure ?? failureOf(this.#status);
+      if (failure !== undefined) throw failure;
+    } finally {
+      this.cancel();
+    }
+  }
+
+  async *#chunks(): AsyncGenerator<Buffer, void> {
+    try {
+      yield* this.#stream.iterator({ destroyOnReturn: false });
+    } catch {
+      // A stream that broke may have lost answers, also if its status has arrived.
+      if (this.#status?.["grpc-status"] === "0") this.#status = undefined;
+    }
+  }
+}
+
+const CANCELLED = new DOMException("The call is over", "AbortError");
+
+export function unavailable(reason: string): CallError {
+  return new CallError(GRPC_CODE.unavailable, `logstore grpc-proxy: ${reason}`);
+}
+
+/** Tells whether another member, or the same one later, may answer otherwise. */
+export function isUnavailable(error: unknown): boolean {
+  if (!(error instanceof CallError)) return false;
+  // A member that stops may cancel its streams.
+  const codes: readonly GrpcCode[] = [GRPC_CODE.unavailable, GRPC_CODE.canceled];
+  return codes.includes(error.grpcCode) || error.message.endsWith("not supported for learner");
+}
+
+export function tooLarge(what: "request" | "answer", bytes: number, bytesMax: number): CallError {
+  const flag = what === "request" ? "--max-send-bytes" : "--max-recv-bytes";
+  return new CallError(
+    GRPC_CODE.resourceExhausted,
+    `logstore grpc-proxy: the ${what} is larger than max (${bytes} vs. ${bytesMax} of ${flag})`,
+  );
+}
+
+function failureOf(status: IncomingHttpHeaders | undefined): CallError | undefined {
+  if (status === undefined) return unavailable("the member has ended the call without an answer");
+  const code = Number(status["grpc-status"]);
+  if (code === GRPC_CODE.ok) return undefined;
+  const known: GrpcCode = Object.values(GRPC_CODE).find((one) => one === code) ?? GRPC_CODE.unknown;
+  return new CallError(known, percentDecoded(String(status["grpc-message"] ?? "")));
+}

@@ -1,0 +1,158 @@
+import type { Socket } from "node:net";
+import { errorMessage } from "../../../base/errors.ts";
+import { LogLimits } from "../../../base/log-limits.ts";
+import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
+import type { Endpoint } from "../../client/endpoint.ts";
+import type { World } from "../deps.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
+import { type CallPlan, type ConnectionOptions, MemberConnection } from "./member-connection.ts";
+
+export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit" | "hasOthers"> {
+  readonly endpoints: readonly Endpoint[];
+  readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
+}
+
+/** The cluster as the gRPC proxy uses it: one member serves all calls until it is unfit, and then the next one does. */
+export class Members {
+  endpoints: readonly Endpoint[];
+  readonly #options: MembersOptions;
+  readonly #logLimits: LogLimits;
+  readonly #closing = new AbortController();
+  /** Also those that only finish their calls. */
+  readonly #connections = new Set<MemberConnection>();
+  #current: MemberConnection | undefined;
+  #search: Promise<MemberConnection> | undefined;
+  #searchedAtMs = Number.NEGATIVE_INFINITY;
+  /** The place in `endpoints` where the next search begins. */
+  #turn: number;
+  #lastAddress: string | undefined;
+
+  constructor(options: MembersOptions) {
+    this.endpoints = options.endpoints;
+    this.#options = options;
+    this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: PROXY_LIMITS.logEveryMs });
+    // So several proxies spread over the members.
+    this.#turn = Math.floor(options.random.next() * options.endpoints.length);
+  }
+
+  /** Rejects with CallError UNAVAILABLE when each member was tried and none has answered. */
+  async connection(): Promise<MemberConnection> {
+    if (this.#current?.isUsable === false) this.leave(this.#current, "it has closed the connection");
+    if (this.#current !== undefined) return this.#current;
+    this.#search ??= this.#find().finally(() => {
+      this.#search = undefined;
+    });
+    return this.#search;
+  }
+
+  /** Runs one call. It is cancelled when `use` has ended, or the signal is aborted. */
+  async call<Result>(
+    plan: CallPlan,
+    { signal }: Abortable,
+    use: (call: MemberCall, connection: MemberConnection) => Promise<Result>,
+  ): Promise<Result> {
+    const connection = this.#current?.isUsable
+      ? this.#current
+      : await untilAborted(this.connection(), { signal });
+    signal.throwIfAborted();
+    const call = connection.open(plan);
+    const cancel = () => call.cancel(signal.reason);
+    signal.addEventListener("abort", cancel);
+    try {
+      return await use(call, connection);
+    } catch (error) {
+      // Only the check decides. So no client can make the proxy move.
+      if (connection === this.#current && isUnavailable(error)) void connection.check();
+      throw error;
+    } finally {
+      signal.removeEventListener("abort", cancel);
+      call.cancel();
+    }
+  }
+
+  /** One request, and its answer. Throws CallError, or the signal's reason. */
+  unary(plan: CallPlan, request: Uint8Array, options: Abortable): Promise<Uint8Array> {
+    return this.call(plan, options, (call) => call.exchange(request));
+  }
+
+  /** Goes on to the next member, if this connection is the one in use. */
+  leave(connection: MemberConnection, reason: string): void {
+    if (connection !== this.#current) return;
+    if (!this.#hasOthers(connection.endpoint) && connection.isUsable && !connection.isSilent) return;
+    this.#current = undefined;
+    this.#warn(connection.endpoint, reason);
+    connection.retire();
+  }
+
+  /** Ends all calls. Idempotent. */
+  close(): void {
+    this.#closing.abort(unavailable("the proxy is stopping"));
+    for (const connection of this.#connections) connection.destroy("the proxy is stopping");
+  }
+
+  /** A member without a leader is better than none, because it answers some calls. Among such members the last one stays. */
+  async #find(): Promise<MemberConnection> {
+    const { clock, logger } = this.#options;
+    const pauseMs = this.#searchedAtMs + PROXY_LIMITS.searchPauseMs - clock.monotonicMs();
+    if (pauseMs > 0) await clock.sleep(pauseMs, this.#closing);
+    const { endpoints } = this;
+    const first = this.#turn % endpoints.length;
+    let chosen: MemberConnection | undefined;
+    let problem = "";
+    let isFit = false;
+    for (const endpoint of [...endpoints.slice(first), ...endpoints.slice(0, first)]) {
+      const { connection, reason } = await this.#try(endpoint);
+      isFit = reason === undefined;
+      if (
+        connection !== undefined &&
+        (isFit || chosen === undefined || endpoint.address === this.#lastAddress)
+      ) {
+        chosen?.destroy("another member is better");
+        chosen = connection;
+      } else connection?.destroy("it is unfit");
+      if (reason === undefined) break;
+      problem = `${endpoint.text}: ${reason}`;
+      this.#warn(endpoint, reason);
+    }
+    this.#searchedAtMs = clock.monotonicMs();
+    if (chosen === undefined) throw unavailable(`no member answers (${problem})`);
+    this.#turn = endpoints.indexOf(chosen.endpoint) + 1;
+    this.#current = chosen;
+    const { address, text } = chosen.endpoint;
+    if (isFit || address !== this.#lastAddress) logger.info({ endpoint: text }, "using a member");
+    this.#lastAddress = address;
+    return chosen;
+  }
+
+  /** Gives the connection if the member answers, and the reason if it is unfit. */
+  async #try(endpoint: Endpoint): Promise<{ connection?: MemberConnection; reason: string | undefined }> {
+    const { signal } = this.#closing;
+    try {
+      const socket = await this.#options.dial(endpoint, { signal });
+      const connection = new MemberConnection(endpoint, socket, {
+        ...this.#options,
+        onUnfit: this.#onUnfit,
+        hasOthers: this.#hasOthers,
+      });
+      this.#connections.add(connection);
+      socket.once("close", () => this.#connections.delete(connection));
+      const reason = signal.aborted ? "the proxy is stopping" : await connection.check();
+      if (!connection.isSilent) return { connection, reason };
+      connection.destroy("it is silent");
+      return { reason };
+    } catch (error) {
+      return { reason: errorMessage(error) };
+    }
+  }
+
+  readonly #hasOthers = (one: Endpoint): boolean =>
+    this.endpoints.some(({ address }) => address !== one.address);
+
+  readonly #onUnfit = (connection: MemberConnection, reason: string): void => this.leave(connection, reason);
+
+  #warn({ text, address }: Endpoint, reason: string): void {
+    if (!this.#closing.signal.aborted && this.#logLimits.admit(address) !== undefined)
+      this.#options.logger.warn({ endpoint: text, reason }, "cannot use a member");
+  }
+}

@@ -1,0 +1,119 @@
+import { prefixEnd } from "../../client/key-range.ts";
+import { BinaryReader } from "../../proto/binary-reader.ts";
+import { BinaryWriter } from "../../proto/binary-writer.ts";
+import { GRPC_CODE } from "../../proto/errors.ts";
+import { decodeRequest } from "../../server/decode-request.ts";
+import { CallError } from "../../server/rpc/service.ts";
+
+/** Puts the keys of one method's requests into the namespace, and takes those of its answers out. Both throw CallError. */
+export interface Translation {
+  request(message: Uint8Array): Uint8Array;
+  answer(message: Uint8Array): Uint8Array;
+}
+
+/**
+ * Where the keys are in a message, by field number. An empty "key" stays empty, so that the member refuses it. An "end" is the end
+ * of a range. The "name" of a lock or an election gets the prefix also if it is empty.
+ */
+interface Shape {
+  [field: number]: "key" | "end" | "name" | Shape;
+}
+
+const NONE: Shape = {};
+const KEY: Shape = { 1: "key" };
+const NAME: Shape = { 1: "name" };
+const RANGE: Shape = { 1: "key", 2: "end" };
+const PAIRS: Shape = { 2: KEY };
+const DELETED: Shape = { 3: KEY };
+const LEADER: Shape = { 1: "name", 2: "key" };
+const TXN: Shape = { 1: { 3: "key", 64: "end" } };
+const OPERATION: Shape = { 1: RANGE, 2: KEY, 3: RANGE, 4: TXN };
+Object.assign(TXN, { 2: OPERATION, 3: OPERATION });
+const TXN_ANSWER: Shape = {};
+TXN_ANSWER[3] = { 1: PAIRS, 2: PAIRS, 3: DELETED, 4: TXN_ANSWER };
+
+const SHAPES: ReadonlyMap<string, readonly [request: Shape, answer: Shape]> = new Map([
+  ["/etcdserverpb.KV/Range", [RANGE, PAIRS]],
+  ["/etcdserverpb.KV/RangeStream", [RANGE, { 1: PAIRS }]],
+  ["/etcdserverpb.KV/Put", [KEY, PAIRS]],
+  ["/etcdserverpb.KV/DeleteRange", [RANGE, DELETED]],
+  ["/etcdserverpb.KV/Txn", [TXN, TXN_ANSWER]],
+  ["/etcdserverpb.Watch/Watch", [{ 1: RANGE }, { 11: { 2: KEY, 3: KEY } }]],
+  ["/etcdserverpb.Lease/LeaseTimeToLive", [NONE, { 5: "key" }]],
+  ["/v3lockpb.Lock/Lock", [NAME, { 2: "key" }]],
+  ["/v3lockpb.Lock/Unlock", [KEY, NONE]],
+  ["/v3electionpb.Election/Campaign", [NAME, { 2: LEADER }]],
+  ["/v3electionpb.Election/Proclaim", [{ 1: LEADER }, NONE]],
+  ["/v3electionpb.Election/Leader", [NAME, PAIRS]],
+  ["/v3electionpb.Election/Observe", [NAME, PAIRS]],
+  ["/v3electionpb.Election/Resign", [{ 1: LEADER }, NONE]],
+]);
+/** These are about the whole cluster. As in etcd, the keys of a role's rights are the real ones. */
+const UNCHANGED = /^\/(?:etcdserverpb\.(?:KV\/Compact$|(?:Lease|Cluster|Maintenance|Auth)\/)|grpc\.)/;
+const WITH_LENGTH = 2;
+/** As the members' decoders have it. */
+const DEPTH_MAX = 100;
+
+/** `--namespace`. It works on the wire format, so fields that it does not know pass as they are. */
+export class Namespace {
+  readonly #prefix: Buffer;
+
+  constructor(prefix: string) {
+    this.#prefix = Buffer.from(prefix);
+  }
+
+  /** Undefined: the method has no keys. Throws CallError for an unknown method, whose keys would land outside the namespace. */
+  translationOf(path: string): Translation | undefined {
+    const shapes = SHAPES.get(path);
+    if (shapes === undefined && UNCHANGED.test(path)) return undefined;
+    if (shapes === undefined)
+      throw new CallError(
+        GRPC_CODE.unimplemented,
+        `logstore grpc-proxy: cannot put the keys of ${path} into the namespace`,
+      );
+    const translate = (shape: Shape, isRequest: boolean) => (message: Uint8Array) =>
+      decodeRequest({ decode: (bytes) => this.#rewrite(bytes, shape, { isRequest, depth: 0 }) }, message);
+    return { request: translate(shapes[0], true), answer: translate(shapes[1], false) };
+  }
+
+  #rewrite(message: Uint8Array, shape: Shape, at: { isRequest: boolean; depth: number }): Buffer {
+    if (at.depth > DEPTH_MAX)
+      throw new CallError(GRPC_CODE.invalidArgument, "logstore grpc-proxy: the message is nested too deeply");
+    const reader = new BinaryReader(message);
+    const fields: (readonly [tag: number | undefined, bytes: Uint8Array])[] = [];
+    // An empty name is not on the wire. Of two values of a field the last one counts.
+    if (at.isRequest && shape[1] === "name") fields.push([(1 << 3) | WITH_LENGTH, this.#prefix]);
+    while (reader.pos < reader.len) {
+      const start = reader.pos;
+      const tag = reader.uint32();
+      const kind = (tag & 7) === WITH_LENGTH ? shape[tag >>> 3] : undefined;
+      if (kind === undefined) {
+        reader.skip(tag);
+        fields.push([undefined, message.subarray(start, reader.pos)]);
+      } else if (typeof kind === "object") {
+        fields.push([tag, this.#rewrite(reader.bytes(), kind, { ...at, depth: at.depth + 1 })]);
+      } else {
+        const key = at.isRequest ? this.#inside(reader.bytes(), kind) : this.#outside(reader.bytes());
+        if (key !== undefined) fields.push([tag, key]);
+      }
+    }
+    const writer = new BinaryWriter();
+    for (const [tag, bytes] of fields) {
+      if (tag === undefined) writer.raw(bytes);
+      else writer.uint32(tag).bytes(bytes);
+    }
+    return writer.finish();
+  }
+
+  #inside(key: Buffer, kind: "key" | "end" | "name"): Buffer {
+    if (key.length === 0 && kind !== "name") return key;
+    if (kind === "end" && key.length === 1 && key[0] === 0) return prefixEnd(this.#prefix);
+    return Buffer.concat([this.#prefix, key]);
+  }
+
+  /** A lease may also have keys of other namespaces. They are left out. */
+  #outside(key: Buffer): Buffer | undefined {
+    const { length } = this.#prefix;
+    return key.subarray(0, length).equals(this.#prefix) ? key.subarray(length) : undefined;
+  }
+}

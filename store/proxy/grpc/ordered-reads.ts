@@ -1,0 +1,75 @@
+import { ProtoFields } from "../../backup/proto-fields.ts";
+import { RangeRequest, ResponseHeader, TxnRequest } from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../../server/decode-request.ts";
+import type { Handler, ServiceTable } from "../../server/rpc/service.ts";
+import { checkSize, type PassOptions, passThrough, planOf } from "./pass-through.ts";
+
+/** Gives the linearizable form of a serializable read, and undefined for any other request. */
+type Strengthen = (request: Uint8Array) => Uint8Array | undefined;
+
+const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
+
+/**
+ * `--experimental-serializable-ordering`: a serializable read that a member answers from before the newest revision that the proxy
+ * has passed on is asked again, as a linearizable one.
+ */
+export function orderedReads(options: PassOptions): ServiceTable {
+  let newest = 0;
+  const ordered = (path: string, strengthen?: Strengthen): [string, Handler] => [
+    path,
+    {
+      kind: "unary",
+      call: async (request, context) => {
+        checkSize(request, options);
+        const floor = newest;
+        const ask = (bytes: Uint8Array) =>
+          options.members.unary(planOf(path, context, options), bytes, context);
+        let answer = await ask(request);
+        const again = revisionOf(answer) < floor ? strengthen?.(request) : undefined;
+        if (again !== undefined) answer = await ask(again);
+        newest = Math.max(newest, revisionOf(answer));
+        return answer;
+      },
+    },
+  ];
+  const stream = passThrough(RANGE_STREAM, options);
+  return new Map<string, Handler>([
+    ordered("/etcdserverpb.KV/Range", strengthenRange),
+    ordered("/etcdserverpb.KV/Txn", strengthenTxn),
+    ordered("/etcdserverpb.KV/Put"),
+    ordered("/etcdserverpb.KV/DeleteRange"),
+    // Its revision comes with its last piece, which is too late to ask again.
+    [
+      RANGE_STREAM,
+      { kind: "stream", call: (requests, ...rest) => stream(allStrengthened(requests), ...rest) },
+    ],
+  ]);
+}
+
+function revisionOf(answer: Uint8Array): number {
+  return ResponseHeader.decode(new ProtoFields(answer).bytes(1)).revision;
+}
+
+function strengthenRange(request: Uint8Array): Uint8Array | undefined {
+  const range = decodeRequest(RangeRequest, request);
+  return range.serializable ? RangeRequest.encode({ ...range, serializable: false }).finish() : undefined;
+}
+
+/** A transaction is serializable if it has nothing but serializable reads. */
+function strengthenTxn(request: Uint8Array): Uint8Array | undefined {
+  const txn = decodeRequest(TxnRequest, request);
+  const operations = [...txn.success, ...txn.failure].map((operation) => operation.request);
+  if (!operations.every((one) => one?.$case === "requestRange" && one.value.serializable)) return undefined;
+  const linearizable = ({ request: one }: TxnRequest["success"][number]) => ({
+    request: one?.$case === "requestRange" ? { ...one, value: { ...one.value, serializable: false } } : one,
+  });
+  return TxnRequest.encode({
+    ...txn,
+    success: txn.success.map(linearizable),
+    failure: txn.failure.map(linearizable),
+  }).finish();
+}
+
+async function* allStrengthened(requests: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const request of requests) yield strengthenRange(request) ?? request;
+}

@@ -1,0 +1,90 @@
+import type { Socket } from "node:net";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import type { Endpoint } from "../../client/endpoint.ts";
+import { httpGet } from "../../client/http-get.ts";
+import { StoreError } from "../../proto/errors.ts";
+import { type AnswerHttp, type HttpAnswer, textAnswer } from "../../server/transport/http/exchange.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { ask, RANGE } from "./internal-calls.ts";
+import type { Members } from "./member-pool.ts";
+import type { ProxyMetrics } from "./proxy-metrics.ts";
+
+export interface ProxyHttpOptions {
+  readonly members: Members;
+  readonly metrics: ProxyMetrics;
+  /** Connects for HTTP/1. */
+  readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
+}
+
+/** A member that has a leader and wants a login is healthy. */
+const WANTS_LOGIN = [new StoreError("UserEmpty").message, new StoreError("PermissionDenied").message];
+
+/** The paths of etcd's proxy. `/metrics` is that of the member in use, and `/proxy/metrics` the proxy's own. */
+export function proxyHttp(options: ProxyHttpOptions): AnswerHttp {
+  // Requests that come together share the work, so that many of them cost the member no more than one.
+  const health = shared(() => checkHealth(options.members));
+  const memberMetrics = shared(() => fetchMetrics(options));
+  return async ({ method, url }) => {
+    if (method !== "GET" && method !== "HEAD") return textAnswer(405, "Method Not Allowed");
+    const { registry } = options.metrics;
+    switch (url.split("?")[0]) {
+      case "/health":
+      case "/proxy/health":
+        return health();
+      case "/metrics":
+        return memberMetrics().catch((error: unknown) =>
+          textAnswer(502, `Cannot read the metrics of a member: ${errorMessage(error)}`),
+        );
+      case "/proxy/metrics":
+        return { status: 200, type: registry.contentType, body: await registry.metrics() };
+      default:
+        return textAnswer(404, "404 page not found");
+    }
+  };
+}
+
+async function checkHealth(members: Members): Promise<HttpAnswer> {
+  const reason = await ask(
+    RANGE,
+    { key: Buffer.from("health"), countOnly: true },
+    { members, login: undefined },
+  ).then(
+    () => "",
+    (error: unknown) => (WANTS_LOGIN.includes(errorMessage(error)) ? "" : `GET ERROR:${errorMessage(error)}`),
+  );
+  const body = JSON.stringify({ health: String(reason === ""), reason });
+  return { status: reason === "" ? 200 : 503, type: "application/json", body };
+}
+
+async function fetchMetrics({ members, dial }: ProxyHttpOptions): Promise<HttpAnswer> {
+  const { endpoint } = await members.connection();
+  const signal = AbortSignal.timeout(PROXY_LIMITS.ownCallMs);
+  const socket = await dial(endpoint, { signal });
+  try {
+    const response = await httpGet(socket, endpoint, { path: "/metrics", signal });
+    let body = "";
+    for await (const piece of response.setEncoding("utf8")) {
+      body += piece;
+      if (body.length > PROXY_LIMITS.memberMetricsBytes)
+        throw new Error(`they have more than ${PROXY_LIMITS.memberMetricsBytes} bytes`);
+    }
+    return {
+      status: response.statusCode ?? 502,
+      type: response.headers["content-type"] ?? "text/plain",
+      body,
+    };
+  } finally {
+    socket.destroy();
+  }
+}
+
+function shared<Result>(run: () => Promise<Result>): () => Promise<Result> {
+  let running: Promise<Result> | undefined;
+  return () => {
+    running ??= run().finally(() => {
+      running = undefined;
+    });
+    return running;
+  };
+}

@@ -1,0 +1,72 @@
+import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
+import { codeName } from "../../server/metrics/call-metrics.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import type { WatchCounts } from "./watch-proxy.ts";
+
+const BOTH_WAYS = /\.Watch\/Watch$|\/LeaseKeepAlive$/;
+const ANSWERS_ONLY = /\/(?:RangeStream|Snapshot|Observe|Watch)$/;
+
+/** What `/proxy/metrics` shows. The names that begin with `etcd_` and `grpc_` are those of etcd's proxy. */
+export class ProxyMetrics {
+  readonly registry = new Registry();
+  readonly eventsShared: Counter;
+  readonly slowWatchers: Counter;
+  readonly #handled: Counter;
+  readonly #paths = new Set<string>();
+
+  constructor() {
+    const counter = (name: string, help: string, labelNames: string[] = []) =>
+      new Counter({ name, help, labelNames, registers: [this.registry] });
+    this.eventsShared = counter(
+      "etcd_grpc_proxy_events_coalescing_total",
+      "Events that no member had to send.",
+    );
+    this.slowWatchers = counter(
+      "logstore_proxy_slow_watchers_total",
+      "Watchers set aside for a slow client.",
+    );
+    const labels = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
+    this.#handled = counter("grpc_server_handled_total", "Calls that ended, by status code.", labels);
+    collectDefaultMetrics({ register: this.registry });
+  }
+
+  /** From now on a scrape reads these. */
+  observe(read: () => WatchCounts & { readonly renewalStreams: number }): void {
+    const gauge = (name: string, help: string, value: (counts: ReturnType<typeof read>) => number) =>
+      new Gauge({
+        name,
+        help,
+        registers: [this.registry],
+        collect() {
+          this.set(value(read()));
+        },
+      });
+    gauge("logstore_proxy_client_watch_streams", "Watch streams of clients.", (all) => all.clientStreams);
+    gauge("logstore_proxy_client_watchers", "Watchers of clients.", (all) => all.clientWatchers);
+    gauge("logstore_proxy_member_watch_streams", "Watch streams at the member.", (all) => all.memberStreams);
+    gauge("logstore_proxy_member_watchers", "Watchers at the member.", (all) => all.memberWatchers);
+    gauge(
+      "logstore_proxy_member_lease_streams",
+      "Streams of renewals at the member.",
+      (all) => all.renewalStreams,
+    );
+    gauge(
+      "etcd_grpc_proxy_watchers_coalescing_total",
+      "Watchers that the member does not have to keep.",
+      (all) => Math.max(0, all.clientWatchers - all.memberWatchers),
+    );
+  }
+
+  handled(path: string, code: GrpcCode): void {
+    if (code !== GRPC_CODE.unimplemented && this.#paths.size < PROXY_LIMITS.countedMethods)
+      this.#paths.add(path);
+    const [, service = "other", method = "other"] = this.#paths.has(path) ? path.split("/") : [];
+    this.#handled.inc({
+      grpc_type: BOTH_WAYS.test(path) ? "bidi_stream" : ANSWERS_ONLY.test(path) ? "server_stream" : "unary",
+      grpc_service: service,
+      grpc_method: method,
+      grpc_code: codeName(code),
+    });
+  }
+}

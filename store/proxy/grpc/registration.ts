@@ -1,0 +1,96 @@
+import { z } from "zod";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import { jsonOf } from "../../../base/json-of.ts";
+import { LogLimits } from "../../../base/log-limits.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import { keyRange } from "../../client/key-range.ts";
+import { Member, MemberListResponse } from "../../proto/gen/rpc.ts";
+import { CallError, type UnaryHandler } from "../../server/rpc/service.ts";
+import type { World } from "../deps.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { ask, GRANT, PUT, RANGE, RENEW, REVOKE } from "./internal-calls.ts";
+import { PROXY_ITSELF, tokenOf } from "./login.ts";
+import type { Members } from "./member-pool.ts";
+
+export interface RegistrationOptions extends World {
+  readonly members: Members;
+  /** Empty: the proxies do not register. */
+  readonly prefix: string;
+  readonly ttlSeconds: number;
+  /** Where clients reach this proxy. */
+  readonly address: string;
+  readonly hostName: string;
+}
+
+/** The value under the prefix, as etcd's resolver for gRPC reads it. `Metadata` is JSON once more. */
+const recordSchema = z.object({ Addr: z.string(), Metadata: z.unknown() });
+const metadataSchema = z.object({ name: z.string() });
+
+/** Keeps this proxy's key under the prefix until the signal is aborted, and then takes it away. Never rejects. */
+export async function keepRegistered(options: RegistrationOptions, { signal }: Abortable): Promise<void> {
+  const { members, prefix, address, hostName, clock, logger } = options;
+  const own = { members, login: PROXY_ITSELF, signal } as const;
+  const logLimits = new LogLimits({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
+  const key = `${prefix}/${address}`;
+  const value = JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostName }) });
+  let lease: bigint | undefined;
+  let isWritten = false;
+  while (!signal.aborted) {
+    let pauseMs: number = PROXY_LIMITS.registerRetryMs;
+    try {
+      if (lease === undefined || (await ask(RENEW, { ID: lease }, own)).TTL <= 0) {
+        isWritten = false;
+        lease = (await ask(GRANT, { TTL: options.ttlSeconds }, own)).ID;
+      }
+      if (!isWritten) {
+        await ask(PUT, { key: Buffer.from(key), value: Buffer.from(value), lease }, own);
+        logger.info({ key }, "registered this proxy");
+      }
+      isWritten = true;
+      pauseMs = Math.min((options.ttlSeconds * 1000) / 3, RENEW_MS_MAX);
+    } catch (error) {
+      if (!signal.aborted && logLimits.admit(key) !== undefined)
+        logger.warn({ key, reason: errorMessage(error) }, "cannot register this proxy, trying again");
+    }
+    await sleepUnlessAborted(clock, pauseMs, { signal });
+  }
+  if (lease === undefined) return;
+  await ask(REVOKE, { ID: lease }, { members, login: PROXY_ITSELF }).catch((error: unknown) =>
+    logger.warn(
+      { key, reason: errorMessage(error) },
+      "cannot take the registration back; it runs out by itself",
+    ),
+  );
+}
+
+/** Also with a long TTL, a lease that somebody has revoked is noticed in this time. */
+const RENEW_MS_MAX = 60_000;
+
+/**
+ * MemberList with the proxies in the place of the members, so that a client which follows the list stays with the proxies. The
+ * registrations are read with the client's own login. If it may not read them, or no member answers, the list has only this proxy.
+ */
+export function listProxies({ members, prefix, address, hostName }: RegistrationOptions): UnaryHandler {
+  const registered = async (context: Parameters<UnaryHandler>[1]) => {
+    const caller = { members, login: tokenOf(context), signal: context.signal };
+    try {
+      const { kvs } = await ask(RANGE, keyRange(`${prefix}/`, { prefix: true }), caller);
+      return kvs.flatMap(({ value }) => memberOf(value.toString()) ?? []);
+    } catch (error) {
+      if (error instanceof CallError) return [];
+      throw error;
+    }
+  };
+  return async (_, context) => {
+    const found = prefix === "" ? [] : await registered(context);
+    const list = found.length > 0 ? found : [Member.fromPartial({ name: hostName, clientURLs: [address] })];
+    return MemberListResponse.encode({ header: undefined, members: list }).finish();
+  };
+}
+
+function memberOf(value: string): Member | undefined {
+  const record = recordSchema.safeParse(jsonOf(value)).data;
+  const name = metadataSchema.safeParse(jsonOf(String(record?.Metadata))).data?.name ?? "";
+  return record && Member.fromPartial({ name, clientURLs: [record.Addr] });
+}

@@ -1,0 +1,168 @@
+import type { Abortable } from "../../../base/until-aborted.ts";
+import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
+import type { World } from "../deps.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import type { Token } from "./login.ts";
+import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
+import type { Members } from "./member-pool.ts";
+
+export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
+
+interface Renewal {
+  readonly id: bigint;
+  readonly sinceMs: number;
+  /** The clients that asked for it. */
+  readonly signals: Set<AbortSignal>;
+  readonly answer: PromiseWithResolvers<Uint8Array>;
+}
+
+/** One stream to the member. */
+interface Lane {
+  /** Undefined while it is being opened. */
+  call: MemberCall | undefined;
+  /** A member answers them in this order. */
+  readonly sent: Renewal[];
+  usedAtMs: number;
+}
+
+type Options = World & { readonly members: Members; readonly onIdle: () => void };
+
+/**
+ * Carries the renewals of one login on one stream, or on a few if the member cannot keep up with one. It sends only what a client
+ * has asked for and still waits for, and gives only the member's answers. So a lease runs out when its client is gone.
+ */
+export class SharedRenewals {
+  readonly #token: Token;
+  readonly #options: Options;
+  readonly #closing = new AbortController();
+  readonly #timer: NodeJS.Timeout;
+  /** The oldest first. */
+  #waiting = new Set<Renewal>();
+  /** A renewal that has not left yet serves all who ask for its lease. */
+  readonly #joinable = new Map<bigint, Renewal>();
+  readonly #lanes = new Set<Lane>();
+  /** Why the member could not be used. Until the next tick no stream is opened. */
+  #trouble: unknown;
+  #isPaused = false;
+  #openedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** `onIdle` is told when it has closed by itself. */
+  constructor(token: Token, options: Options) {
+    this.#token = token;
+    this.#options = options;
+    this.#timer = setInterval(() => this.#tick(), PROXY_LIMITS.renewalWaitMs).unref();
+  }
+
+  get streams(): number {
+    return this.#lanes.size;
+  }
+
+  /** Resolves with the member's marshalled answer. Rejects with CallError. */
+  renew(id: bigint, { signal }: Abortable): Promise<Uint8Array> {
+    const renewal = this.#joinable.get(id) ?? {
+      id,
+      sinceMs: this.#options.clock.monotonicMs(),
+      signals: new Set(),
+      answer: Promise.withResolvers(),
+    };
+    renewal.signals.add(signal);
+    this.#joinable.set(id, renewal);
+    this.#waiting.add(renewal);
+    this.#sendWaiting();
+    return renewal.answer.promise;
+  }
+
+  /** Idempotent. */
+  close(): void {
+    clearInterval(this.#timer);
+    this.#closing.abort();
+    for (const renewal of this.#waiting) this.#giveUp(renewal);
+  }
+
+  /** The first streams are filled first, so the others fall idle when they are not needed. */
+  #sendWaiting(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const renewal of this.#waiting) {
+      if (renewal.signals.values().every(({ aborted }) => aborted)) {
+        this.#giveUp(renewal);
+        continue;
+      }
+      const lane = this.#lanes
+        .values()
+        .find(({ call, sent }) => call && sent.length < PROXY_LIMITS.renewalsUnderWay);
+      if (lane === undefined) {
+        this.#openIfNeeded(nowMs - Math.max(renewal.sinceMs, this.#openedAtMs));
+        return;
+      }
+      this.#take(renewal);
+      lane.sent.push(renewal);
+      lane.usedAtMs = nowMs;
+      lane.call?.send(LeaseKeepAliveRequest.encode({ ID: renewal.id }).finish());
+    }
+  }
+
+  /** The number of streams doubles each time that renewals have waited too long. */
+  #openIfNeeded(waitedMs: number): void {
+    const { renewalWaitMs, renewalStreams } = PROXY_LIMITS;
+    const { size } = this.#lanes;
+    if (this.#isPaused || this.#closing.signal.aborted) return;
+    if (size > 0 && (waitedMs < renewalWaitMs || this.#lanes.values().some(({ call }) => !call))) return;
+    this.#openedAtMs = this.#options.clock.monotonicMs();
+    while (this.#lanes.size < Math.min(renewalStreams, Math.max(1, 2 * size))) void this.#runLane();
+  }
+
+  async #runLane(): Promise<void> {
+    const lane: Lane = { call: undefined, sent: [], usedAtMs: this.#openedAtMs };
+    const plan = { path: KEEP_ALIVE_PATH, login: this.#token, requiresLeader: true, follows: true };
+    this.#lanes.add(lane);
+    try {
+      await this.#options.members.call(plan, { signal: this.#closing.signal }, async (call) => {
+        lane.call = call;
+        this.#sendWaiting();
+        for await (const answer of call.answers()) {
+          this.#trouble = undefined;
+          lane.sent.shift()?.answer.resolve(new Uint8Array(answer));
+          this.#sendWaiting();
+        }
+        if (this.#lanes.has(lane)) throw unavailable("the member has ended the stream of renewals");
+      });
+    } catch (error) {
+      this.#lanes.delete(lane);
+      // A member ends the stream at the first renewal that it refuses. That is no fault of those behind it.
+      const refused = isUnavailable(error) ? undefined : lane.sent.shift();
+      refused?.answer.reject(error);
+      this.#isPaused = refused === undefined;
+      if (refused === undefined) this.#trouble = error;
+      this.#waiting = new Set([...lane.sent, ...this.#waiting]);
+      if (this.#closing.signal.aborted) this.close();
+      else this.#sendWaiting();
+    }
+  }
+
+  #tick(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#isPaused = false;
+    for (const renewal of this.#waiting)
+      if (nowMs - renewal.sinceMs >= PROXY_LIMITS.outageMs) this.#giveUp(renewal);
+    this.#sendWaiting();
+    for (const lane of this.#lanes) {
+      if (lane.call === undefined || lane.sent.length > 0) continue;
+      if (nowMs - lane.usedAtMs < PROXY_LIMITS.renewalIdleMs) continue;
+      this.#lanes.delete(lane);
+      lane.call.endRequests();
+    }
+    if (this.#lanes.size > 0 || this.#waiting.size > 0) return;
+    clearInterval(this.#timer);
+    this.#options.onIdle();
+  }
+
+  #take(renewal: Renewal): void {
+    this.#waiting.delete(renewal);
+    if (this.#joinable.get(renewal.id) === renewal) this.#joinable.delete(renewal.id);
+  }
+
+  #giveUp(renewal: Renewal): void {
+    this.#take(renewal);
+    renewal.answer.reject(this.#trouble ?? unavailable("no member has taken the renewal in time"));
+  }
+}

@@ -1,0 +1,186 @@
+import { backoffMs } from "../../../base/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { StoreError } from "../../proto/errors.ts";
+import { type ResponseHeader, WatchRequest, WatchResponse } from "../../proto/gen/rpc.ts";
+import type { World } from "../deps.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import type { Token } from "./login.ts";
+import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
+import type { MemberConnection } from "./member-connection.ts";
+import type { Members } from "./member-pool.ts";
+import { isStreamProgress, type Subscriber, WatchFeeds } from "./watch-broadcasts.ts";
+
+export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
+
+/** A client's watch stream, as the shared stream sees it. */
+export interface WatchClient {
+  readonly requiresLeader: boolean;
+  /** Answers its request for progress, if the response speaks of all its watchers. Returns whether it has. */
+  tellProgress(response: WatchResponse): boolean;
+  /** Ends its stream with this status. */
+  fail(error: unknown): void;
+}
+
+/** The one watch stream that the clients of one login have at the cluster. It follows the proxy from member to member. */
+export class SharedWatches {
+  readonly feeds = new WatchFeeds(PROXY_LIMITS.createsUnderWay);
+  readonly clients = new Set<WatchClient>();
+  readonly #token: Token;
+  readonly #options: World & { readonly members: Members };
+  /** Those who wait for progress, with the number of requests that were sent for them. */
+  readonly #asking = new Map<WatchClient, number>();
+  readonly #closing = new AbortController();
+  #isRunning = false;
+  #isConnected = false;
+  #isProgressDue = false;
+  #progressTimer: NodeJS.Timeout | undefined;
+  #retryTimer: NodeJS.Timeout | undefined;
+  #newest: ResponseHeader | undefined;
+  #failures = 0;
+  #failingSinceMs: number | undefined;
+  #behindSinceMs: number | undefined;
+
+  constructor(token: Token, options: World & { readonly members: Members }) {
+    this.#token = token;
+    this.#options = options;
+  }
+
+  get isConnected(): boolean {
+    return this.#isConnected;
+  }
+
+  /** The header with the highest revision so far. */
+  get newest(): ResponseHeader | undefined {
+    return this.#newest;
+  }
+
+  add(subscriber: Subscriber): void {
+    this.feeds.add(subscriber);
+    if (!this.#isRunning) void this.#run();
+    // A quiet watcher must know how far it is, or a compaction would end it at the next move. This also lets equal ones join.
+    if (this.feeds.size > 1)
+      this.#progressTimer ??= setInterval(() => this.#askMember(), PROXY_LIMITS.progressEveryMs).unref();
+  }
+
+  askProgress(client: WatchClient): void {
+    this.#asking.set(client, 0);
+    if (this.#retryTimer === undefined) this.#askForClients();
+  }
+
+  leave(client: WatchClient): void {
+    this.clients.delete(client);
+    this.#asking.delete(client);
+  }
+
+  /** Idempotent. */
+  close(): void {
+    clearInterval(this.#progressTimer);
+    clearTimeout(this.#retryTimer);
+    this.#closing.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { members, clock, random } = this.#options;
+    const { signal } = this.#closing;
+    // With `hasleader`, a member that is cut off ends the stream, and does not leave it silent.
+    const plan = { path: WATCH_PATH, login: this.#token, requiresLeader: true, follows: true };
+    this.#isRunning = true;
+    while (!signal.aborted && this.feeds.size > 0) {
+      try {
+        await members.call(plan, { signal }, (call, connection) => this.#serve(call, connection));
+      } catch (error) {
+        if (!isUnavailable(error)) this.#failAll(error);
+        else if (this.#isOutage())
+          for (const client of this.clients)
+            if (client.requiresLeader) client.fail(new StoreError("NoLeader"));
+      }
+      await sleepUnlessAborted(clock, backoffMs(this.#failures++, PROXY_LIMITS.reopen, random), { signal });
+    }
+    this.#isRunning = false;
+    this.#failingSinceMs = undefined;
+  }
+
+  async #serve(call: MemberCall, connection: MemberConnection): Promise<void> {
+    const send = (requestUnion: WatchRequest["requestUnion"]) =>
+      call.send(WatchRequest.encode({ requestUnion }).finish());
+    let isFirst = true;
+    try {
+      this.#isConnected = true;
+      this.#isProgressDue = false;
+      this.feeds.connect({
+        create: (value) => send({ $case: "createRequest", value }),
+        cancel: (watchId) => send({ $case: "cancelRequest", value: { watchId } }),
+        askProgress: () => send({ $case: "progressRequest", value: {} }),
+      });
+      for await (const bytes of call.answers()) {
+        // Events may wait for a slow client. As a copy they do not keep a whole chunk of the socket in memory.
+        const response = WatchResponse.decode(new Uint8Array(bytes));
+        if (isFirst) this.#checkHistory(response.header, connection);
+        isFirst = false;
+        this.#accept(response);
+      }
+      throw unavailable("the member has ended the watch stream");
+    } finally {
+      this.#isConnected = false;
+      this.feeds.disconnect();
+    }
+  }
+
+  /** A member that is behind soon catches up. A store that was restored does not, and only the clients can deal with that. */
+  #checkHistory(header: ResponseHeader | undefined, connection: MemberConnection): void {
+    const newest = this.#newest;
+    if (header !== undefined && newest !== undefined) {
+      const isOther = header.clusterId !== newest.clusterId;
+      if (isOther || header.revision < newest.revision) {
+        const error = unavailable("the store does not have the history that was watched");
+        const nowMs = this.#options.clock.monotonicMs();
+        this.#behindSinceMs ??= nowMs;
+        if (isOther || nowMs - this.#behindSinceMs >= PROXY_LIMITS.outageMs) this.#failAll(error);
+        else this.#options.members.leave(connection, "it is behind what watchers have seen");
+        throw error;
+      }
+    }
+    this.#failures = 0;
+    this.#behindSinceMs = undefined;
+    this.#failingSinceMs = undefined;
+  }
+
+  #accept(response: WatchResponse): void {
+    const { header } = response;
+    if (header !== undefined && header.revision >= (this.#newest?.revision ?? 0)) this.#newest = header;
+    this.feeds.accept(response);
+    if (!isStreamProgress(response)) return;
+    this.#isProgressDue = false;
+    for (const [client, asks] of this.#asking)
+      if (asks > 0 && client.tellProgress(response)) this.#asking.delete(client);
+  }
+
+  #askMember(): void {
+    if (this.feeds.size === 0) return;
+    if (this.#isProgressDue) this.feeds.leaveTheFuture();
+    this.#isProgressDue = true;
+    this.feeds.askProgress();
+  }
+
+  #askForClients(): void {
+    this.#retryTimer = undefined;
+    for (const [client, asks] of this.#asking) {
+      if (asks < PROXY_LIMITS.progressTries) this.#asking.set(client, asks + 1);
+      else this.#asking.delete(client);
+    }
+    if (this.#asking.size === 0) return;
+    this.#askMember();
+    this.#retryTimer = setTimeout(() => this.#askForClients(), PROXY_LIMITS.progressRetryMs);
+  }
+
+  /** Notes a failure, and tells whether nothing has worked for long. */
+  #isOutage(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#failingSinceMs ??= nowMs;
+    return nowMs - this.#failingSinceMs >= PROXY_LIMITS.outageMs;
+  }
+
+  #failAll(error: unknown): void {
+    for (const client of this.clients) client.fail(error);
+  }
+}

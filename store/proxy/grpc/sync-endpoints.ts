@@ -1,0 +1,48 @@
+import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
+import { LogLimits } from "../../../base/log-limits.ts";
+import type { Abortable } from "../../../base/until-aborted.ts";
+import type { ProxyAddress } from "../../../conf/proxy-settings.ts";
+import { parseEndpoint } from "../../client/endpoint.ts";
+import type { World } from "../deps.ts";
+import { isOwn } from "../find-members.ts";
+import { PROXY_LIMITS } from "../proxy-limits.ts";
+import { ask, MEMBER_LIST } from "./internal-calls.ts";
+import { PROXY_ITSELF } from "./login.ts";
+import type { Members } from "./member-pool.ts";
+
+interface SyncOptions extends World, Abortable {
+  readonly everyMs: number;
+  /** Where this proxy listens. */
+  readonly address: ProxyAddress;
+}
+
+/** `--endpoints-auto-sync-interval`: the client URLs of the voting members replace the endpoints. Never rejects. */
+export async function syncEndpoints(
+  members: Members,
+  { everyMs, address, clock, logger, signal }: SyncOptions,
+): Promise<void> {
+  const logLimits = new LogLimits({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
+  while (!signal.aborted) {
+    await sleepUnlessAborted(clock, everyMs, { signal });
+    try {
+      const list = await ask(MEMBER_LIST, { linearizable: true }, { members, login: PROXY_ITSELF, signal });
+      // Tokens that have gone with TLS never go without.
+      const needsTls = members.endpoints.every(({ tls }) => tls);
+      const listed = list.members
+        .flatMap(({ isLearner, clientURLs }) => (isLearner ? [] : clientURLs))
+        .flatMap((url) => unlessSystemError(() => parseEndpoint(url)) ?? [])
+        .filter(({ tls }) => tls || !needsTls);
+      // Members may advertise the proxy's address, so that their clients stay with it.
+      const own = await Promise.all(listed.map((endpoint) => isOwn(endpoint, address)));
+      const endpoints = listed.filter((_, index) => !own[index]);
+      const texts = endpoints.map(({ text }) => text);
+      if (texts.length === 0 || texts.join() === members.endpoints.map(({ text }) => text).join()) continue;
+      members.endpoints = endpoints;
+      logger.info({ endpoints: texts }, "the endpoints have changed");
+    } catch (error) {
+      if (!signal.aborted && logLimits.admit("list") !== undefined)
+        logger.warn({ reason: errorMessage(error) }, "cannot read the member list; the endpoints stay");
+    }
+  }
+}

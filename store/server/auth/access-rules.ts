@@ -1,0 +1,157 @@
+import { invariant } from "../../../base/invariant.ts";
+import { AlarmRequest, AlarmRequest_AlarmAction } from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../decode-request.ts";
+import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
+import type { Callers } from "./callers.ts";
+
+/**
+ * What a call needs while logins are required:
+ * - anyone: nothing. Its token is not looked at.
+ * - token: nothing, but a token that it has must be good.
+ * - user: a login.
+ * - keys: a login, and the right to the keys that it names. Apply checks what is proposed; the handler checks what it reads.
+ * - watch: the stream is open to anyone, and each watch on it is checked (auth-watches.ts).
+ * - calls: the handler only makes other calls in the caller's name, and each is checked (local-calls.ts).
+ * - root: the role root.
+ */
+type Need = "anyone" | "token" | "user" | "keys" | "watch" | "calls" | "root";
+type Rule = Need | ((request: Uint8Array) => Need);
+
+/** By service and method. A member does not start with a method that is not here. */
+const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
+  "etcdserverpb.KV": {
+    Range: "keys",
+    RangeStream: "keys",
+    Put: "keys",
+    DeleteRange: "keys",
+    Txn: "keys",
+    Compact: "root",
+  },
+  "etcdserverpb.Watch": { Watch: "watch" },
+  "etcdserverpb.Lease": {
+    LeaseGrant: "user",
+    LeaseRevoke: "keys",
+    LeaseKeepAlive: "keys",
+    LeaseTimeToLive: "keys",
+    LeaseLeases: "keys",
+  },
+  "etcdserverpb.Cluster": {
+    MemberList: "user",
+    MemberAdd: "root",
+    MemberRemove: "root",
+    MemberUpdate: "root",
+    MemberPromote: "root",
+  },
+  "etcdserverpb.Maintenance": {
+    Status: "user",
+    Alarm: (request) =>
+      decodeRequest(AlarmRequest, request).action === AlarmRequest_AlarmAction.GET ? "user" : "root",
+    Defragment: "root",
+    Hash: "root",
+    HashKV: "root",
+    Snapshot: "root",
+    MoveLeader: "root",
+    Downgrade: "root",
+  },
+  "etcdserverpb.Auth": {
+    Authenticate: "anyone",
+    AuthStatus: "token",
+    AuthEnable: "root",
+    AuthDisable: "root",
+    // Users may see themselves and their roles. The handlers check that.
+    UserGet: "user",
+    RoleGet: "user",
+    UserAdd: "root",
+    UserList: "root",
+    UserDelete: "root",
+    UserChangePassword: "root",
+    UserGrantRole: "root",
+    UserRevokeRole: "root",
+    RoleAdd: "root",
+    RoleList: "root",
+    RoleDelete: "root",
+    RoleGrantPermission: "root",
+    RoleRevokePermission: "root",
+  },
+  "v3lockpb.Lock": { Lock: "calls", Unlock: "calls" },
+  "v3electionpb.Election": {
+    Campaign: "calls",
+    Proclaim: "calls",
+    Leader: "calls",
+    Observe: "calls",
+    Resign: "calls",
+  },
+  "grpc.health.v1.Health": { Check: "anyone", List: "anyone", Watch: "anyone" },
+};
+
+/** The same table, where each call has to pass its rule first. Throws InvariantError for a method that has no rule. */
+export function requireRights(table: ServiceTable, callers: Callers): ServiceTable {
+  return new Map([...table].map(([path, handler]) => [path, checked(handler, ruleOf(path), callers)]));
+}
+
+function ruleOf(path: string): Rule {
+  const [, service = "", method = ""] = path.split("/");
+  const rule = RULES[service]?.[method];
+  invariant(rule !== undefined, `auth-rules.ts says who may call ${path}`);
+  return rule;
+}
+
+function checked(handler: Handler, rule: Rule, callers: Callers): Handler {
+  if (rule === "anyone" || rule === "watch" || rule === "calls") return handler;
+  const { auth } = callers;
+  if (handler.kind === "unary") {
+    const { call } = handler;
+    const guarded: typeof call = (request, context) =>
+      admit({ callers, context, need: () => (typeof rule === "string" ? rule : rule(request)) }, () =>
+        call(request, context),
+      );
+    return { kind: "unary", call: (request, context) => (auth.isEnabled ? guarded : call)(request, context) };
+  }
+  invariant(typeof rule === "string", "the rule of a stream does not depend on a request");
+  const { call } = handler;
+  // A stream may be older than a change of rights. Handlers check keys for each request, and the role root is checked here.
+  return {
+    kind: "stream",
+    call: (requests, respond, context) => {
+      if (!auth.isEnabled && rule !== "root") return call(requests, respond, context);
+      const asking = { callers, context, need: () => rule };
+      return admit(asking, () =>
+        call(rule === "root" ? eachAdmitted(requests, asking) : requests, respond, context),
+      );
+    },
+  };
+}
+
+interface Asking {
+  readonly callers: Callers;
+  readonly context: CallContext;
+  readonly need: () => Need;
+}
+
+/** `run` begins in the same turn as the check. */
+function admit<T>(asking: Asking, run: () => Promise<T>): Promise<T> {
+  const go = () => {
+    check(asking);
+    return run();
+  };
+  try {
+    return asking.callers.prepare(asking.context)?.then(go) ?? go();
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+function check({ callers, context, need }: Asking): void {
+  const permit = callers.permitOf(context);
+  if (permit === undefined) return;
+  const needed = need();
+  if (needed === "root") permit.checkRoot();
+  else if (needed !== "token") permit.checkLogin();
+}
+
+async function* eachAdmitted(
+  requests: AsyncIterable<Uint8Array>,
+  asking: Asking,
+): AsyncGenerator<Uint8Array> {
+  for await (const request of requests) yield await admit(asking, async () => request);
+}

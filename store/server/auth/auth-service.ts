@@ -1,0 +1,207 @@
+import { type AuthRequest, compareNames } from "../../auth/auth-changes.ts";
+import { Passwords } from "../../auth/passwords.ts";
+import { type AuthView, ROOT } from "../../auth/types.ts";
+import { EMPTY_BYTES } from "../../proto/binary-reader.ts";
+import { StoreError } from "../../proto/errors.ts";
+import { type Permission, Permission_Type } from "../../proto/gen/auth.ts";
+import {
+  AuthenticateRequest,
+  AuthenticateResponse,
+  AuthRoleAddRequest,
+  AuthRoleDeleteRequest,
+  AuthRoleGetRequest,
+  AuthRoleGetResponse,
+  AuthRoleGrantPermissionRequest,
+  AuthRoleListResponse,
+  AuthRoleRevokePermissionRequest,
+  AuthStatusResponse,
+  AuthUserAddRequest,
+  AuthUserChangePasswordRequest,
+  AuthUserDeleteRequest,
+  AuthUserGetRequest,
+  AuthUserGetResponse,
+  AuthUserGrantRoleRequest,
+  AuthUserListResponse,
+  AuthUserRevokeRoleRequest,
+} from "../../proto/gen/rpc.ts";
+import { decodeRequest } from "../decode-request.ts";
+import type { CallMember } from "../peers/call-member.ts";
+import type { Proposals } from "../rpc/proposals.ts";
+import type { ResponseHeaders } from "../rpc/response-header.ts";
+import type { CallContext, Handler, ServiceTable, UnaryHandler } from "../rpc/service.ts";
+import { Logins, type LoginsOptions } from "./authenticator.ts";
+import type { Callers } from "./callers.ts";
+import { refuseWithOldMembers } from "./legacy-members.ts";
+
+/** What the role root shows, whatever it was granted. */
+const EVERYTHING: Permission = {
+  permType: Permission_Type.READWRITE,
+  key: EMPTY_BYTES,
+  rangeEnd: Buffer.from([0]),
+};
+
+export interface AuthServiceOptions extends Omit<LoginsOptions, "passwords"> {
+  readonly headers: ResponseHeaders;
+  readonly proposals: Proposals;
+  readonly callers: Callers;
+  readonly callMember: CallMember;
+  readonly bcryptCost: number;
+}
+
+/** The service Auth (etcd rpc.proto). Changes are proposed, and reads wait for a read index. */
+export function authService(options: AuthServiceOptions): ServiceTable {
+  const service = new AuthService(options);
+  const methods: Record<string, UnaryHandler> = {
+    Authenticate: (bytes, context) => service.authenticate(bytes, context),
+    AuthEnable: (_, context) => service.change("authEnable", EMPTY_BYTES, context),
+    AuthDisable: (_, context) => service.disable(context),
+    AuthStatus: (_, context) => service.read(context, status),
+    UserAdd: (bytes, context) => service.addUser(bytes, context),
+    UserChangePassword: (bytes, context) => service.changePassword(bytes, context),
+    UserDelete: service.changing("authUserDelete", AuthUserDeleteRequest),
+    UserGrantRole: service.changing("authUserGrantRole", AuthUserGrantRoleRequest),
+    UserRevokeRole: service.changing("authUserRevokeRole", AuthUserRevokeRoleRequest),
+    UserGet: (bytes, context) => service.getUser(bytes, context),
+    UserList: (_, context) => service.list(context, userList),
+    RoleAdd: service.changing("authRoleAdd", AuthRoleAddRequest),
+    RoleDelete: service.changing("authRoleDelete", AuthRoleDeleteRequest),
+    RoleGrantPermission: service.changing("authRoleGrantPermission", AuthRoleGrantPermissionRequest),
+    RoleRevokePermission: service.changing("authRoleRevokePermission", AuthRoleRevokePermissionRequest),
+    RoleGet: (bytes, context) => service.getRole(bytes, context),
+    RoleList: (_, context) => service.list(context, roleList),
+  };
+  return new Map<string, Handler>(
+    Object.entries(methods).map(([name, call]) => [`/etcdserverpb.Auth/${name}`, { kind: "unary", call }]),
+  );
+}
+
+type ChangeKind = Exclude<AuthRequest["$case"], "authenticate">;
+/** Gives a marshalled response without its header. */
+type Reader = (auth: AuthView) => Buffer;
+
+class AuthService {
+  readonly #options: AuthServiceOptions;
+  readonly #passwords: Passwords;
+  readonly #logins: Logins;
+
+  constructor(options: AuthServiceOptions) {
+    this.#options = options;
+    this.#passwords = new Passwords(options.bcryptCost);
+    this.#logins = new Logins({ ...options, passwords: this.#passwords });
+  }
+
+  async authenticate(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { headers, replica } = this.#options;
+    const token = await this.#logins.logIn(decodeRequest(AuthenticateRequest, bytes), context);
+    return headers.before(
+      replica.state.revision,
+      AuthenticateResponse.encode({ header: undefined, token }).finish(),
+    );
+  }
+
+  /** The answer waits for the backend. Otherwise this member would have the old rights after a crash, until it has read its log. */
+  async change(kind: ChangeKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { proposals, replica } = this.#options;
+    await refuseWithOldMembers(this.#options, context);
+    const answer = await proposals.answer(kind, request, context);
+    await replica.state.flush();
+    return answer;
+  }
+
+  /** Bytes that are no such request must not get into the log. */
+  changing(kind: ChangeKind, type: { decode(bytes: Uint8Array): unknown }): UnaryHandler {
+    return async (bytes, context) => {
+      decodeRequest(type, bytes);
+      return this.change(kind, bytes, context);
+    };
+  }
+
+  /** What is off already takes no entry, so this works beside older members too. */
+  async disable(context: CallContext): Promise<Buffer> {
+    const answer = await this.read(context, () => EMPTY_BYTES);
+    return this.#options.callers.auth.isEnabled ? this.change("authDisable", EMPTY_BYTES, context) : answer;
+  }
+
+  async addUser(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const request = decodeRequest(AuthUserAddRequest, bytes);
+    const isHashed = request.password === "" && request.hashedPassword !== "";
+    let hashedPassword = "";
+    if (!request.options?.noPassword)
+      hashedPassword = isHashed ? request.hashedPassword : await this.#hash(request.password, context);
+    const proposal = AuthUserAddRequest.encode({ ...request, password: "", hashedPassword }).finish();
+    return this.change("authUserAdd", proposal, context);
+  }
+
+  /** Without a password and without a hash, no password matches from then on. */
+  async changePassword(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { name, password, hashedPassword: given } = decodeRequest(AuthUserChangePasswordRequest, bytes);
+    const hashedPassword = password === "" ? given : await this.#hash(password, context);
+    const proposal = AuthUserChangePasswordRequest.encode({ name, password: "", hashedPassword }).finish();
+    return this.change("authUserChangePassword", proposal, context);
+  }
+
+  async getUser(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { name } = decodeRequest(AuthUserGetRequest, bytes);
+    return this.read(context, (auth) => {
+      const permit = this.#options.callers.permitOf(context);
+      if (permit?.caller.username !== name) permit?.checkRoot();
+      const user = auth.users.get(name);
+      if (user === undefined) throw new StoreError("UserNotFound");
+      return AuthUserGetResponse.encode({ header: undefined, roles: user.roles }).finish();
+    });
+  }
+
+  async getRole(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { role } = decodeRequest(AuthRoleGetRequest, bytes);
+    return this.read(context, (auth) => {
+      const permit = this.#options.callers.permitOf(context);
+      if (permit !== undefined && !auth.hasRole({ username: permit.caller.username, role }))
+        permit.checkRoot();
+      const perm = auth.roles.get(role)?.keyPermission;
+      if (perm === undefined) throw new StoreError("RoleNotFound");
+      return AuthRoleGetResponse.encode({
+        header: undefined,
+        perm: role === ROOT ? [EVERYTHING] : perm,
+      }).finish();
+    });
+  }
+
+  list(context: CallContext, reader: Reader): Promise<Buffer> {
+    return this.read(context, (auth) => {
+      this.#options.callers.permitOf(context)?.checkRoot();
+      return reader(auth);
+    });
+  }
+
+  async read(context: CallContext, reader: Reader): Promise<Buffer> {
+    const { replica, headers } = this.#options;
+    await replica.readIndex(context);
+    return headers.before(replica.state.revision, reader(replica.state.auth));
+  }
+
+  async #hash(password: string, context: CallContext): Promise<string> {
+    return (await this.#passwords.hash(password, context)).toString("base64");
+  }
+}
+
+function status({ isEnabled, revision }: AuthView): Buffer {
+  return AuthStatusResponse.encode({
+    header: undefined,
+    enabled: isEnabled,
+    authRevision: revision,
+  }).finish();
+}
+
+function userList({ users }: AuthView): Buffer {
+  return AuthUserListResponse.encode({
+    header: undefined,
+    users: [...users.keys()].sort(compareNames),
+  }).finish();
+}
+
+function roleList({ roles }: AuthView): Buffer {
+  return AuthRoleListResponse.encode({
+    header: undefined,
+    roles: [...roles.keys()].sort(compareNames),
+  }).finish();
+}

@@ -1,0 +1,59 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Random } from "../../../base/random.ts";
+import { type AuthSettings, authSettings, DEFAULT_AUTH_SETTINGS } from "../../../conf/auth-flags.ts";
+import type { StoreFlags } from "../../../conf/store-config.ts";
+import { type JwtKeys, readJwtKeys } from "../../auth/jwt-keys.ts";
+import { JwtTokens } from "../../auth/jwt-tokens.ts";
+import { SimpleTokens, type TokenLog } from "../../auth/simple-tokens.ts";
+import type { Tokens } from "../../auth/types.ts";
+import { InternalAuthenticateRequest } from "../../proto/gen/internal.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Proposals } from "../rpc/proposals.ts";
+
+/** The flags for logins, with the keys that they name. */
+export interface AuthSetup extends Pick<AuthSettings, "simpleTokenTtlMs" | "bcryptCost"> {
+  /** Undefined: tokens are simple. */
+  readonly jwt?: { readonly keys: JwtKeys; readonly ttlMs: number };
+}
+
+export const DEFAULT_AUTH_SETUP: AuthSetup = DEFAULT_AUTH_SETTINGS;
+
+/** Throws CodedError EAUTHTOKEN. */
+export async function readAuthSetup(flags: StoreFlags, logger: Logger): Promise<AuthSetup> {
+  const { token, ...setup } = authSettings(flags);
+  if (setup.bcryptCost !== flags["bcrypt-cost"])
+    logger.warn({ given: flags["bcrypt-cost"], used: setup.bcryptCost }, "--bcrypt-cost is out of range");
+  if (token.kind === "simple") return setup;
+  if (token.unknownOptions.length > 0)
+    logger.warn({ names: token.unknownOptions }, "these options of --auth-token are unknown");
+  return { ...setup, jwt: { keys: await readJwtKeys(token), ttlMs: token.ttlMs } };
+}
+
+/** The tokens of a member, of the kind that the setup asks for. */
+export function memberTokens(
+  { jwt, simpleTokenTtlMs }: AuthSetup,
+  member: {
+    readonly replica: Replica;
+    readonly proposals: () => Proposals;
+    readonly clock: Clock;
+    readonly random: Random;
+  },
+): Tokens {
+  const { replica, proposals, clock, random } = member;
+  const { auth } = replica.state;
+  const log: TokenLog = {
+    appliedIndex: () => replica.state.appliedIndex,
+    catchUp: (options) => replica.readIndex(options),
+    propose: ({ username: name, digest: simpleToken }, { signal }) =>
+      proposals().propose(
+        "authenticate",
+        InternalAuthenticateRequest.encode({ name, simpleToken }).finish(),
+        {
+          signal,
+        },
+      ),
+  };
+  if (jwt !== undefined) return new JwtTokens({ ...jwt, auth, clock, catchUp: log.catchUp });
+  return new SimpleTokens({ auth, log, ttlMs: simpleTokenTtlMs, clock, random });
+}

@@ -1,0 +1,68 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import { NAME_BYTES_MAX } from "../../auth/auth-changes.ts";
+import { LoginBrake } from "../../auth/login-brake.ts";
+import type { Passwords } from "../../auth/passwords.ts";
+import type { Tokens } from "../../auth/types.ts";
+import { StoreError } from "../../proto/errors.ts";
+import type { User } from "../../proto/gen/auth.ts";
+import type { AuthenticateRequest } from "../../proto/gen/rpc.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { CallContext } from "../rpc/service.ts";
+
+/** The log gets one line about refused logins in this time. The next line counts those between. */
+export const REFUSAL_LOG_INTERVAL_MS = 1_000;
+
+export interface LoginsOptions {
+  readonly replica: Replica;
+  readonly passwords: Passwords;
+  readonly tokens: Tokens;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The member stops. */
+  readonly signal: AbortSignal;
+}
+
+/** Gives a token for a name and a password. */
+export class Logins {
+  readonly #options: LoginsOptions;
+  readonly #brake: LoginBrake;
+  #loggedMs = Number.NEGATIVE_INFINITY;
+  #refusals = 0;
+
+  constructor(options: LoginsOptions) {
+    this.#options = options;
+    this.#brake = new LoginBrake(options);
+  }
+
+  /** Throws StoreError. */
+  async logIn({ name, password }: AuthenticateRequest, context: CallContext): Promise<string> {
+    const { replica, passwords, tokens } = this.#options;
+    const { auth } = replica.state;
+    await replica.readIndex(context);
+    if (!auth.isEnabled) throw new StoreError("AuthNotEnabled");
+    const user = auth.users.get(name);
+    const check = async () =>
+      user !== undefined && !user.options?.noPassword && passwords.matches(password, user.password, context);
+    const source = `${context.peer.replace(/:\d+$/, "")} ${name.slice(0, NAME_BYTES_MAX)}`;
+    if (!(await this.#brake.try(source, check, context))) {
+      this.#logRefusal(user, context);
+      throw new StoreError(user?.options?.noPassword ? "NoPasswordUser" : "AuthFailed");
+    }
+    const token = await tokens.issue(name, context);
+    // The password may have changed while it was checked. Then nobody gets to know the token.
+    if (user === undefined || !auth.users.get(name)?.password.equals(user.password))
+      throw new StoreError("AuthFailed");
+    return token;
+  }
+
+  /** An unknown name is left out, because it may be a password that was typed into the wrong field. */
+  #logRefusal(user: User | undefined, { peer }: CallContext): void {
+    const { clock, logger } = this.#options;
+    this.#refusals += 1;
+    if (clock.monotonicMs() - this.#loggedMs < REFUSAL_LOG_INTERVAL_MS) return;
+    logger.warn({ user: user?.name.toString(), peer, refusals: this.#refusals }, "a login was refused");
+    this.#loggedMs = clock.monotonicMs();
+    this.#refusals = 0;
+  }
+}

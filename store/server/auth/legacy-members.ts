@@ -1,0 +1,53 @@
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { FIRST_AUTH_REVISION } from "../../auth/auth-store.ts";
+import type { Member } from "../../membership/types.ts";
+import type { CallHandler } from "../../peer/call-server.ts";
+import { EMPTY_BYTES } from "../../proto/binary-reader.ts";
+import { GRPC_CODE } from "../../proto/errors.ts";
+import { idText } from "../../raft/id-text.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { CallMember } from "../peers/call-member.ts";
+import { CallError } from "../rpc/service.ts";
+
+/** Asks a member whether it can apply entries about users. The question and a yes are empty. */
+const KNOWS_USERS_CALL = "knows-users";
+/** How an older member answers. */
+const UNKNOWN_CALL = "this version does not know it";
+/** A member that is silent for so long counts as away. */
+export const KNOWS_USERS_TIMEOUT_MS = 2_000;
+
+/** The same handler, which also tells other members that this one knows users. */
+export function answerKnowsUsers(answer: CallHandler): CallHandler {
+  return (call, options) =>
+    call.method === KNOWS_USERS_CALL ? Promise.resolve(EMPTY_BYTES) : answer(call, options);
+}
+
+/**
+ * An older member stops at the first entry about users. So that entry is not proposed while such a member runs. One that is away
+ * is no part of the quorum, and is upgraded before it comes back. Throws CallError.
+ */
+export async function refuseWithOldMembers(
+  { replica, callMember }: { readonly replica: Replica; readonly callMember: CallMember },
+  { signal }: { readonly signal: AbortSignal },
+): Promise<void> {
+  const { auth, members } = replica.state;
+  if (auth.revision !== FIRST_AUTH_REVISION) return;
+  const isOld = (member: Member) =>
+    callMember(
+      member,
+      { method: KNOWS_USERS_CALL, body: EMPTY_BYTES },
+      { timeoutMs: KNOWS_USERS_TIMEOUT_MS, signal },
+    ).then(
+      () => false,
+      (error: unknown) => errorCode(error) === "EPEERCALL" && errorMessage(error).endsWith(UNKNOWN_CALL),
+    );
+  const others = members.filter(({ id }) => id !== replica.memberId);
+  const answers = await Promise.all(others.map(isOld));
+  signal.throwIfAborted();
+  const names = others.filter((_, index) => answers[index]).map(({ name, id }) => name || idText(id));
+  if (names.length === 0) return;
+  throw new CallError(
+    GRPC_CODE.failedPrecondition,
+    `logstore: users and roles need a newer release on these members: ${names.join(", ")}. Upgrade them first`,
+  );
+}

@@ -1,0 +1,86 @@
+import type { Loss } from "../../auth/types.ts";
+import { type KeyRange, keyRange } from "../../mvcc/key-range.ts";
+import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
+import type { WatchSpec } from "../../watch/types.ts";
+import type { CallContext } from "../rpc/service.ts";
+import { type Callers, commonNameOf, tokenOf } from "./callers.ts";
+
+/** Who has opened a watch, and on what. */
+export interface WatchClaim {
+  readonly username: string;
+  readonly hasToken: boolean;
+  readonly range: KeyRange;
+}
+
+/** A stream whose watches are checked again. */
+export interface GuardedStream {
+  /** Ends each watch for which `reasonOf` gives a reason. */
+  endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void;
+}
+
+/**
+ * Checks each watch when it is made, and again whenever somebody may have lost a right. That happens before the next entry is
+ * applied, so a watch gets no event from after its loss. The end of a token's time ends no watch.
+ */
+export class WatchGuard {
+  readonly #callers: Callers;
+  readonly #streams = new Set<GuardedStream>();
+
+  constructor(callers: Callers) {
+    this.#callers = callers;
+    callers.auth.listen({ onLoss: (loss) => this.#checkAll(loss) });
+  }
+
+  add(stream: GuardedStream): void {
+    this.#streams.add(stream);
+  }
+
+  delete(stream: GuardedStream): void {
+    this.#streams.delete(stream);
+  }
+
+  /** See {@link Callers.prepare}. */
+  prepare(context: CallContext): Promise<void> | undefined {
+    return this.#callers.prepare(context);
+  }
+
+  /** Gives the reason why the watch is refused, or else its claim. A watch without a name has none. */
+  admit(context: CallContext, { key, rangeEnd }: WatchSpec): WatchClaim | string | undefined {
+    try {
+      const permit = this.#callers.permitOf(context);
+      const username = permit?.caller.username ?? commonNameOf(context);
+      permit?.checkRead({ key, rangeEnd });
+      if (username === undefined) return undefined;
+      const hasToken = permit !== undefined && tokenOf(context) !== undefined;
+      return { username, hasToken, range: keyRange(key, rangeEnd) };
+    } catch (error) {
+      if (error instanceof StoreError) return cancelReason(error);
+      throw error;
+    }
+  }
+
+  #checkAll({ signedOut }: Loss): void {
+    const { auth } = this.#callers;
+    const reasonOf = (claim: WatchClaim | undefined) => {
+      if (claim?.hasToken && signedOut.has(claim.username)) return SIGNED_OUT;
+      if (!auth.isEnabled) return undefined;
+      if (claim === undefined) return NO_NAME;
+      return auth.allows(claim.username, "read", claim.range) ? undefined : DENIED;
+    };
+    for (const stream of this.#streams) stream.endWatches(reasonOf);
+  }
+}
+
+const CODE_NAMES: ReadonlyMap<number, string> = new Map([
+  [GRPC_CODE.invalidArgument, "InvalidArgument"],
+  [GRPC_CODE.permissionDenied, "PermissionDenied"],
+  [GRPC_CODE.unauthenticated, "Unauthenticated"],
+]);
+const NO_NAME = cancelReason(new StoreError("UserEmpty"));
+const SIGNED_OUT = cancelReason(new StoreError("InvalidAuthToken"));
+const DENIED = cancelReason(new StoreError("PermissionDenied"));
+
+/** etcd sends the status as Go prints it, and clients match on that. */
+function cancelReason({ grpcCode, message }: StoreError): string {
+  return `rpc error: code = ${CODE_NAMES.get(grpcCode)} desc = ${message}`;
+}

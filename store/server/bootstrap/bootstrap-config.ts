@@ -1,0 +1,39 @@
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { DiscoveryPorts } from "../../discovery/types.ts";
+import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
+import { lookUp } from "../look-up.ts";
+
+/** What the settings say of a member without data. */
+export function bootstrapConfig(settings: StoreSettings): BootstrapConfig {
+  const { name, advertisePeerUrls, initialCluster, clusterToken, mayBootstrap, flags } = settings;
+  return {
+    name,
+    advertisePeerUrls,
+    // With a discovery the flags name nobody. A restart must not take the member for the only one.
+    initialCluster: settings.discovery === undefined ? initialCluster : new Map(),
+    clusterToken,
+    isNew: mayBootstrap,
+    learnersMax: flags["max-learners"],
+  };
+}
+
+/**
+ * Decides how a member begins. Only one without data asks a discovery, whose code is loaded then. Throws CodedError
+ * EBOOTSTRAP or EDISCOVERY, and the signal's reason.
+ */
+export async function memberPlan(
+  settings: StoreSettings,
+  hasData: boolean,
+  given: Omit<DiscoveryPorts, "lookup"> & Partial<Pick<DiscoveryPorts, "lookup">>,
+): Promise<BootstrapPlan> {
+  const ports = { lookup: lookUp, ...given };
+  const { discovery, peerTls } = settings;
+  const config = bootstrapConfig(settings);
+  if (discovery === undefined) return bootstrapPlan(config, hasData, ports);
+  if (hasData) {
+    ports.logger.info("discovery is not asked, because this member has data");
+    return bootstrapPlan(config, hasData, ports);
+  }
+  const { discover } = await import("../../discovery/discover.ts");
+  return bootstrapPlan(await discover({ discovery, config, peerTls }, ports), hasData, ports);
+}

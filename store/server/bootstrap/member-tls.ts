@@ -1,0 +1,24 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { TlsSettings } from "../../../base/tls-settings.ts";
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { TlsSide } from "../../tls/provider.ts";
+
+/** Undefined: that side has no TLS. */
+export interface MemberTls {
+  readonly client: TlsSide | undefined;
+  readonly peer: TlsSide | undefined;
+}
+
+/** The code of TLS is loaded only if it is used. Throws CodedError ETLS. */
+export async function openMemberTls(options: {
+  readonly settings: StoreSettings;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}): Promise<MemberTls> {
+  const { settings, clock, logger } = options;
+  const open = async (tls: TlsSettings | undefined, side: keyof MemberTls) =>
+    tls &&
+    (await import("../../tls/provider.ts")).openTlsSide(tls, { clock, logger: logger.child({ side }) });
+  return { client: await open(settings.clientTls, "client"), peer: await open(settings.peerTls, "peer") };
+}

@@ -1,0 +1,75 @@
+import { resolve } from "node:path";
+import { hostPortText, isLoopback } from "../../../base/host-port.ts";
+import { splitSocketAddress } from "../../../base/socket-address.ts";
+import type { TlsSettings } from "../../../base/tls-settings.ts";
+import { consolePlaces } from "../../../conf/console-urls.ts";
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { BoundAddress } from "../transport/client-listeners.ts";
+
+/** The loopback of each address that stands for all. */
+const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
+
+/** What follows `logctl` for the console of this member. */
+export function consoleArguments(settings: StoreSettings, bound: readonly BoundAddress[]): string[] {
+  const { flags, clientTls: tls } = settings;
+  const endpoint = ownEndpoint(settings, bound);
+  const own = tls?.own;
+  const shown = tls?.requiresCertificate && endpoint.isSecure ? own : undefined;
+  const values = {
+    "of-store": settings.logLevel,
+    listen: flags["listen-console-urls"].join(),
+    "listen-cert": own?.cert.path,
+    "listen-key": own?.key.path,
+    "advertise-url": flags["advertise-console-url"] || advertisedUrl(settings),
+    prefix: flags["console-prefix"],
+    ...(flags["console-require-secret"] && {
+      "require-secret": true,
+      "link-file": resolve(settings.dataFolder, "console-link"),
+    }),
+    endpoints: endpoint.url,
+    cacert: endpoint.isSecure ? tls?.authorities?.path : undefined,
+    // Nobody can verify the certificates that the other members have made for themselves.
+    "insecure-skip-tls-verify": endpoint.isSecure && tls?.selfSigned !== undefined ? true : undefined,
+    cert: shown?.cert.path,
+    key: shown?.key.path,
+  };
+  const given = Object.entries(values).filter(([, value]) => value !== undefined);
+  return ["console", "--logins-only", ...given.map(([flag, value]) => `--${flag}=${value}`)];
+}
+
+/** Node's flags that hold the console to the versions and suites of the store. */
+export function nodeTlsFlags(tls: TlsSettings | undefined): string[] {
+  return [
+    ...(tls?.minVersion === "TLSv1.3" ? ["--tls-min-v1.3"] : []),
+    ...(tls?.maxVersion === "TLSv1.2" ? ["--tls-max-v1.2"] : []),
+    ...(tls?.ciphers === undefined ? [] : [`--tls-cipher-list=${tls.ciphers}`]),
+  ];
+}
+
+/** One with TLS comes first: a store that asks for certificates must not look open to its console. */
+function ownEndpoint({ clientAddresses }: StoreSettings, bound: readonly BoundAddress[]) {
+  const index = Math.max(
+    0,
+    clientAddresses.findIndex(({ isSecure }) => isSecure),
+  );
+  const { isSecure = false, flag, url = "" } = clientAddresses[index] ?? {};
+  // It has the port where the flag says 0.
+  const address = splitSocketAddress(bound.filter((one) => one.flag === flag)[index]?.address ?? "");
+  if ("path" in address) return { isSecure, url };
+  const place = hostPortText({ ...address, host: LOOPBACK_OF[address.host] ?? address.host });
+  return { isSecure, url: `${isSecure ? "https" : "http"}://${place}` };
+}
+
+/** Agents send only to the hosts of their store. So a console on all addresses goes by the name that clients know. */
+function advertisedUrl({ flags, advertiseClientUrls }: StoreSettings): string | undefined {
+  const place = consolePlaces(flags["listen-console-urls"], "listen-console-urls").find(
+    ({ host }) => host in LOOPBACK_OF,
+  );
+  const hosts = advertiseClientUrls.flatMap(
+    (url) => (url.startsWith("http") && URL.parse(url)?.hostname) || [],
+  );
+  const usable = hosts.filter((host) => !["0.0.0.0", "[::]"].includes(host));
+  const host = usable.find((one) => !isLoopback(one)) ?? usable[0];
+  if (place === undefined || place.port === 0 || host === undefined) return undefined;
+  return `${place.isSecure ? "https" : "http"}://${host}:${place.port}`;
+}

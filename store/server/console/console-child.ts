@@ -1,0 +1,114 @@
+import { spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { doubledMs } from "../../../base/backoff.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { CodedError, unlessSystemError } from "../../../base/errors.ts";
+import { jsonOf } from "../../../base/json-of.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { ConsoleReady } from "../../../conf/console-urls.ts";
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+import { logctlCommand } from "../logctl-command.ts";
+import type { BoundAddress } from "../transport/client-listeners.ts";
+import { consoleArguments, nodeTlsFlags } from "./console-arguments.ts";
+
+const START_MS_MAX = 120_000;
+const STOP_MS_MAX = 5_000;
+/** A console that has run for the longest wait gets the shortest one again. */
+const RESTART = { baseMs: 500, maxMs: 30_000 };
+/** They are meant for a person's logctl, or for the store itself. */
+const FOREIGN_VARIABLES = /^(?:ETCDCTL_|NOTIFY_SOCKET$|WATCHDOG_|npm_lifecycle_script$)/;
+
+export interface ConsoleChildOptions {
+  readonly settings: StoreSettings;
+  readonly bound: readonly BoundAddress[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The store stops. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Runs `logctl console` beside the store, and starts it again when it ends. In a process of its own it cannot delay Raft, or take the
+ * store down. Resolves when it listens. Throws CodedError ECONSOLE, or the signal's reason.
+ */
+export async function startConsoleChild(options: ConsoleChildOptions): Promise<AsyncDisposable> {
+  const closing = new AbortController();
+  const running = { ...options, signal: AbortSignal.any([options.signal, closing.signal]) };
+  const first = runOnce(running);
+  if (!(await first.listens)) {
+    const reason = await first.ended;
+    options.signal.throwIfAborted();
+    throw new CodedError("ECONSOLE", `Cannot start the console (--listen-console-urls): ${reason}`);
+  }
+  const keeping = keepRunning(first.ended, running);
+  return {
+    [Symbol.asyncDispose]: () => {
+      closing.abort();
+      return keeping;
+    },
+  };
+}
+
+async function keepRunning(first: Promise<string>, options: ConsoleChildOptions): Promise<void> {
+  const { clock, logger, signal } = options;
+  for (let ended = first, failures = 0; ; ended = runOnce(options).ended, failures += 1) {
+    const startMs = clock.monotonicMs();
+    const reason = await ended;
+    if (clock.monotonicMs() - startMs >= RESTART.maxMs) failures = 0;
+    // Ctrl-C and systemd signal both processes, and the console may be the first to end. So the warning waits too.
+    await sleepUnlessAborted(clock, doubledMs(failures, RESTART), { signal });
+    if (signal.aborted) return;
+    logger.warn({ reason }, "the console has ended, and is started again");
+  }
+}
+
+/** `ended` resolves with why. Neither promise rejects. */
+function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
+  const args = [
+    ...nodeTlsFlags(settings.clientTls),
+    ...logctlCommand(),
+    ...consoleArguments(settings, bound),
+  ];
+  const kept = Object.entries(process.env).filter(([name]) => !FOREIGN_VARIABLES.test(name));
+  // logctl keeps compiled code in the user's home, and the store's home is its data folder.
+  const env = { ...Object.fromEntries(kept), XDG_CACHE_HOME: "/dev/null" };
+  const child = spawn(process.execPath, ["--disable-sigusr1", ...args], {
+    env,
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  const [listens, ended] = [Promise.withResolvers<boolean>(), Promise.withResolvers<string>()];
+  const killAfter = (ms: number) => setTimeout(() => child.kill("SIGKILL"), ms).unref();
+  const starting = killAfter(START_MS_MAX);
+  const stop = () => {
+    child.kill("SIGTERM");
+    killAfter(STOP_MS_MAX);
+  };
+  const end = (reason: string) => {
+    clearTimeout(starting);
+    signal.removeEventListener("abort", stop);
+    listens.resolve(false);
+    ended.resolve(reason);
+  };
+  let said: string | undefined;
+  signal.addEventListener("abort", stop);
+  if (signal.aborted) stop();
+  child.on("error", (error) => end(error.message));
+  child.on("close", (code, killedBy) => end(said ?? `it has ended with ${killedBy ?? `exit code ${code}`}`));
+  // A start that fails for want of descriptors has no streams.
+  if (child.pid !== undefined) {
+    // When memory runs out, the kernel is to take the console, and not the store.
+    unlessSystemError(() => writeFileSync(`/proc/${child.pid}/oom_score_adj`, "1000"));
+    createInterface(child.stdout).on("line", (line) => {
+      const ready = jsonOf(line) as ConsoleReady | undefined;
+      if (ready?.event !== "ready") said = line;
+      else {
+        said = undefined;
+        clearTimeout(starting);
+        logger.info({ url: ready.url, pid: child.pid }, "the console is ready");
+        listens.resolve(true);
+      }
+    });
+  }
+  return { listens: listens.promise, ended: ended.promise };
+}

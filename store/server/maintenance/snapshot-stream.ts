@@ -1,0 +1,152 @@
+import { createHash } from "node:crypto";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { ByteSemaphore } from "../../../base/byte-semaphore.ts";
+import { type Clock, sleepUnlessAborted, systemClock } from "../../../base/clock.ts";
+import { errorCode } from "../../../base/errors.ts";
+import type { Backend } from "../../backend/port.ts";
+import { type BoltBucket, type BoltLayout, boltPages, measureBolt } from "../../backup/bolt-writer.ts";
+import { etcdBuckets } from "../../backup/etcd-buckets.ts";
+import { GRPC_CODE } from "../../proto/errors.ts";
+import { SnapshotResponse } from "../../proto/gen/rpc.ts";
+import { type CallContext, CallError } from "../rpc/service.ts";
+import { ETCD_MINOR_VERSION } from "../version.ts";
+
+/** A piece of the file in one message (etcd: 32 KiB). Other work has its turn after each. */
+const PIECE_BYTES = 32 * 1024;
+/** mkdtemp() puts six characters behind it. */
+const COPY_PREFIX = "snapshot-";
+const COPY_NAME = /^snapshot-[0-9A-Za-z]{6}$/;
+
+export const SNAPSHOT_LIMITS = {
+  /** Each snapshot that is being sent has a copy of the state on the disk. */
+  copies: 2,
+  /** Calls that wait for one of those places. */
+  waiting: 16,
+  /** A client loses its place when it takes nothing for so long. */
+  stalledMs: 30_000,
+} as const;
+
+const placesOfSources = new WeakMap<SnapshotSource, ByteSemaphore>();
+
+type Respond = (message: Uint8Array) => Promise<void>;
+
+/** Where a snapshot comes from, and a folder on the same disk for the copy that it is read from. */
+export interface SnapshotSource {
+  readonly backend: Pick<Backend, "copy" | "openCopy">;
+  readonly state: { flush(): Promise<void> };
+  readonly folder: string;
+  readonly clock?: Clock;
+}
+
+/**
+ * Sends the state as etcd would: a bbolt file, then its SHA-256 (etcd rpc.proto SnapshotResponse). The file is made on the way,
+ * from a consistent copy of the backend. The copy is removed however the call ends. Throws CallError RESOURCE_EXHAUSTED
+ * at one of {@link SNAPSHOT_LIMITS}, and when the disk has no room for the copy.
+ */
+export async function streamSnapshot(
+  source: SnapshotSource,
+  respond: Respond,
+  { signal }: CallContext,
+): Promise<void> {
+  const places = placesOfSources.get(source) ?? new ByteSemaphore(SNAPSHOT_LIMITS.copies);
+  placesOfSources.set(source, places);
+  if (places.waiting >= SNAPSHOT_LIMITS.waiting) {
+    throw exhausted(
+      `too many snapshots at once: ${places.heldBytes} are being sent, and ${places.waiting} wait. Try again later`,
+    );
+  }
+  await places.acquire(1, { signal });
+  try {
+    await sendCopy(source, (message) => whileTaken(respond(message), source.clock ?? systemClock), signal);
+  } catch (error) {
+    if (errorCode(error) !== "ENOSPC") throw error;
+    throw exhausted("no space left on the member's disk for the copy from which a snapshot is sent");
+  } finally {
+    places.release(1);
+  }
+}
+
+/** Removes the copies that a crash left in `folder`. For the start, before any is made. */
+export async function removeSnapshotCopies(folder: string): Promise<void> {
+  for (const name of await readdir(folder)) {
+    if (COPY_NAME.test(name)) await rm(join(folder, name), { recursive: true, force: true });
+  }
+}
+
+async function sendCopy(source: SnapshotSource, respond: Respond, signal: AbortSignal): Promise<void> {
+  await source.state.flush();
+  await using held = new AsyncDisposableStack();
+  const folder = await mkdtemp(join(source.folder, COPY_PREFIX));
+  held.defer(() => rm(folder, { recursive: true, force: true }));
+  const path = join(folder, "db");
+  await source.backend.copy(path);
+  const copy = await source.backend.openCopy(path);
+  held.defer(() => copy.close());
+  const buckets = etcdBuckets(copy, ETCD_MINOR_VERSION);
+  const layout = await measure(buckets, signal);
+  const hash = createHash("sha256");
+  let remaining = layout.totalBytes;
+  for (const piece of piecesOf(boltPages(buckets, layout))) {
+    hash.update(piece);
+    remaining -= piece.length;
+    await respond(encodePiece(piece, remaining));
+    await nextTurn();
+    signal.throwIfAborted();
+  }
+  await respond(encodePiece(hash.digest(), 0));
+}
+
+/** Waits until the transport has room again, but not for ever. */
+async function whileTaken(taken: Promise<void>, clock: Clock): Promise<void> {
+  const done = new AbortController();
+  const stalled = sleepUnlessAborted(clock, SNAPSHOT_LIMITS.stalledMs, done).then(() => true);
+  // A reason spares the error that an abort would make for each piece.
+  const isStalled = await Promise.race([taken, stalled]).finally(() => done.abort("taken"));
+  if (isStalled === true)
+    throw exhausted(
+      `the client took nothing of the snapshot for ${SNAPSHOT_LIMITS.stalledMs / 1_000} seconds`,
+    );
+}
+
+function exhausted(reason: string): CallError {
+  return new CallError(GRPC_CODE.resourceExhausted, `logstore: ${reason}`);
+}
+
+async function measure(buckets: readonly BoltBucket[], signal: AbortSignal): Promise<BoltLayout> {
+  const steps = measureBolt(buckets);
+  for (let bytes = 0; ; ) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    bytes += step.value;
+    if (bytes < PIECE_BYTES) continue;
+    bytes = 0;
+    await nextTurn();
+    signal.throwIfAborted();
+  }
+}
+
+/** The same bytes in pieces of one size. Each holds until the next one is asked for. */
+function* piecesOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
+  const piece = Buffer.allocUnsafe(PIECE_BYTES);
+  let filled = 0;
+  for (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const copied = chunk.copy(piece, filled, at);
+      at += copied;
+      filled = (filled + copied) % PIECE_BYTES;
+      if (filled === 0) yield piece;
+    }
+  }
+  if (filled > 0) yield piece.subarray(0, filled);
+}
+
+function encodePiece(blob: Buffer, remainingBytes: number): Buffer {
+  return SnapshotResponse.encode({
+    header: undefined,
+    remainingBytes,
+    blob,
+    version: ETCD_MINOR_VERSION,
+  }).finish();
+}

@@ -1,0 +1,45 @@
+import { Buffer } from "node:buffer";
+import { BinaryWriter } from "../../proto/binary-writer.ts";
+import { ResponseHeader } from "../../proto/gen/rpc.ts";
+import { varintBytes, writeField } from "../../proto/varint.ts";
+import type { Replica } from "../../replica/replica.ts";
+
+const EMPTY = Buffer.alloc(0);
+/** Key byte of field 1, length-delimited: the header is the first field of every response (rpc.proto). */
+const HEADER_TAG = 0x0a;
+/** Key bytes of ResponseHeader.revision and raft_term (fields 3 and 4, varints). */
+const REVISION_KEY = 3 << 3;
+const RAFT_TERM_KEY = 4 << 3;
+
+/** Puts the response header in front of answers whose other fields are marshalled already (rpc.proto ResponseHeader). */
+export class ResponseHeaders {
+  readonly #replica: Pick<Replica, "term">;
+  /** Cluster and member id, which never change. */
+  readonly #ids: Buffer;
+
+  constructor(replica: Pick<Replica, "clusterId" | "memberId" | "term">) {
+    this.#replica = replica;
+    const { clusterId, memberId } = replica;
+    this.#ids = ResponseHeader.encode({ clusterId, memberId, revision: 0, raftTerm: 0 }).finish();
+  }
+
+  /** The header field with `revision` and today's term, and `body` behind it, in a buffer of the caller's. */
+  before(revision: number, body: Uint8Array = EMPTY): Buffer {
+    const { term } = this.#replica;
+    const length =
+      this.#ids.length + (revision === 0 ? 0 : 1 + varintBytes(revision)) + 1 + varintBytes(term);
+    const answer = Buffer.allocUnsafe(2 + length + body.length);
+    let at = writeField(answer, 0, HEADER_TAG, length);
+    answer.set(this.#ids, at);
+    at += this.#ids.length;
+    if (revision !== 0) at = writeField(answer, at, REVISION_KEY, revision);
+    at = writeField(answer, at, RAFT_TERM_KEY, term);
+    if (body.length > 0) answer.set(body, at);
+    return answer;
+  }
+
+  /** A writer that holds the header field. The caller adds the other fields. */
+  begin(revision: number): BinaryWriter {
+    return new BinaryWriter().raw(this.before(revision));
+  }
+}

@@ -1,0 +1,88 @@
+import { CodedError } from "../../../base/errors.ts";
+import { whyNotListening } from "../../../base/listen.ts";
+import type { Logger } from "../../../base/log.ts";
+import { socketAddressText } from "../../../base/socket-address.ts";
+import type { ListenAddress } from "../../../conf/listen-address.ts";
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { TlsSide } from "../../tls/provider.ts";
+import { stopServers } from "../stop-servers.ts";
+import { ClientPorts } from "./client-ports.ts";
+import type { GrpcAdapter } from "./grpc-adapter.ts";
+import type { AnswerHttp } from "./http/exchange.ts";
+import { Http1Server } from "./http/http1-server.ts";
+
+/** What is listened on, for the log. The port is the real one where 0 was asked for. */
+export interface BoundAddress {
+  readonly flag: string;
+  readonly address: string;
+}
+
+export interface ClientListenersOptions {
+  readonly grpc: GrpcAdapter;
+  /** For --listen-client-http-urls. */
+  readonly answerHttp: AnswerHttp;
+  /** For --listen-metrics-urls. It must serve no data, because these ports are often open to everybody. */
+  readonly answerMetrics: AnswerHttp;
+  readonly tls: TlsSide | undefined;
+  readonly logger: Logger;
+}
+
+/** All ports on which a member serves clients. */
+export class ClientListeners {
+  readonly #options: ClientListenersOptions;
+  readonly #http: HttpPorts;
+  readonly #metrics: HttpPorts;
+
+  constructor(options: ClientListenersOptions) {
+    this.#options = options;
+    this.#http = httpPorts(options.answerHttp, options.logger);
+    this.#metrics = httpPorts(options.answerMetrics, options.logger);
+  }
+
+  /** Throws CodedError ELISTEN, naming address and flag. */
+  async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
+    const { grpc, tls } = this.#options;
+    const kinds = [
+      { addresses: settings.clientAddresses, ports: grpc, protocols: ["h2", "http/1.1"] },
+      { addresses: settings.httpAddresses, ports: this.#http.ports, protocols: ["http/1.1"] },
+      { addresses: settings.metricsAddresses, ports: this.#metrics.ports, protocols: ["http/1.1"] },
+    ];
+    const bound: BoundAddress[] = [];
+    for (const { addresses, ports, protocols } of kinds) {
+      for (const address of addresses) {
+        const acceptor = address.isSecure ? tls?.acceptor(protocols) : undefined;
+        bound.push(await bind(address, () => ports.listen(socketAddressText(address), acceptor)));
+      }
+    }
+    return bound;
+  }
+
+  /** Ends every call and every connection. */
+  async close(): Promise<void> {
+    const plain = [this.#http, this.#metrics];
+    const stopped = plain.map(({ server, ports }) => stopServers([server], ports.close()));
+    await Promise.all([this.#options.grpc.stop(), ...stopped]);
+  }
+}
+
+interface HttpPorts {
+  readonly server: Http1Server;
+  readonly ports: ClientPorts;
+}
+
+function httpPorts(answer: AnswerHttp, logger: Logger): HttpPorts {
+  const server = new Http1Server(answer);
+  return { server, ports: new ClientPorts((socket, client) => server.accept(socket, client), logger) };
+}
+
+/** Runs `listen`. Its failure becomes CodedError ELISTEN, in a sentence that names the address and the flag that it came from. */
+export async function bind(address: ListenAddress, listen: () => Promise<number>): Promise<BoundAddress> {
+  const { flag, url } = address;
+  try {
+    return { flag, address: socketAddressText({ ...address, port: await listen() }) };
+  } catch (error) {
+    const why = whyNotListening(error, address);
+    const message = `Cannot listen on ${socketAddressText(address)} (--${flag} ${url}): ${why}`;
+    throw new CodedError("ELISTEN", message, { cause: error });
+  }
+}

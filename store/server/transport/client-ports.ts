@@ -1,0 +1,54 @@
+import { createServer, type Server, type Socket } from "node:net";
+import { CodedError, errorMessage } from "../../../base/errors.ts";
+import { listenOn } from "../../../base/listen.ts";
+import type { Logger } from "../../../base/log.ts";
+import { splitSocketAddress } from "../../../base/socket-address.ts";
+import type { Client } from "../../http2/client-socket.ts";
+import type { TlsAcceptor } from "../../tls/types.ts";
+
+type OnConnection = (socket: Socket, client: Client) => void;
+
+/** The ports of one kind of server. It gets the connections when they are ready for use. */
+export class ClientPorts {
+  readonly #onConnection: OnConnection;
+  readonly #logger: Logger;
+  readonly #listeners: Server[] = [];
+  readonly #acceptors: TlsAcceptor[] = [];
+  #isClosed = false;
+
+  constructor(onConnection: OnConnection, logger: Logger) {
+    this.#onConnection = onConnection;
+    this.#logger = logger;
+  }
+
+  /** Listens on an address ("127.0.0.1:2379", "[::]:0", "unix:/run/a") and resolves with its port. `tls` is closed with it. Throws CodedError ELISTEN. */
+  async listen(address: string, tls?: TlsAcceptor): Promise<number> {
+    const listener = createServer({ noDelay: true }, (socket) => {
+      const peer = socket.remotePort === undefined ? address : `${socket.remoteAddress}:${socket.remotePort}`;
+      if (tls === undefined) this.#onConnection(socket, { peer, isSecure: false });
+      else
+        tls.accept(socket, (secure, commonName) =>
+          this.#onConnection(secure, { peer, isSecure: true, commonName }),
+        );
+    });
+    if (tls !== undefined) this.#acceptors.push(tls);
+    const port = await listenOn(listener, splitSocketAddress(address)).catch((error: unknown) => {
+      throw new CodedError("ELISTEN", errorMessage(error), { cause: error });
+    });
+    listener.on("error", (error) =>
+      this.#logger.warn({ address, error: error.message }, "cannot accept a client connection"),
+    );
+    if (this.#isClosed) listener.close();
+    else this.#listeners.push(listener);
+    return port;
+  }
+
+  /** Takes no more connections, and resolves when the last one has closed. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const acceptor of this.#acceptors) acceptor.close();
+    await Promise.all(
+      this.#listeners.splice(0).map((listener) => new Promise((resolve) => listener.close(resolve))),
+    );
+  }
+}

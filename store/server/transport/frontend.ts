@@ -1,0 +1,70 @@
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { Random } from "../../../base/random.ts";
+import type { StoreFlags } from "../../../conf/store-config.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { TlsSide } from "../../tls/provider.ts";
+import { HttpEndpoints } from "../health/http-endpoints.ts";
+import type { StoreMetrics } from "../metrics/store-metrics.ts";
+import type { ServiceTable } from "../rpc/service.ts";
+import { v2Route } from "../v2/v2-route.ts";
+import { ClientListeners } from "./client-listeners.ts";
+import type { GrpcAdapterClass } from "./grpc-adapter.ts";
+import { withBrowserAccess } from "./http/browser-access.ts";
+import { routeHttp } from "./http/routes.ts";
+import { jsonGateway } from "./json/gateway.ts";
+
+export interface ClientSideOptions {
+  readonly flags: StoreFlags;
+  readonly services: ServiceTable;
+  readonly replica: Replica;
+  readonly metrics: StoreMetrics;
+  readonly Adapter: GrpcAdapterClass;
+  readonly tls: TlsSide | undefined;
+  readonly requestTimeoutMs: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The member stops. */
+  readonly signal: AbortSignal;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export interface ClientSide {
+  readonly listeners: ClientListeners;
+  /** Resolves when the signal has ended the work in the background. */
+  readonly stopped: Promise<void>;
+}
+
+/** Every way in which a client reaches a member's services: gRPC, JSON and the v2 API. The probes and the metrics stand beside them. */
+export function clientSide(options: ClientSideOptions): ClientSide {
+  const { flags, replica, metrics, clock, logger } = options;
+  const { calls } = metrics;
+  const table = calls.measured(options.services, { level: flags.metrics, clock });
+  const calling = {
+    table,
+    logger,
+    requestBytesMax: flags["max-request-bytes"],
+    onHandled: calls.handled.bind(calls),
+    traffic: calls.traffic,
+  };
+  const gateway = jsonGateway({
+    ...calling,
+    isEnabled: flags["enable-grpc-gateway"],
+    auth: replica.state.auth,
+    clock,
+  });
+  const v2 = v2Route(flags, { ...options, table });
+  const probes = { prefix: "", answer: new HttpEndpoints({ replica, metrics }).answer };
+  const answerHttp = withBrowserAccess(routeHttp([...gateway, v2, probes], logger), flags);
+  const grpc = new options.Adapter({
+    ...calling,
+    answerHttp,
+    concurrentStreamsMax: flags["max-concurrent-streams"],
+    keepaliveIntervalMs: flags["grpc-keepalive-interval"],
+    keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
+  });
+  const answerMetrics = routeHttp([probes], logger);
+  const listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: options.tls, logger });
+  return { listeners, stopped: v2.stopped };
+}

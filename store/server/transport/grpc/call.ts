@@ -1,0 +1,188 @@
+import { TIMER_MS_MAX } from "../../../../base/clock.ts";
+import type { Client } from "../../../http2/client-socket.ts";
+import { ERROR, type Span } from "../../../http2/protocol.ts";
+import type { RequestHead } from "../../../http2/request-head.ts";
+import type { Stream, StreamListener } from "../../../http2/stream.ts";
+import { GRPC_CODE, StoreError } from "../../../proto/errors.ts";
+import { Cancellation } from "../../../replica/cancellation.ts";
+import type { CallContext, Handler } from "../../rpc/service.ts";
+import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
+import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
+import { decompress } from "./decompress.ts";
+import { Inbox } from "./receive-buffer.ts";
+import { ANSWER_HEAD, OK_TRAILERS, prefixOf, trailersOf, trailersOnly } from "./wire.ts";
+
+/** What the calls of one connection share. */
+export interface Caller {
+  readonly options: GrpcAdapterOptions;
+  readonly client: Client;
+  /** Request bytes that no handler has taken. */
+  unreadBytes: number;
+  /** A connection unpacks one message at a time, because the WAL needs the same threads. */
+  unpacking: Promise<void> | undefined;
+}
+
+/** The part in which unary and streaming calls differ. */
+export interface Exchange {
+  /** The inbox has changed, or the request has ended. */
+  onRequestBytes(): void;
+  onRoom?(): void;
+  onAbort?(reason: unknown): void;
+}
+
+/** Of one connection, on top of one largest message. */
+export const UNREAD_BYTES_MAX = 256 * 1024 * 1024;
+/** All calls share it, because a stack trace costs more than a call. */
+const CANCELLED = new DOMException("The call is over", "AbortError");
+
+/** One gRPC call on its stream: messages, size limits, deadline, cancellation and status. */
+export class Call extends Cancellation implements StreamListener, CallContext {
+  readonly stream: Stream;
+  readonly inbox: Inbox;
+  readonly metadata: CallContext["metadata"];
+  exchange: Exchange | undefined;
+  readonly #caller: Caller;
+  readonly #path: string;
+  #deadline: NodeJS.Timeout | undefined;
+  #hasBegun = false;
+  #needsAbort = true;
+
+  constructor(stream: Stream, head: RequestHead, caller: Caller) {
+    super();
+    this.stream = stream;
+    this.inbox = new Inbox(caller);
+    this.metadata = head.headers;
+    this.#caller = caller;
+    this.#path = head.path;
+  }
+
+  get peer(): string {
+    return this.#caller.client.peer;
+  }
+
+  get commonName(): string | undefined {
+    return this.#caller.client.commonName;
+  }
+
+  /** True when nothing more can be sent. */
+  get isOver(): boolean {
+    return this.stream.hasAnswerEnded || this.stream.isClosed;
+  }
+
+  expireAfter(ms: number): void {
+    if (ms <= TIMER_MS_MAX) this.#deadline = setTimeout(() => this.#expire(), ms);
+  }
+
+  onData(data: Span): void {
+    this.inbox.add(data);
+    this.exchange?.onRequestBytes();
+    this.inbox.keep();
+    if (this.#caller.unreadBytes > UNREAD_BYTES_MAX + this.#messageBytesMax()) {
+      this.refuse({
+        code: GRPC_CODE.resourceExhausted,
+        details: "logstore: too many unread requests on this connection",
+      });
+    }
+  }
+
+  onRoom(): void {
+    this.exchange?.onRoom?.();
+  }
+
+  onStop(): void {
+    this.stop(new StoreError("Stopped"));
+  }
+
+  onClose(): void {
+    if (this.#deadline !== undefined) clearTimeout(this.#deadline);
+    this.inbox.clear();
+    this.stop(CANCELLED);
+  }
+
+  stop(reason: unknown): void {
+    if (!this.#needsAbort) return;
+    this.#needsAbort = false;
+    this.cancel(reason);
+    this.exchange?.onAbort?.(reason);
+  }
+
+  /** Returns true if a whole message is in the inbox. Otherwise it asks for the rest, or refuses the call. */
+  wantMessage(): boolean {
+    const { inbox, stream } = this;
+    if (inbox.messageBytes > this.#messageBytesMax()) {
+      const details = `Received message larger than max (${inbox.messageBytes} vs ${this.#messageBytesMax()})`;
+      this.refuse({ code: GRPC_CODE.resourceExhausted, details });
+    } else if (inbox.hasMessage) return true;
+    else if (stream.hasRequestEnded && inbox.length > 0) {
+      this.refuse({ code: GRPC_CODE.internal, details: "logstore: the request ends inside a message" });
+    } else stream.askForMore();
+    return false;
+  }
+
+  /** Takes a whole compressed message from the inbox. `use` gets it later, unless the call is over by then. */
+  unpack(use: (message: Buffer) => void): void {
+    const encoding = this.metadata.get("grpc-encoding") ?? "identity";
+    this.#caller.unpacking = Promise.resolve(this.#caller.unpacking)
+      .then(async () => {
+        if (this.isOver) return;
+        const message = await decompress(this.inbox.take(), { encoding, bytesMax: this.#messageBytesMax() });
+        if (!this.isOver) use(message);
+      })
+      .catch((error: unknown) => this.refuse(this.#statusOf(error)));
+  }
+
+  /** The handler gets this message. */
+  countReceived(message: Uint8Array): void {
+    const { traffic } = this.#caller.options;
+    if (traffic !== undefined) traffic.receivedBytes += message.length;
+  }
+
+  send(message: Uint8Array): void {
+    if (this.isOver) return;
+    const { traffic } = this.#caller.options;
+    if (traffic !== undefined) traffic.sentBytes += message.length;
+    if (!this.#hasBegun) this.stream.begin(ANSWER_HEAD);
+    this.#hasBegun = true;
+    this.stream.write(prefixOf(message.length), message);
+  }
+
+  /** The handler has returned. */
+  succeed(kind: Handler["kind"]): void {
+    // A stream's handler may leave a read or a write behind. After a unary handler, nobody listens.
+    if (kind === "unary") this.#needsAbort = false;
+    this.#caller.options.onHandled(this.#path, kind, GRPC_CODE.ok);
+    this.#end(OK_TRAILERS);
+  }
+
+  /** The handler has thrown. */
+  fail(kind: Handler["kind"], error: unknown): void {
+    const status = this.#statusOf(error);
+    this.#caller.options.onHandled(this.#path, kind, status.code);
+    if (!this.isOver) this.#end(trailersOf(status));
+  }
+
+  /** Ends the call without its handler, which sees a cancelled call. */
+  refuse(status: GrpcStatus): void {
+    this.#end(trailersOf(status));
+    this.stop(CANCELLED);
+  }
+
+  #messageBytesMax(): number {
+    return this.#caller.options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
+  }
+
+  #expire(): void {
+    // A status would wait behind bytes that the client may never take.
+    if (this.stream.unsentBytes > 0) this.stream.reset(ERROR.cancel);
+    else this.refuse({ code: GRPC_CODE.deadlineExceeded, details: "Deadline exceeded" });
+  }
+
+  #end(trailers: Uint8Array): void {
+    this.inbox.clear();
+    this.stream.end(this.#hasBegun ? trailers : trailersOnly(trailers));
+  }
+
+  #statusOf(error: unknown): GrpcStatus {
+    return statusOf(error, { path: this.#path, logger: this.#caller.options.logger });
+  }
+}

@@ -1,0 +1,57 @@
+import type { Client } from "../../../http2/client-socket.ts";
+import type { RequestHandler } from "../../../http2/connection.ts";
+import type { RequestHead } from "../../../http2/request-head.ts";
+import type { Stream, StreamListener } from "../../../http2/stream.ts";
+import { GRPC_CODE } from "../../../proto/errors.ts";
+import type { GrpcStatus } from "../../rpc/status.ts";
+import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
+import { Http2Exchange } from "../http/http2-exchange.ts";
+import { Call, type Caller } from "./call.ts";
+import { StreamExchange } from "./stream-exchange.ts";
+import { UnaryExchange } from "./unary-exchange.ts";
+import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
+
+/** Leads the requests of one connection to the handlers of the table. */
+export function router(options: GrpcAdapterOptions, client: Client): RequestHandler {
+  const caller: Caller = { options, client, unreadBytes: 0, unpacking: undefined };
+  return (stream, head) => (isGrpc(head) ? beginCall(stream, head, caller) : beginHttp(stream, head, caller));
+}
+
+function beginHttp(stream: Stream, head: RequestHead, { client, options }: Caller): StreamListener {
+  const exchange = new Http2Exchange(stream);
+  exchange.run(head, client, options.answerHttp);
+  return exchange;
+}
+
+function isGrpc({ method, headers }: RequestHead): boolean {
+  const type = headers.get("content-type") ?? "";
+  return method === "POST" && (type === "application/grpc" || /^application\/grpc[+;]/.test(type));
+}
+
+function beginCall(stream: Stream, head: RequestHead, caller: Caller): StreamListener | undefined {
+  const handler = caller.options.table.get(head.path);
+  if (handler === undefined) {
+    return refuse(stream, {
+      code: GRPC_CODE.unimplemented,
+      details: `The server does not implement the method ${head.path}`,
+    });
+  }
+  const timeout = head.headers.get("grpc-timeout");
+  const timeoutMs = timeout === undefined ? Number.POSITIVE_INFINITY : parseTimeoutMs(timeout);
+  if (timeoutMs === undefined)
+    return refuse(stream, { code: GRPC_CODE.internal, details: `Invalid grpc-timeout value "${timeout}"` });
+  const call = new Call(stream, head, caller);
+  call.expireAfter(timeoutMs);
+  if (handler.kind === "unary") {
+    call.exchange = new UnaryExchange(call, handler.call);
+  } else {
+    const exchange = new StreamExchange(call);
+    call.exchange = exchange;
+    exchange.run(handler.call);
+  }
+  return call;
+}
+
+function refuse(stream: Stream, status: GrpcStatus): undefined {
+  stream.end(trailersOnly(trailersOf(status)));
+}

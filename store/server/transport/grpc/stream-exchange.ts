@@ -1,0 +1,113 @@
+import { invariant } from "../../../../base/invariant.ts";
+import { Cancellation } from "../../../replica/cancellation.ts";
+import type { Requests, StreamHandler } from "../../rpc/service.ts";
+import type { Call, Exchange } from "./call.ts";
+
+const HAS_ROOM = Promise.resolve();
+
+/** Waits for the next request. */
+interface Reader {
+  resolve(result: IteratorResult<Uint8Array>): void;
+  reject(reason: unknown): void;
+}
+
+/** Runs a stream's handler, and is the iterator of its requests. A generator would cost each idle watch much more memory. */
+export class StreamExchange implements Exchange, Requests, AsyncIterableIterator<Uint8Array> {
+  readonly #call: Call;
+  #reader: Reader | undefined;
+  #room: PromiseWithResolvers<void> | undefined;
+  #isUnpacking = false;
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  run(handle: StreamHandler): void {
+    const fail = (error: unknown) => this.#call.fail("stream", error);
+    const succeed = () => {
+      try {
+        this.#call.succeed("stream");
+      } catch (error) {
+        fail(error);
+      }
+    };
+    try {
+      handle(this, (message) => this.#respond(message), this.#call).then(succeed, fail);
+    } catch (error) {
+      fail(error);
+    }
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Rejects with the signal's reason when the call is over. */
+  next(): Promise<IteratorResult<Uint8Array>> {
+    const reader = Promise.withResolvers<IteratorResult<Uint8Array>>();
+    this.#read(reader);
+    return reader.promise;
+  }
+
+  each(handle: (request: Uint8Array) => Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const read = () => this.#read(reader);
+      const reader: Reader = {
+        resolve: ({ done, value }) => (done ? resolve() : void handle(value).then(read, reject)),
+        reject,
+      };
+      read();
+    });
+  }
+
+  onRequestBytes(): void {
+    if (this.#reader === undefined || this.#isUnpacking) return;
+    const call = this.#call;
+    if (!call.wantMessage()) {
+      if (call.stream.hasRequestEnded) this.#give({ done: true, value: undefined });
+    } else if (call.inbox.isCompressed) {
+      this.#isUnpacking = true;
+      call.unpack((value) => this.#give({ done: false, value }));
+    } else this.#give({ done: false, value: call.inbox.take() });
+  }
+
+  onRoom(): void {
+    this.#room?.resolve();
+    this.#room = undefined;
+  }
+
+  onAbort(reason: unknown): void {
+    this.#reader?.reject(reason);
+    this.#room?.reject(reason);
+    this.#reader = undefined;
+    this.#room = undefined;
+  }
+
+  #read(reader: Reader): void {
+    invariant(this.#reader === undefined, "a handler reads one request at a time");
+    const reason = Cancellation.reasonOf(this.#call);
+    if (reason === undefined) {
+      this.#reader = reader;
+      this.onRequestBytes();
+    } else reader.reject(reason);
+  }
+
+  #give(result: IteratorResult<Uint8Array>): void {
+    if (result.done !== true) this.#call.countReceived(result.value);
+    const reader = this.#reader;
+    this.#reader = undefined;
+    this.#isUnpacking = false;
+    reader?.resolve(result);
+  }
+
+  #respond(message: Uint8Array): Promise<void> {
+    const call = this.#call;
+    const reason = Cancellation.reasonOf(call);
+    if (reason !== undefined) return Promise.reject(reason);
+    call.send(message);
+    // After the end, a writer waits for the abort. Otherwise its loop would never let the event loop turn.
+    if (!call.stream.isFull && !call.isOver) return HAS_ROOM;
+    this.#room ??= Promise.withResolvers();
+    return this.#room.promise;
+  }
+}

@@ -1,0 +1,116 @@
+import type { Client } from "../../../http2/client-socket.ts";
+import { EMPTY_TABLE, encodeHeaders } from "../../../http2/hpack-encoder.ts";
+import { ERROR, PAYLOAD_BYTES_MAX, type Span } from "../../../http2/protocol.ts";
+import type { RequestHead } from "../../../http2/request-head.ts";
+import type { Stream, StreamListener } from "../../../http2/stream.ts";
+import { StoreError } from "../../../proto/errors.ts";
+import { type AnswerHttp, type HttpAnswer, headersOf, textAnswer } from "./exchange.ts";
+
+/** The headers of an answer leave in one frame. A redirect may have more, because it repeats the request's path. */
+const HEAD_BYTES_MAX = PAYLOAD_BYTES_MAX - EMPTY_TABLE.length;
+/** A whole answer waits so long for the end of its request. What comes meanwhile is thrown away. */
+const SKIP_REQUEST_MS = 2_000;
+
+/** One request of HTTP/2 that is not gRPC, and its answer. Over TLS, curl and Prometheus ask in this way. */
+export class Http2Exchange implements StreamListener {
+  readonly #stream: Stream;
+  readonly #over = new AbortController();
+  /** At most one window of the stream, because the client gets a new one only when this is empty. */
+  #unread: Buffer[] = [];
+  #changed: PromiseWithResolvers<void> | undefined;
+
+  constructor(stream: Stream) {
+    this.#stream = stream;
+  }
+
+  run({ method, path, authority, headers }: RequestHead, client: Client, answer: AnswerHttp): void {
+    answer({
+      ...client,
+      method,
+      url: path,
+      headers: authority === undefined ? headers : new Map([...headers, ["host", authority]]),
+      body: this.#body(),
+      signal: this.#over.signal,
+    })
+      .then((given) =>
+        this.#send(method === "HEAD" && typeof given.body === "string" ? { ...given, body: "" } : given),
+      )
+      .catch(() => this.#stream.reset(ERROR.cancel));
+  }
+
+  onData({ bytes, start, end }: Span): void {
+    // A copy, or a few bytes would keep a whole chunk of the socket in memory.
+    if (start < end) this.#unread.push(Buffer.from(bytes.subarray(start, end)));
+    this.#wake();
+  }
+
+  onRoom(): void {
+    this.#wake();
+  }
+
+  onStop(): void {
+    this.#over.abort(new StoreError("Stopped"));
+    this.#wake();
+  }
+
+  onClose(): void {
+    this.#over.abort();
+    this.#wake();
+  }
+
+  async *#body(): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      this.#over.signal.throwIfAborted();
+      if (this.#unread.length > 0) yield Buffer.concat(this.#unread.splice(0));
+      else if (this.#stream.hasRequestEnded) return;
+      else {
+        this.#stream.askForMore();
+        await this.#change();
+      }
+    }
+  }
+
+  async #send(answer: HttpAnswer): Promise<void> {
+    const stream = this.#stream;
+    const head = encodeHeaders({ ":status": String(answer.status), ...headersOf(answer) });
+    if (head.length > HEAD_BYTES_MAX)
+      return this.#send(
+        textAnswer(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
+      );
+    if (typeof answer.body === "string") await this.#skipRequest();
+    stream.begin(head);
+    if (typeof answer.body === "string") stream.write(Buffer.from(answer.body));
+    else {
+      // The head leaves only with what follows it.
+      stream.write();
+      for await (const piece of answer.body) {
+        stream.write(Buffer.from(piece));
+        while (stream.isFull && !this.#over.signal.aborted) await this.#change();
+        this.#over.signal.throwIfAborted();
+      }
+    }
+    stream.end();
+  }
+
+  /** An answer before the end of the request resets the stream, and curl then drops the answer. */
+  async #skipRequest(): Promise<void> {
+    if (this.#stream.hasRequestEnded) return;
+    const late = AbortSignal.timeout(SKIP_REQUEST_MS);
+    late.addEventListener("abort", () => this.#wake());
+    while (!this.#stream.hasRequestEnded && !late.aborted && !this.#over.signal.aborted) {
+      this.#unread = [];
+      this.#stream.askForMore();
+      await this.#change();
+    }
+  }
+
+  #change(): Promise<void> {
+    this.#changed ??= Promise.withResolvers();
+    return this.#changed.promise;
+  }
+
+  #wake(): void {
+    this.#changed?.resolve();
+    this.#changed = undefined;
+  }
+}

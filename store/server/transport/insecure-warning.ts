@@ -1,0 +1,22 @@
+import { isLoopback } from "../../../base/host-port.ts";
+import type { Logger } from "../../../base/log.ts";
+import type { ListenAddress } from "../../../conf/listen-address.ts";
+import type { StoreSettings } from "../../../conf/store-settings.ts";
+
+/** Warns if other machines can reach a port that has no TLS, or that asks nobody who they are. */
+export function warnIfOpenToAll(
+  { clientAddresses, httpAddresses, peerAddresses, clientTls, peerTls }: StoreSettings,
+  { hasLogins, logger }: { readonly hasLogins: boolean; readonly logger: Pick<Logger, "warn"> },
+): void {
+  const exposed = (addresses: readonly ListenAddress[], isGuarded: boolean) =>
+    addresses.filter((one) => "host" in one && !isLoopback(one.host) && !(one.isSecure && isGuarded));
+  const urls = [
+    ...exposed([...clientAddresses, ...httpAddresses], hasLogins || clientTls?.requiresCertificate === true),
+    ...exposed(peerAddresses, peerTls?.requiresCertificate === true),
+  ].map(({ url }) => url);
+  if (urls.length === 0) return;
+  logger.warn(
+    { urls },
+    "other machines can reach the store without TLS or without a login; `deploy/certificates` and `logctl auth enable` change that",
+  );
+}

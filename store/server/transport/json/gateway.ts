@@ -1,0 +1,23 @@
+import type { Clock } from "../../../../base/clock.ts";
+import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
+import { type AnswerHttp, NOT_FOUND } from "../http/exchange.ts";
+import type { Routes } from "../http/routes.ts";
+
+export interface JsonGatewayOptions
+  extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled" | "traffic"> {
+  /** etcd `--enable-grpc-gateway`. */
+  readonly isEnabled: boolean;
+  readonly auth: { readonly isEnabled: boolean };
+  readonly clock: Clock;
+}
+
+/** The services as JSON over HTTP, as etcd's grpc-gateway has them. The code and its library are loaded at the first request. */
+export function jsonGateway(options: JsonGatewayOptions): Routes {
+  let loading: Promise<AnswerHttp> | undefined;
+  const answer: AnswerHttp = async (request) => {
+    if (!options.isEnabled) return NOT_FOUND;
+    loading ??= import("./json-handler.ts").then(({ jsonAnswerer }) => jsonAnswerer(options));
+    return (await loading)(request);
+  };
+  return ["/v3/", "/v3beta/"].map((prefix) => ({ prefix, answer }));
+}

@@ -1,0 +1,149 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+import { invariant } from "../../../../base/invariant.ts";
+import { GRPC_CODE } from "../../../proto/errors.ts";
+import { answersOf, only } from "../../rpc/local-calls.ts";
+import { type CallContext, CallError, type Handler, type StreamHandler } from "../../rpc/service.ts";
+import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
+import type { Turns } from "../../rpc/time-slicer.ts";
+import { RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
+import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
+import { contextOf } from "./call-context.ts";
+import { errorAnswer, errorLine, streamErrorAnswer } from "./error-response.ts";
+import type { JsonGatewayOptions } from "./gateway.ts";
+import { readRequest } from "./read-request.ts";
+import { splitObjects, tooLarge } from "./split-objects.ts";
+import { writeAnswer } from "./write-response.ts";
+
+/** A request in JSON may be so many times as large as the largest message of gRPC. Base64 alone takes four thirds. */
+export const JSON_SIZE_FACTOR = 2;
+/** Of one marshalled answer. Its JSON has to fit into one string. */
+export const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
+
+const BODY_BROKEN = new DOMException("The client has left", "AbortError");
+
+type Options = JsonGatewayOptions & { readonly turns: Turns };
+
+/** One call of a method, from the JSON of its request to the JSON of its answer. */
+export class JsonCall {
+  readonly #request: HttpRequest;
+  readonly #method: DescMethod;
+  readonly #options: Options;
+  readonly #path: string;
+  readonly #messageBytesMax: number;
+
+  constructor(request: HttpRequest, method: DescMethod, options: Options) {
+    this.#request = { ...request, body: untilBroken(request.body) };
+    this.#method = method;
+    this.#options = options;
+    this.#path = `/${method.parent.typeName}/${method.name}`;
+    this.#messageBytesMax = options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
+  }
+
+  async answer(): Promise<HttpAnswer> {
+    const handler = this.#options.table.get(this.#path);
+    invariant(handler !== undefined, "each route has a handler");
+    try {
+      const context = contextOf(this.#request, this.#options.clock);
+      if (handler.kind === "stream") {
+        const isMany = this.#method.methodKind === "bidi_streaming";
+        const requests = isMany ? this.#requests() : only(await this.#firstRequest());
+        return await this.#stream(handler.call, requests, context);
+      }
+      const answer = await this.#counted("unary", handler.call(await this.#firstRequest(), context));
+      return { status: 200, type: JSON_TYPE, body: await this.#write(answer, context) };
+    } catch (error) {
+      return errorAnswer(this.#statusOf(error));
+    }
+  }
+
+  /** The head waits for the first message, so that a refusal has its status. */
+  async #stream(
+    handle: StreamHandler,
+    requests: AsyncIterable<Uint8Array>,
+    context: CallContext,
+  ): Promise<HttpAnswer> {
+    const answers = answersOf((...call) => this.#counted("stream", handle(...call)), requests, context);
+    try {
+      const first = await answers.next();
+      if (first.done === true) return { status: 200, type: "", body: "" };
+      return { status: 200, type: JSON_TYPE, body: this.#lines(first.value, answers, context) };
+    } catch (error) {
+      return streamErrorAnswer(this.#statusOf(error));
+    }
+  }
+
+  /** A message is one line, and one piece of the body. Python's etcd3gw parses each piece by itself. */
+  async *#lines(
+    first: Uint8Array,
+    rest: AsyncIterable<Uint8Array>,
+    context: CallContext,
+  ): AsyncGenerator<string, void> {
+    const line = async (answer: Uint8Array) => `{"result":${await this.#write(answer, context)}}\n`;
+    try {
+      yield await line(first);
+      for await (const answer of rest) yield await line(answer);
+    } catch (error) {
+      yield errorLine(this.#statusOf(error));
+    }
+  }
+
+  /** An empty body is an empty request. What follows the first object is passed over, as at etcd. */
+  async #firstRequest(): Promise<Uint8Array> {
+    const bytesMax = JSON_SIZE_FACTOR * this.#messageBytesMax;
+    const body = await readBody(this.#request, bytesMax);
+    if (body === undefined) throw tooLarge(bytesMax);
+    for await (const json of splitObjects([body], bytesMax)) return this.#read(json);
+    return new Uint8Array();
+  }
+
+  async *#requests(): AsyncGenerator<Uint8Array, void> {
+    for await (const json of splitObjects(this.#request.body, JSON_SIZE_FACTOR * this.#messageBytesMax))
+      yield this.#read(json);
+  }
+
+  #read(json: Buffer): Uint8Array {
+    const message = readRequest(this.#method.input, json);
+    if (this.#options.traffic !== undefined) this.#options.traffic.receivedBytes += message.length;
+    if (message.length <= this.#messageBytesMax) return message;
+    throw new CallError(
+      GRPC_CODE.resourceExhausted,
+      `grpc: received message larger than max (${message.length} vs. ${this.#messageBytesMax})`,
+    );
+  }
+
+  #write(answer: Uint8Array, context: CallContext): Promise<string> {
+    if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += answer.length;
+    if (answer.length <= ANSWER_BYTES_MAX)
+      return this.#options.turns.run(writeAnswer(this.#method.output, answer), context);
+    throw new CallError(
+      GRPC_CODE.resourceExhausted,
+      `logstore: the answer has ${answer.length} bytes, and JSON carries ${ANSWER_BYTES_MAX} at most. Ask for fewer keys, or use gRPC.`,
+    );
+  }
+
+  /** The metrics count the call as one of gRPC, as etcd's do. */
+  async #counted<Result>(kind: Handler["kind"], running: Promise<Result>): Promise<Result> {
+    try {
+      const result = await running;
+      this.#options.onHandled(this.#path, kind, GRPC_CODE.ok);
+      return result;
+    } catch (error) {
+      const { code, details } = this.#statusOf(error);
+      this.#options.onHandled(this.#path, kind, code);
+      throw new CallError(code, details);
+    }
+  }
+
+  #statusOf(error: unknown): GrpcStatus {
+    return statusOf(error, { path: this.#path, logger: this.#options.logger });
+  }
+}
+
+/** A body that breaks off is a cancelled call, and no fault of ours. */
+async function* untilBroken(body: HttpRequest["body"]): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* body;
+  } catch {
+    throw BODY_BROKEN;
+  }
+}

@@ -1,0 +1,25 @@
+import { GRPC_CODE } from "../../../proto/errors.ts";
+import { Turns } from "../../rpc/time-slicer.ts";
+import { type AnswerHttp, textAnswer } from "../http/exchange.ts";
+import { errorAnswer } from "./error-response.ts";
+import type { JsonGatewayOptions } from "./gateway.ts";
+import { JsonCall } from "./json-call.ts";
+import { ROUTES } from "./routes.ts";
+
+/** Words of etcd. */
+const NAME_IS_IGNORED =
+  "CommonName of client sending a request against gateway will be ignored and not used as expected";
+
+/** Answers the requests below /v3/ and /v3beta/. */
+export function jsonAnswerer(options: JsonGatewayOptions): AnswerHttp {
+  const turns = new Turns(options.clock);
+  return async (request) => {
+    // A browser sends its certificate also with a request that a stranger's page makes. So here a certificate is no login.
+    if (request.commonName && options.auth.isEnabled) return textAnswer(400, NAME_IS_IGNORED);
+    const method = ROUTES.get(request.url.replace(/\?.*/s, "").replace(/^\/v3beta\//, "/v3/"));
+    if (method === undefined) return errorAnswer({ code: GRPC_CODE.notFound, details: "Not Found" });
+    if (request.method !== "POST")
+      return errorAnswer({ code: GRPC_CODE.unimplemented, details: "Method Not Allowed" });
+    return new JsonCall(request, method, { ...options, turns }).answer();
+  };
+}

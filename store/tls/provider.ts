@@ -1,0 +1,30 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import type { TlsSettings } from "../../base/tls-settings.ts";
+import { NodeTlsAcceptor } from "./acceptor.ts";
+import { CredentialFiles } from "./credentials.ts";
+import { tlsDialer } from "./dialer.ts";
+import { Revocations } from "./revocations.ts";
+import { ensureSelfSigned } from "./self-signed.ts";
+import type { TlsAcceptor, TlsDialer } from "./types.ts";
+
+/** TLS towards clients, or towards members. */
+export interface TlsSide {
+  readonly dialer: TlsDialer;
+  /** Makes the acceptor of one port. The port closes it. `protocols` are for ALPN. */
+  acceptor(protocols: readonly string[]): TlsAcceptor;
+}
+
+/** Reads the files, so that a bad one ends the start. Throws CodedError ETLS. */
+export async function openTlsSide(
+  settings: TlsSettings,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<TlsSide> {
+  await ensureSelfSigned(settings, clock.wallMs());
+  const files = await CredentialFiles.open(settings, { clock, logger });
+  const revocations = new Revocations(files);
+  return {
+    dialer: tlsDialer(files, revocations),
+    acceptor: (protocols) => new NodeTlsAcceptor({ files, revocations, protocols, clock, logger }),
+  };
+}

@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { copyFileSync, promises as files } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { systemClock } from "../../../../base/clock.ts";
+import { listenOn } from "../../../../base/listen.ts";
+import type { TlsSettings } from "../../../../base/tls-settings.ts";
+import { openTlsSide, type TlsSide } from "../../../../store/tls/provider.ts";
+import { eventually } from "../../../support/process.ts";
+import { recordedLog } from "../../../support/recorded-log.ts";
+import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
+
+const HOST = "127.0.0.1";
+const named = (path: string) => ({ path, flag: "flag" });
+
+/** `advance` moves the side's clock. */
+async function sideOf(authority: Authority, holder: string, more: Partial<TlsSettings> = {}) {
+  const { cert, key } = authority.pair(holder);
+  const own = { cert: named(cert), key: named(key) };
+  const settings: TlsSettings = {
+    own,
+    dialing: own,
+    authorities: named(authority.ca),
+    revoked: undefined,
+    requiresCertificate: true,
+    allowedNames: [],
+    allowedHosts: [],
+    checksAddress: false,
+    namesUser: false,
+    selfSigned: undefined,
+    minVersion: "TLSv1.2",
+    maxVersion: "TLSv1.3",
+    ciphers: undefined,
+    ...more,
+  };
+  const { log: logger, lines: logs } = recordedLog();
+  let nowMs = 0;
+  const side = await openTlsSide(settings, { clock: { ...systemClock, monotonicMs: () => nowMs }, logger });
+  const advance = (ms: number) => {
+    nowMs += ms;
+  };
+  return { ...side, logs, advance };
+}
+
+/** A port that greets each connection which it admits. `dial` resolves after the greeting. */
+async function serve(side: TlsSide) {
+  const acceptor = side.acceptor([]);
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => acceptor.accept(socket, (secure) => secure.resume().write("hi")));
+  const port = await listenOn(server, { host: HOST, port: 0 });
+  return {
+    async dial({ dialer }: TlsSide): Promise<Socket> {
+      const plain = connect(port, HOST);
+      sockets.push(plain);
+      await once(plain, "connect");
+      const socket = await dialer.secure(plain, HOST, new AbortController());
+      await new Promise((resolve, reject) => {
+        socket.once("data", resolve).once("close", () => reject(new Error("refused")));
+      });
+      return socket;
+    },
+    [Symbol.dispose]() {
+      for (const socket of sockets) socket.destroy();
+      acceptor.close();
+      server.close();
+    },
+  };
+}
+
+/** Writes the list again, with these holders added. */
+async function revoke(authority: Authority, holders: readonly string[]) {
+  for (const holder of holders) await authority.opensslCa(["-revoke", `${holder}.pem`]);
+  await authority.opensslCa(["-gencrl", "-out", "list.pem"]);
+  return { revoked: named(join(authority.folder, "list.pem")) };
+}
+
+test("TlsDialer.secure() ends its connection when the other member's certificate is revoked", async () => {
+  const authority = await Authority.make();
+  const dialing = await sideOf(authority, "members/m1", await revoke(authority, []));
+  using second = await serve(await sideOf(authority, "members/m2"));
+  using third = await serve(await sideOf(authority, "members/m3"));
+  const [revoked, good] = [await second.dial(dialing), await third.dial(dialing)];
+  await revoke(authority, ["members/m2"]);
+  await eventually(() => assert.ok(revoked.destroyed));
+  assert.equal(good.destroyed, false);
+});
+
+test("a revoked certificate that has the serial number of the root locks nobody else out", async () => {
+  const authority = await Authority.make();
+  const { serialNumber } = new X509Certificate(authority.contents("members/m3").cert);
+  const signAgain = `x509 -in ca.pem -signkey ca.key -set_serial 0x${serialNumber} -out same.pem`;
+  await authority.openssl(signAgain.split(" "));
+  copyFileSync(join(authority.folder, "same.pem"), authority.ca);
+  using port = await serve(await sideOf(authority, "members/m1", await revoke(authority, ["members/m3"])));
+  await port.dial(await sideOf(authority, "members/m2"));
+  await assert.rejects(port.dial(await sideOf(authority, "members/m3")), /refused/);
+});
+
+test("TlsAcceptor.accept() logs the address of a client whose certificate is not trusted", async () => {
+  const [authority, foreign] = await Promise.all([Authority.make(), Authority.make()]);
+  const serving = await sideOf(authority, "members/m1");
+  using port = await serve(serving);
+  await assert.rejects(port.dial(await sideOf(foreign, "root", { authorities: named(authority.ca) })));
+  await eventually(() => assert.equal(serving.logs.length, 1));
+  assert.partialDeepStrictEqual(serving.logs[0], {
+    remote: HOST,
+    reason: "no trusted authority has signed its certificate",
+  });
+});
+
+test("a changed file is read again if the process had no descriptor for it", async (t) => {
+  const authority = await Authority.make();
+  const dialing = await sideOf(authority, "members/m2");
+  const serving = await sideOf(authority, "members/m1", await revoke(authority, []));
+  using port = await serve(serving);
+  await revoke(authority, ["members/m2"]);
+  const failing = t.mock.method(files, "readFile", () =>
+    Promise.reject(Object.assign(new Error("too many open files"), { code: "EMFILE" })),
+  );
+  syncBuiltinESMExports();
+  await port.dial(dialing).finally(() => {
+    failing.mock.restore();
+    syncBuiltinESMExports();
+  });
+  assert.match(String(serving.logs[0]?.reason), /too many open files/);
+  serving.advance(60_000);
+  await assert.rejects(port.dial(dialing), /refused/);
+});

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { KeptLease } from "../../../ctl/concurrency/lease-session.ts";
+import { ClientError } from "../../../store/client/client-error.ts";
+import type { CallOptions } from "../../../store/client/operations.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+
+const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
+const STEP_MS = 100;
+
+/** A lease of 9 s, and a store whose answer to renewals the test chooses. */
+async function harness() {
+  const clock = new ManualClock();
+  const store = {
+    answer: "renewed" as "renewed" | "gone" | "error" | "none",
+    renewedAtMs: [] as number[],
+    revoked: 0,
+  };
+  const client = {
+    leaseGrant: async (ttlSeconds: number) => ({ header, id: 7n, ttlSeconds }),
+    leaseKeepAlive: async (id: bigint, { signal }: CallOptions) => {
+      if (store.answer === "none") await clock.sleep(1e9, { signal });
+      if (store.answer === "error")
+        throw new ClientError("Unreachable", "away", { detail: "away", retryable: true });
+      store.renewedAtMs.push(clock.monotonicMs());
+      return { header, id, ttlSeconds: store.answer === "gone" ? 0 : 9 };
+    },
+    leaseRevoke: async () => {
+      store.revoked++;
+      return { header };
+    },
+  };
+  const lease = await KeptLease.grant(
+    { client, clock },
+    { ttlSeconds: 9, signal: new AbortController().signal },
+  );
+  const passUntil = async (atMs: number) => {
+    while (clock.monotonicMs() < atMs) {
+      clock.advance(STEP_MS);
+      await nextTurn();
+    }
+  };
+  return { store, lease, passUntil };
+}
+
+suite("KeptLease", () => {
+  test("renews every third of its time, until it is released", async () => {
+    const { store, lease, passUntil } = await harness();
+    await passUntil(12_000);
+    await lease.release();
+    await lease.release();
+    await passUntil(30_000);
+    assert.deepEqual(
+      [store.renewedAtMs, store.revoked, lease.lost.aborted],
+      [[3000, 6000, 9000, 12_000], 1, false],
+    );
+  });
+
+  test("is lost as soon as the store says that it is gone", async () => {
+    const { store, lease, passUntil } = await harness();
+    store.answer = "gone";
+    await passUntil(3000);
+    assert.equal(lease.lost.aborted, true);
+  });
+
+  for (const answer of ["error", "none"] as const) {
+    test(`is lost when its time has passed since the last renewal, with the answer: ${answer}`, async () => {
+      const { store, lease, passUntil } = await harness();
+      await passUntil(3000);
+      store.answer = answer;
+      await passUntil(11_900);
+      assert.equal(lease.lost.aborted, false);
+      await passUntil(12_000);
+      assert.equal(lease.lost.aborted, true);
+    });
+  }
+
+  test("outlasts a store that is away for less than that", async () => {
+    const { store, lease, passUntil } = await harness();
+    store.answer = "error";
+    await passUntil(8000);
+    store.answer = "renewed";
+    await passUntil(20_000);
+    assert.equal(lease.lost.aborted, false);
+  });
+});

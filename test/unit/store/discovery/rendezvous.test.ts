@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemClock } from "../../../../base/clock.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import { unreachable } from "../../../../store/discovery/errors.ts";
+import { meet, WAIT_MS_MAX } from "../../../../store/discovery/rendezvous.ts";
+import type { Registration } from "../../../../store/discovery/roster.ts";
+import type { Registry } from "../../../../store/discovery/types.ts";
+import { recordedLog } from "../../../support/recorded-log.ts";
+
+const OWN = { id: "a", text: "a=http://a:2380" };
+const OTHER = { id: "b", text: "b=http://b:2380", order: 2 };
+const BOTH = `${OWN.text},${OTHER.text}`;
+
+/** A registry for two members in memory, whose waits never end. Each sleep takes a moment, and is told to `onSleep`. */
+function fixture(onSleep: (ms: number) => void) {
+  const registrations: Registration[] = [];
+  const registry: Registry = {
+    place: "memory",
+    read: async () => ({ sizeText: "2", registrations, position: registrations.length }),
+    add: async (registration) => void registrations.push({ ...registration, order: 1 }),
+    changed: () => new Promise(() => undefined),
+    [Symbol.dispose]: () => undefined,
+  };
+  const sleep: typeof systemClock.sleep = (ms, options) => {
+    onSleep(ms);
+    return systemClock.sleep(0, options);
+  };
+  const { log: logger, lines } = recordedLog();
+  const stop = new AbortController();
+  return {
+    registrations,
+    registry,
+    lines,
+    stop,
+    ports: { clock: { sleep }, random: systemRandom, logger, signal: stop.signal },
+  };
+}
+
+test("meet() reads again when a wait stays silent, and registers again when its key is gone", async () => {
+  const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
+  const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
+  assert.deepEqual(await meet(registry, OWN, ports), { initialCluster: BOTH, wasOver: false });
+});
+
+test("meet() goes on when the answer to its registration is lost", async () => {
+  const { registrations, registry, ports, lines } = fixture(() => undefined);
+  registrations.push(OTHER);
+  const add: Registry["add"] = async (...given) => {
+    await registry.add(...given);
+    throw unreachable("the connection broke");
+  };
+  assert.deepEqual(await meet({ ...registry, add }, OWN, ports), { initialCluster: BOTH, wasOver: false });
+  assert.deepEqual(
+    lines.map(({ level, reason }) => [level, reason]),
+    [["warn", "the connection broke"]],
+  );
+  assert.deepEqual(await meet(registry, OWN, ports), { initialCluster: BOTH, wasOver: true });
+});
+
+test("meet() ends with the signal's reason while the service is down", async () => {
+  const { registry, ports, stop } = fixture(() => stop.abort(new Error("stop")));
+  const read = () => Promise.reject(unreachable("down"));
+  await assert.rejects(meet({ ...registry, read }, OWN, ports), { message: "stop" });
+});
