@@ -1,91 +1,135 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+// Runs test suites, folders or files. Without arguments it runs all suites.
+//
+//   node test/run.ts test/unit test/integration
+//   node test/run.ts test/unit/store/wal/wal.test.ts
+//   node test/run.ts --download test/e2e        only checks the tools and fills the download cache
+//   TEST_PROGRAMS=$PWD node test/run.ts …       starts the commands from source instead of from bundles
+import { spawnSync } from "node:child_process";
+import { globSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import process from "node:process";
+import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { PROGRAMS_VARIABLE } from "./support/process.ts";
-import { brokerUsers, longestFirst, programStarters, quickTests } from "./support/runner/kinds-of-tests.ts";
+import { DependencyError, root } from "../scripts/build/dependency-cache.js";
+import { SUITES, type Suite } from "./suites.ts";
+import { PROGRAMS_VARIABLE, temporaryFolder } from "./support/process.ts";
+import { minimalEnvironment, missingTools } from "./support/runner/tools.ts";
 
-/**
- * Runs test files: the long ones first, each in a process of its own, then the quick ones, many in one process.
- *
- *   npm test                                       all of them
- *   npm run test:quick                             only the quick ones
- *   node test/run.ts test/unit/base test/tidy.test.ts   those that are named, by file or folder
- *   TEST_PROGRAMS=$PWD node test/run.ts …          with commands that start from the source, and not from the packages' bundles
- */
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { quick: { type: "boolean", default: false } },
-});
+interface Selection extends Suite {
+  readonly name: string;
+  readonly files: readonly string[];
+  readonly programs: readonly string[];
+}
 
-const root = path.resolve(import.meta.dirname, "..");
-const cache = path.join(root, ".cache");
-const CORES = Math.max(2, os.availableParallelism());
-/** Quick tests of rotation wait for the kernel's clock half of their time. So more of them run than there are cores. */
-const QUICK_PROCESSES = values.quick ? 2 * CORES : CORES;
-/** For one test. */
-const TIMEOUT_MS = 300_000;
-const read = (file: string) => readFileSync(path.join(root, file), "utf8");
+/** Tests spend much of their time waiting for a broker, an election or a file timestamp, so cores are oversubscribed. */
+const CONCURRENCY = Math.max(2, os.availableParallelism()) + 2;
+const TEST_TIMEOUT_MS = 300_000;
+/** kafkajs sets negative timeouts. */
+const NODE_FLAGS = ["--disable-warning=TimeoutNegativeWarning"];
 
-// Half of the time of a small test is the compiling of what it imports: Node keeps that.
-process.env.NODE_COMPILE_CACHE ??= path.join(cache, "compiled");
+process.env.NODE_COMPILE_CACHE ??= path.join(root, ".cache", "compiled");
+try {
+  process.exitCode = await main();
+} catch (error) {
+  if (!(error instanceof DependencyError)) throw error;
+  console.error(`\n${error.message}\n${error.output}`);
+  process.exitCode = 1;
+}
 
-const named = namedFiles();
-const quick = quickTests(named, read);
-const long = values.quick ? [] : longestFirst(named, read).filter((file) => !quick.includes(file));
-if (long.length + quick.length === 0) {
-  console.error(`No test file is named ${positionals.join(" ")}`);
-  process.exitCode = 2;
-} else {
-  if (long.some(programStarters(read)))
+async function main(): Promise<number> {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { download: { type: "boolean" } },
+  });
+  const paths = positionals.map((name) => path.relative(root, path.resolve(name)));
+  const unknown = paths.filter((name) => select([name]).length === 0);
+  if (unknown.length > 0) {
+    console.error(`No tests found in ${unknown.join(", ")}`);
+    return 2;
+  }
+  const suites = select(paths.length > 0 ? paths : ["test"]);
+  requireTools(suites);
+  await download(suites);
+  if (values.download) return 0;
+
+  let hasPassed = await runTestFiles(suites.filter(({ files }) => files.length > 0));
+  for (const program of suites.flatMap(({ programs }) => programs)) {
+    const { status } = spawnSync(process.execPath, [...NODE_FLAGS, program], { cwd: root, stdio: "inherit" });
+    if (status !== 0) console.error(`${program} failed`);
+    hasPassed &&= status === 0;
+  }
+  return hasPassed ? 0 : 1;
+}
+
+/** The suites that have tests under `paths`, each with only those tests. */
+function select(paths: readonly string[]): Selection[] {
+  const isSelected = (file: string) => paths.some((name) => `${file}/`.startsWith(`${name}/`));
+  return Object.entries<Suite>(SUITES)
+    .map(([name, suite]) => ({
+      ...suite,
+      name,
+      files: globSync(`test/${name}/**/*.test.ts`, { cwd: root }).filter(isSelected).sort(),
+      programs: (suite.programs ?? []).filter(isSelected),
+    }))
+    .filter(({ files, programs }) => files.length + programs.length > 0);
+}
+
+function requireTools(suites: readonly Selection[]): void {
+  const problems = suites.flatMap(({ name, tools }) => {
+    const missing = missingTools(tools);
+    return missing.length === 0 ? [] : [[`The ${name} suite needs:`, ...missing].join("\n  ")];
+  });
+  if (problems.length > 0) throw new DependencyError(problems.join("\n"));
+}
+
+async function download(suites: readonly Selection[]): Promise<void> {
+  const downloads = new Set(suites.flatMap(({ downloads }) => downloads));
+  // A terminal shows the progress of one command at a time.
+  if (process.stderr.isTTY) for (const ensure of downloads) await ensure();
+  // After a failure the others finish, so that no child process is left behind.
+  for (const outcome of await Promise.allSettled([...downloads].map((ensure) => ensure())))
+    if (outcome.status === "rejected") throw outcome.reason;
+}
+
+async function runTestFiles(suites: readonly Selection[]): Promise<boolean> {
+  if (suites.length === 0) return true;
+  const env = { ...process.env };
+  if (suites.some(({ name }) => name !== "unit"))
     process.env[PROGRAMS_VARIABLE] ??= await (await import("./support/built-package.ts")).builtPackage();
+  if (suites.every(({ tools }) => tools.length === 0)) Object.assign(process.env, minimalEnvironment());
+
+  let hasPassed = true;
   const results = run({
-    files: [...long.map((file) => path.join(root, file)), ...bundles(quick)],
+    files: suites.flatMap(({ name, files }) => (name === "unit" ? shards(files) : files)),
     cwd: root,
-    // The long ones wait much: for a broker to start, for a leader to be elected.
-    concurrency: values.quick ? QUICK_PROCESSES : CORES + 2,
-    timeout: TIMEOUT_MS,
-    execArgv: [
-      "--disable-warning=TimeoutNegativeWarning",
-      `--import=${path.join(root, "test/support/runner/exit-watchdog.ts")}`,
-    ],
-    // Starts the broker that they share.
-    ...(long.some(brokerUsers(read)) && {
-      globalSetupPath: path.join(root, "test/support/runner/shared-kafka.ts"),
+    concurrency: CONCURRENCY,
+    timeout: TEST_TIMEOUT_MS,
+    execArgv: [...NODE_FLAGS, `--import=${import.meta.resolve("./support/runner/exit-watchdog.ts")}`],
+    ...(suites.some(({ hasSharedKafka }) => hasSharedKafka) && {
+      globalSetupPath: path.join(import.meta.dirname, "support/runner/shared-kafka.ts"),
     }),
   });
   results.on("test:fail", () => {
-    process.exitCode = 1;
+    hasPassed = false;
   });
-  results.compose(spec).pipe(process.stdout);
+  await pipeline(results.compose(spec), process.stdout, { end: false });
+  // The programs that run next bring their own broker and bundles.
+  process.env = env;
+  return hasPassed;
 }
 
-function namedFiles(): string[] {
-  const wanted = positionals.map((name) => path.relative(root, path.resolve(name)));
-  return readdirSync(path.join(root, "test"), { recursive: true, encoding: "utf8" })
-    .map((name) => `test/${name}`)
-    .filter((file) => file.endsWith(".test.ts"))
-    .filter((file) => wanted.length === 0 || wanted.some((name) => `${file}/`.startsWith(`${name}/`)));
-}
-
-/** A file for each process, that imports its share of the tests: to start a process takes longer than most of them. */
-function bundles(tests: readonly string[]): string[] {
-  mkdirSync(cache, { recursive: true });
-  const shares = Array.from({ length: QUICK_PROCESSES }, (_, share) =>
-    tests.filter((_file, index) => index % QUICK_PROCESSES === share),
-  );
-  return shares
-    .filter((share) => share.length > 0)
-    .map((share, index) => {
-      const bundle = path.join(cache, `quick-tests-${index + 1}.js`);
-      const imports = share.map(
-        (file) => `import ${JSON.stringify(pathToFileURL(path.join(root, file)))};\n`,
-      );
-      writeFileSync(bundle, imports.join(""));
-      return bundle;
-    });
+/** Unit test files share a few processes, because starting a process takes longer than most of them do. */
+function shards(files: readonly string[]): string[] {
+  const folder = temporaryFolder("unit");
+  const groups = Map.groupBy(files, (_file, index) => index % (3 * CONCURRENCY));
+  return [...groups].map(([index, group]) => {
+    const shard = path.join(folder, `unit-${index + 1}.mjs`);
+    const urls = group.map((file) => pathToFileURL(path.join(root, file)));
+    writeFileSync(shard, urls.map((url) => `import ${JSON.stringify(url)};\n`).join(""));
+    return shard;
+  });
 }

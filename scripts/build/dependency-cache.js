@@ -1,4 +1,4 @@
-// Where fetched and built parts of the tests are kept: .cache/parts, or the folder that TEST_PARTS names.
+// Where fetched and built parts of the tests are kept: .cache/parts, or the folder that TEST_DOWNLOADS names.
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
@@ -27,7 +27,7 @@ export class DependencyError extends Error {
    */
   constructor(message, output = "") {
     super(message);
-    this.name = "PartError";
+    this.name = "DependencyError";
     this.output = output;
   }
 }
@@ -75,7 +75,7 @@ async function dependencyFolder(name, recipe) {
   const hash = createHash("sha256");
   for (const file of (await readdir(recipe)).sort())
     hash.update(file).update(await readFile(path.join(recipe, file)));
-  const parts = path.resolve(process.env.TEST_PARTS || path.join(root, ".cache", "parts"));
+  const parts = path.resolve(process.env.TEST_DOWNLOADS || path.join(root, ".cache", "parts"));
   return path.join(parts, `${name}-${hash.digest("hex").slice(0, 8)}`);
 }
 
@@ -84,7 +84,7 @@ async function dependencyFolder(name, recipe) {
  *
  * @param {string} what
  * @param {() => Promise<void>} work
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function translated(what, work) {
   try {

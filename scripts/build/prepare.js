@@ -1,12 +1,9 @@
-// Run by npm before `npm start` and `npm test`, on whatever Node the machine has: plain JavaScript, no dependencies.
-//   node scripts/build/prepare.js           the packages of package-lock.json, and the console's page
-//   node scripts/build/prepare.js tests     these, and the parts that tests run against
+// `npm run setup`: installs node_modules and builds the console's page, unless they are up to date. It runs on the
+// machine's own Node, so it is plain JavaScript without dependencies.
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { ensureTestParts } from "../../test/support/deps/programs.js";
 import { ensurePage } from "./build-page.js";
-import { DependencyError } from "./dependency-cache.js";
 import { CommandError, runWithProgress } from "./progress.js";
 
 /** @typedef {{ version?: string, resolved?: string, integrity?: string, optional?: boolean, link?: boolean }} LockedPackage */
@@ -16,9 +13,8 @@ const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 try {
   await installPackages();
   await ensurePage();
-  if (process.argv[2] === "tests") await ensureTestParts();
 } catch (error) {
-  if (!(error instanceof CommandError || error instanceof DependencyError)) throw error;
+  if (!(error instanceof CommandError)) throw error;
   process.stderr.write(`\n${error.message}\n`);
   if (error.output !== "") process.stderr.write(`\nThe end of its output:\n${error.output}\n`);
   process.exitCode = 1;

@@ -20,7 +20,7 @@ export interface Mixin {
 /**
  * The rules and the dashboard of etcd 3.7.3, with their default settings. They are rendered once.
  *
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function etcdMixin(): Promise<Mixin> {
   const recipe = path.join(RECIPES, "etcd-mixin");
@@ -40,7 +40,7 @@ export async function etcdMixin(): Promise<Mixin> {
 /**
  * The path of promtool, out of Debian's package.
  *
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function promtoolProgram(): Promise<string> {
   const recipe = path.join(RECIPES, "promtool");

@@ -63,7 +63,7 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
 /**
  * Where a program of the old etcd is. Its packages are fetched and unpacked once.
  *
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
   const recipe = path.join(import.meta.dirname, "deps/recipes/old-etcd");

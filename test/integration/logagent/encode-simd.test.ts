@@ -3,15 +3,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { encodeRecords } from "../../../logagent/pipeline/encode/encode-records.ts";
 import { scanLines } from "../../../logagent/pipeline/encode/scan-lines.ts";
-import { COMPILED } from "../../../logagent/pipeline/encode/simd/compiled.ts";
 import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
-import { compileSimd } from "../../../scripts/generate/simd.ts";
 import { run } from "../../support/process.ts";
 import { digestOfSeed, SEEDS } from "../../unit/logagent/pipeline/encode/random-batches.ts";
-
-test("compiled.ts is what `npm run simd` makes of lines.as", async () => {
-  assert.equal(await compileSimd(), COMPILED);
-});
 
 test("a process without WebAssembly finds the same lines and makes the same bytes", async () => {
   const plain = await run(

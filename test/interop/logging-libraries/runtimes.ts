@@ -21,7 +21,7 @@ const JAVA_OPTIONS = ["-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 /**
  * The command of a writer, after everything that it needs was fetched.
  *
- * @throws PartError when that cannot be had; the message names what is missing
+ * @throws DependencyError when that cannot be had; the message names what is missing
  */
 export async function commandOf(writer: Writer): Promise<Command> {
   const folder = path.join(import.meta.dirname, writer.folder);

@@ -31,7 +31,7 @@ const FONTS = `<?xml version="1.0"?>
  * The Chromium that TEST_BROWSER names, or the one out of Debian's packages, with the libraries that this machine lacks.
  *
  * @returns {Promise<{ program: string, env: Record<string, string> }>} `env`: what it needs in its environment
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureChromium() {
   const named = process.env.TEST_BROWSER;

@@ -15,7 +15,7 @@ const recipe = path.join(root, "test/support/deps/recipes/journal");
  * Out of Debian's packages.
  *
  * @returns {Promise<{ journalctl: string, journald: string, remote: string, libraries: string[] }>} `libraries`: folders for LD_LIBRARY_PATH
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureJournalTools() {
   const built = await findDependency("journal", recipe);

@@ -136,7 +136,7 @@ export async function ensureDebianPrograms(recipe) {
  * @param {string[]} programs
  * @param {string} recipe
  * @param {(title: string, target: string) => Promise<void>} make
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 async function ensureWith(programs, recipe, make) {
   const owner = path.basename(recipe);

@@ -19,7 +19,6 @@ import {
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { ensureChromium } from "./chromium.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
-import { ensureJournalTools } from "./journal-tools.js";
 
 export const KAFKA_VERSION = "4.1.0";
 export const OLDEST_KAFKA_VERSION = "2.1.1";
@@ -37,34 +36,15 @@ const RAFT_SCRIPTS = ["testdata", "quorum/testdata", "confchange/testdata"];
 const recipes = path.join(root, "test/support/deps/recipes");
 
 /**
- * @typedef {{ kind: "jars", folder: string } | { kind: "image", image: string }} KafkaPart
+ * @typedef {{ kind: "jars", folder: string } | { kind: "image", image: string }} KafkaDistribution
  *   `folder` holds the broker's jars, for a Java 17; `image` is for `docker run`.
  */
-
-/** Everything `npm test` needs. A broker named in KAFKA_BROKERS makes our own unnecessary. */
-export async function ensureTestParts() {
-  // A terminal shows the progress of one command at a time.
-  if (process.stderr.isTTY) await ensureEtcd();
-  // Go compiles while the others wait for the network. After a failure the other side still ends its work.
-  for (const outcome of await Promise.allSettled([ensureEtcd(), ensureFetchedParts()]))
-    if (outcome.status === "rejected") throw outcome.reason;
-}
-
-async function ensureFetchedParts() {
-  if (!process.env.KAFKA_BROKERS) await ensureKafka();
-  // Without Java or Maven only the test of this part fails, and it says what to install.
-  if (onPath("java") && onPath("mvn")) await ensureOldestKafka();
-  await ensureRaftScripts();
-  await ensureLogrotate();
-  await ensureJournalTools();
-  await ensureChromium();
-}
 
 /**
  * The Kafka broker: its jars by Maven, or its image where there is Docker instead.
  *
- * @returns {Promise<KafkaPart>}
- * @throws {PartError}
+ * @returns {Promise<KafkaDistribution>}
+ * @throws {DependencyError}
  */
 export async function ensureKafka() {
   const java = onPath("java");
@@ -93,7 +73,7 @@ export async function ensureKafka() {
  * The oldest broker that the agent ships to, with its ZooKeeper. Apache publishes no image of it.
  *
  * @returns {Promise<string>} the folder that holds the jars of both, for a Java 17
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureOldestKafka() {
   const recipe = path.join(recipes, "oldest-kafka");
@@ -127,7 +107,7 @@ function ensureJars(version, recipe) {
  * etcd, etcdctl and etcdutl: built by Go, or copied out of the image where there is Docker instead.
  *
  * @returns {Promise<string>} the folder that holds the three programs
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureEtcd() {
   const recipe = path.join(recipes, "etcd");
@@ -192,7 +172,7 @@ async function copyEtcdFromImage(target) {
  * it may be already; or which it fetches in a container where there is Docker instead.
  *
  * @returns {Promise<string>} a folder that holds the module's folders `testdata`, `quorum/testdata` and `confchange/testdata`
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureRaftScripts() {
   const recipe = path.join(recipes, "raft");
@@ -258,7 +238,7 @@ async function copyRaftScriptsFromImage(target) {
  * logrotate: out of Debian's (or Ubuntu's) packages; elsewhere the one that is installed.
  *
  * @returns {Promise<{ program: string, libraries: string[] }>} `libraries`: folders for LD_LIBRARY_PATH
- * @throws {PartError}
+ * @throws {DependencyError}
  */
 export async function ensureLogrotate() {
   const recipe = path.join(recipes, "logrotate");

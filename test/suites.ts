@@ -1,0 +1,72 @@
+import { ensureChromium } from "./support/deps/chromium.js";
+import { ensureJournalTools } from "./support/deps/journal-tools.js";
+import {
+  ensureEtcd,
+  ensureKafka,
+  ensureLogrotate,
+  ensureOldestKafka,
+  ensureRaftScripts,
+} from "./support/deps/programs.js";
+import type { Tool } from "./support/runner/tools.ts";
+
+/** A suite is a folder of test/. A test belongs to the lightest suite that has all it needs. */
+export interface Suite {
+  /** What must be installed. It is checked before the first test starts. */
+  readonly tools: readonly Tool[];
+  /** Downloads that several test files share. Each is cached in .cache/. */
+  readonly downloads: readonly (() => Promise<unknown>)[];
+  /** Whether to start the Kafka broker that `sharedKafka()` returns. */
+  readonly hasSharedKafka?: true;
+  /** Programs that run one at a time after the `*.test.ts` files. */
+  readonly programs?: readonly string[];
+}
+
+const ONLY_NPM: Suite = { tools: [], downloads: [] };
+
+/** In the order in which their files start: the slow ones first, so that no core idles at the end. */
+export const SUITES = {
+  simulation: ONLY_NPM,
+  e2e: {
+    tools: ["java", "mvn", "go", "python3", "openssl", "apt-get", "ip", "namespaces"],
+    downloads: [
+      ensureEtcd,
+      ensureKafka,
+      ensureOldestKafka,
+      ensureLogrotate,
+      ensureJournalTools,
+      ensureChromium,
+    ],
+    hasSharedKafka: true,
+  },
+  compat: {
+    tools: ["go", "java", "mvn", "python3", "cc", "openssl", "apt-get", "git history"],
+    downloads: [ensureEtcd, ensureKafka, ensureRaftScripts, ensureJournalTools],
+    hasSharedKafka: true,
+  },
+  packaging: {
+    tools: ["git", "go", "java", "mvn", "python3", "openssl", "apt-get", "ip", "namespaces"],
+    downloads: [ensureEtcd, ensureKafka],
+  },
+  system: {
+    tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces"],
+    downloads: [ensureJournalTools],
+  },
+  integration: ONLY_NPM,
+  unit: ONLY_NPM,
+  interop: {
+    tools: ["java", "mvn", "go", "cargo", "python3", "openssl", "apt-get", "git history"],
+    downloads: [],
+    programs: [
+      "test/interop/consumers/run.ts",
+      "test/interop/etcd-clients/run.ts",
+      "test/interop/syslog-senders/run.ts",
+      "test/interop/logging-libraries/run.ts",
+      "test/interop/demo-in-browser.ts",
+    ],
+  },
+  install: {
+    tools: ["root", "java", "mvn", "go", "apt-get", "ip", "setfacl", "git history"],
+    downloads: [],
+    programs: ["test/install/packages/run.ts", "test/install/doctor-fixes/run.ts"],
+  },
+} as const satisfies Record<string, Suite>;
