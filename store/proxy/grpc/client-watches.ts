@@ -7,8 +7,8 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../../server/decode-request.ts";
 import type { CallContext } from "../../server/rpc/service.ts";
+import { decodeRequest } from "../../server/rpc/service.ts";
 import { OutboundQueue } from "../../server/watch/outbound-queue.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { requiresLeader } from "./login.ts";

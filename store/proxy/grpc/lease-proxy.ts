@@ -1,6 +1,6 @@
 import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../../server/decode-request.ts";
 import type { StreamHandler } from "../../server/rpc/service.ts";
+import { decodeRequest } from "../../server/rpc/service.ts";
 import type { World } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { type Token, tokenOf } from "./login.ts";

@@ -2,8 +2,7 @@ import { prefixEnd } from "../../client/key-range.ts";
 import { BinaryReader } from "../../proto/binary-reader.ts";
 import { BinaryWriter } from "../../proto/binary-writer.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
-import { decodeRequest } from "../../server/decode-request.ts";
-import { CallError } from "../../server/rpc/service.ts";
+import { CallError, decodeRequest } from "../../server/rpc/service.ts";
 
 /** Puts the keys of one method's requests into the namespace, and takes those of its answers out. Both throw CallError. */
 export interface Translation {

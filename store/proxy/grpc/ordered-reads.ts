@@ -1,7 +1,7 @@
 import { ProtoFields } from "../../backup/proto-fields.ts";
 import { RangeRequest, ResponseHeader, TxnRequest } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../../server/decode-request.ts";
 import type { Handler, ServiceTable } from "../../server/rpc/service.ts";
+import { decodeRequest } from "../../server/rpc/service.ts";
 import { checkSize, type PassOptions, passThrough, planOf } from "./pass-through.ts";
 
 /** Gives the linearizable form of a serializable read, and undefined for any other request. */

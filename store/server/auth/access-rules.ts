@@ -1,7 +1,7 @@
 import { invariant } from "../../../base/invariant.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
+import { decodeRequest } from "../rpc/service.ts";
 import type { Callers } from "./callers.ts";
 
 /**

@@ -24,11 +24,11 @@ import {
   AuthUserListResponse,
   AuthUserRevokeRoleRequest,
 } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import type { CallContext, Handler, ServiceTable, UnaryHandler } from "../rpc/service.ts";
+import { decodeRequest } from "../rpc/service.ts";
 import { Logins, type LoginsOptions } from "./authenticator.ts";
 import type { Callers } from "./callers.ts";
 import { refuseWithOldMembers } from "./legacy-members.ts";

@@ -1,7 +1,8 @@
+import { lookup } from "node:dns/promises";
 import type { StoreSettings } from "../../../conf/store-settings.ts";
 import type { DiscoveryPorts } from "../../discovery/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
-import { lookUp } from "../look-up.ts";
+import type { Lookup } from "../../membership/same-urls.ts";
 
 /** What the settings say of a member without data. */
 export function bootstrapConfig(settings: StoreSettings): BootstrapConfig {
@@ -37,3 +38,10 @@ export async function memberPlan(
   const { discover } = await import("../../discovery/discover.ts");
   return bootstrapPlan(await discover({ discovery, config, peerTls }, ports), hasData, ports);
 }
+
+/** The first address of a host name, as the machine resolves it. */
+export const lookUp: Lookup = async (host, { signal }) => {
+  const { address } = await lookup(host);
+  signal.throwIfAborted();
+  return address;
+};

@@ -27,10 +27,9 @@ import { placeLog } from "../../wal/place-log.ts";
 import type { WalIdentity } from "../../wal/wal.ts";
 import type { WatchHub } from "../../watch/types.ts";
 import { removeSnapshotCopies } from "../maintenance/snapshot-stream.ts";
-import { openMemberState } from "../open-member-state.ts";
 import { MemberPeers } from "../peers/member-peers.ts";
 import { memberTransport } from "../peers/member-transport.ts";
-import { openMemberReplica } from "./open-replica.ts";
+import { openMemberReplica, openMemberState } from "./open-replica.ts";
 
 /** One member with its data open: what services are built on. */
 export interface OpenedMember extends AsyncDisposable {

@@ -1,9 +1,13 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
+import { CodedError } from "../../../base/errors.ts";
 import type { Later } from "../../../base/later.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { Random } from "../../../base/random.ts";
-import type { StateMachine } from "../../apply/types.ts";
+import { runInSlices } from "../../../base/steps.ts";
+import { readSnapshotMeta } from "../../apply/snapshot-meta.ts";
+import { openStateMachine } from "../../apply/state-machine.ts";
+import type { OpenedStateMachine, StateMachine } from "../../apply/types.ts";
 import { readLogId, writeLogId } from "../../backend/log-id.ts";
 import type { Backend } from "../../backend/port.ts";
 import { changesToAlone } from "../../membership/force-new-cluster.ts";
@@ -13,10 +17,46 @@ import type { Entry } from "../../raft/types.ts";
 import { type CreateCore, openReplica } from "../../replica/open-replica.ts";
 import type { ReadyLoop } from "../../replica/ready-loop.ts";
 import type { ReplicaLimits } from "../../replica/replica-limits.ts";
+import type { SnapshotStore } from "../../replica/snapshot-exchange.ts";
+import { recoverSnapshot } from "../../snap/recover-snapshot.ts";
+import { SnapshotFolder } from "../../snap/snapshot-folder.ts";
+import { readWalStart, type WalStart } from "../../wal/open-log.ts";
 import type { WalIdentity } from "../../wal/wal.ts";
-import { memberSnapshots } from "../member-snapshots.ts";
-import type { MemberState } from "../open-member-state.ts";
 import type { MemberPeers } from "../peers/member-peers.ts";
+
+export interface MemberState {
+  readonly snapshots: SnapshotFolder;
+  /** Undefined: there is no log yet. */
+  readonly walStart: WalStart | undefined;
+  readonly opened: OpenedStateMachine;
+}
+
+/**
+ * Opens what a member has applied, before its log: an install that a crash interrupted is finished first. Throws
+ * CodedError: ESNAPSHOT, EFORMAT, and what the log's headers are refused with.
+ */
+export async function openMemberState(options: {
+  readonly disk: Disk;
+  readonly snapshotFolder: string;
+  readonly walFolder: string;
+  readonly backend: Backend;
+  readonly quotaBytes: number;
+  readonly limits: { readonly tickMs: number; readonly electionTicks: number };
+  readonly logger: Logger;
+}): Promise<MemberState> {
+  const { disk, backend, limits } = options;
+  const readMeta = readSnapshotMeta;
+  const snapshots = await SnapshotFolder.open({ ...options, folder: options.snapshotFolder, readMeta });
+  const walStart = await readWalStart({ disk, folder: options.walFolder });
+  await recoverSnapshot({ snapshots, walStart, backend, readMeta });
+  const opened = openStateMachine({
+    backend,
+    quotaBytes: options.quotaBytes,
+    // etcd: one and a half election timeouts, in whole seconds.
+    minLeaseTtlSeconds: Math.ceil((3 * limits.electionTicks * limits.tickMs) / 2 / 1_000),
+  });
+  return { snapshots, walStart, opened };
+}
 
 export interface MemberReplicaOptions {
   readonly disk: Disk;
@@ -74,4 +114,39 @@ export function openMemberReplica(options: MemberReplicaOptions): Promise<ReadyL
       if (id !== 0n && readLogId(backend) === undefined) writeLogId(backend, id);
     },
   });
+}
+
+/** A member's snapshots: copies of its state, and those of others that become it. */
+export function memberSnapshots(parts: {
+  readonly folder: SnapshotFolder;
+  readonly state: StateMachine;
+  readonly clock: Clock;
+  readonly later: Later;
+}): SnapshotStore {
+  const { folder, state } = parts;
+  return {
+    make: async ({ signal }) => {
+      // A copy is of what is committed to the file; it would lack what is newer.
+      await state.flush();
+      const { meta, bytes, open, remove } = await folder.make({ signal });
+      return { meta, content: { bytes, body: open() }, remove };
+    },
+    receive: async (meta, body) => {
+      // One that was passed by an append, or by a newer one, is of no use any more.
+      await folder.removeUpTo(state.appliedIndex);
+      await folder.receive(meta, body);
+    },
+    forget: (meta) => folder.forget(meta),
+    install: async (meta) => {
+      const path = folder.find(meta);
+      if (path === undefined) {
+        throw new CodedError(
+          "ESNAPSHOT",
+          `Cannot install the snapshot up to entry ${meta.index}: it is not there`,
+        );
+      }
+      await state.install(path, runInSlices(parts));
+      await folder.removeUpTo(meta.index);
+    },
+  };
 }

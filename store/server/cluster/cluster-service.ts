@@ -13,9 +13,9 @@ import {
   MemberUpdateRequest,
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
+import { decodeRequest } from "../rpc/service.ts";
 import type { MemberChanges } from "./member-changes.ts";
 
 /**

@@ -13,9 +13,8 @@ import {
 } from "../../proto/gen/election.ts";
 import { Event_EventType, type KeyValue } from "../../proto/gen/kv.ts";
 import { ResponseHeader, WatchCreateRequest_FilterType } from "../../proto/gen/rpc.ts";
-import { decodeRequest } from "../decode-request.ts";
 import { LocalCalls } from "../rpc/local-calls.ts";
-import { type CallContext, CallError } from "../rpc/service.ts";
+import { type CallContext, CallError, decodeRequest } from "../rpc/service.ts";
 import {
   assertNotRefused,
   firstOf,

@@ -1,7 +1,6 @@
 import { idText } from "../../raft/id-text.ts";
-import { askHashes } from "../ask-hashes.ts";
 import { COMPACTION_HASH_CALL } from "../peers/peer-calls.ts";
-import { type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { CorruptionCheckOptions } from "./periodic-check.ts";
 
 /** Nothing is hashed for the answer. */

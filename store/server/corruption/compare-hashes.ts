@@ -1,8 +1,17 @@
+import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
-import { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from "../../proto/gen/rpc.ts";
+import type { Member } from "../../membership/types.ts";
+import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  HashKVRequest,
+  HashKVResponse,
+} from "../../proto/gen/rpc.ts";
 import { idText } from "../../raft/id-text.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Replica } from "../../replica/replica.ts";
+import type { CallMember } from "../peers/call-member.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
 /** Stands for the whole cluster in an alarm, when no majority says who is right (etcd corrupt.go). */
@@ -54,4 +63,39 @@ async function raiseCorrupt(
   if (state.alarms.some((raised) => raised.memberID === memberID && raised.alarm === alarm)) return;
   const request = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID, alarm };
   await proposals.propose("alarm", AlarmRequest.encode(request).finish(), { signal });
+}
+
+/**
+ * Asks members what they hold at a revision, all at once; without those that cannot be compared, with a line in the log for
+ * each. `method` is HASH_CALL or COMPACTION_HASH_CALL.
+ */
+export async function askHashes(
+  members: readonly Member[],
+  revision: number,
+  options: {
+    readonly method: string;
+    readonly callMember: CallMember;
+    readonly logger: Logger;
+    readonly timeoutMs: number;
+    readonly signal: AbortSignal;
+  },
+): Promise<readonly (HeldHash & { readonly member: Member })[]> {
+  const { method, callMember, logger, signal } = options;
+  const body = HashKVRequest.encode({ revision }).finish();
+  const ask = async (member: Member) => {
+    try {
+      const answer = await callMember(member, { method, body }, options);
+      const { hash, compactRevision } = HashKVResponse.decode(answer);
+      return { id: member.id, hash, compactRevision, member };
+    } catch (error) {
+      signal.throwIfAborted();
+      const code = error instanceof CodedError ? error.code : undefined;
+      logger.warn(
+        { member: idText(member.id), revision, code, reason: errorMessage(error) },
+        "cannot compare the hash of a member",
+      );
+      return undefined;
+    }
+  };
+  return (await Promise.all(members.map(ask))).filter((held) => held !== undefined);
 }

@@ -3,9 +3,9 @@ import type { Logger } from "../../../base/log.ts";
 import type { RunSteps } from "../../../base/steps.ts";
 import type { StateMachine } from "../../apply/types.ts";
 import { idText } from "../../raft/id-text.ts";
-import { askHashes } from "../ask-hashes.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
+import { askHashes } from "./compare-hashes.ts";
 
 /** How long a start waits for another member to hash its store; one that cannot be reached is given up much sooner. */
 const HASH_TIMEOUT_MS = 60_000;

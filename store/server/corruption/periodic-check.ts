@@ -3,12 +3,11 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { askHashes } from "../ask-hashes.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
 import type { Proposals } from "../rpc/proposals.ts";
-import { type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { KvHashes } from "./kv-hashes.ts";
 
 /** A whole store is hashed in seconds, and beside everything else that a member does. */

@@ -5,8 +5,7 @@ import {
   HealthCheckResponse_ServingStatus,
   HealthListResponse,
 } from "../../proto/gen/health.ts";
-import { decodeRequest } from "../decode-request.ts";
-import { CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
+import { CallError, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
 
 /** The server as a whole, the one service that is known by name (as in etcd). */
 const WHOLE_SERVER = "";

@@ -14,10 +14,15 @@ import {
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Callers } from "../auth/callers.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
-import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
+import {
+  type CallContext,
+  CallError,
+  decodeRequest,
+  type Handler,
+  type ServiceTable,
+} from "../rpc/service.ts";
 import type { Turns } from "../rpc/time-slicer.ts";
 
 /** A piece of a RangeStream ends after the record that takes it over this. */

@@ -13,13 +13,13 @@ import {
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Callers } from "../auth/callers.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { AskLeader } from "../peers/call-leader.ts";
 import { TIME_TO_LIVE_CALL } from "../peers/peer-calls.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import {
   type CallContext,
+  decodeRequest,
   eachRequest,
   type Handler,
   type ServiceTable,

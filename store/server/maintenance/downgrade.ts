@@ -6,9 +6,8 @@ import {
   DowngradeResponse,
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
-import { type CallContext, CallError } from "../rpc/service.ts";
+import { type CallContext, CallError, decodeRequest } from "../rpc/service.ts";
 import { ETCD_MINOR_VERSION } from "../version.ts";
 
 export interface DowngradeOptions {

@@ -19,10 +19,15 @@ import {
 import { NONE } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { KvHashes } from "../corruption/kv-hashes.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
-import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
+import {
+  type CallContext,
+  CallError,
+  decodeRequest,
+  type Handler,
+  type ServiceTable,
+} from "../rpc/service.ts";
 import type { Turns } from "../rpc/time-slicer.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "../version.ts";
 import { alarmName } from "./alarm-name.ts";

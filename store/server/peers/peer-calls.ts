@@ -15,8 +15,8 @@ import {
 import type { Replica } from "../../replica/replica.ts";
 import type { MemberChanges } from "../cluster/member-changes.ts";
 import type { KvHashes } from "../corruption/kv-hashes.ts";
-import { decodeRequest } from "../decode-request.ts";
 import { decodeLeaseSeconds, encodeLeaseSeconds, type LeasesAtLeader } from "../lease/leader-leases.ts";
+import { decodeRequest } from "../rpc/service.ts";
 
 /**
  * The questions that members ask each other beside the log, as etcd's peer port has `/members`, `/members/promote/`,

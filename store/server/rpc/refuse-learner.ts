@@ -1,8 +1,8 @@
 import { StoreError } from "../../proto/errors.ts";
 import { RangeRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { decodeRequest } from "../decode-request.ts";
 import type { Handler, ServiceTable, UnaryHandler } from "./service.ts";
+import { decodeRequest } from "./service.ts";
 
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";

@@ -1,7 +1,7 @@
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
-import { NONE } from "../../raft/types.ts";
+import { NONE, type SoftState } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { LeaderLoss } from "../leader-loss.ts";
 import type { CallContext, Handler, ServiceTable, StreamHandler } from "./service.ts";
 import { StoppableCall } from "./stoppable-call.ts";
 
@@ -53,4 +53,64 @@ function whileLed(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): St
     const stoppable = new StoppableCall(requests, context);
     return led(stoppable, respond, stoppable).finally(() => stoppable.close());
   };
+}
+
+/** Election timeouts without a leader, after which it counts as lost (etcd v3rpc/interceptor.go maxNoLeaderCnt). */
+const ELECTIONS = 3;
+
+/** Tells when this member has had no leader for so long that who needs one should look elsewhere. */
+export class LeaderLoss implements AsyncDisposable {
+  readonly #clock: Clock;
+  readonly #graceMs: number;
+  readonly #unsubscribe: () => void;
+  readonly #listeners = new Set<() => void>();
+  /** Undefined while there is a leader. */
+  #waiting: AbortController | undefined;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(options: {
+    readonly replica: Pick<Replica, "status" | "onLeadership">;
+    readonly clock: Clock;
+    readonly electionMs: number;
+  }) {
+    this.#clock = options.clock;
+    this.#graceMs = ELECTIONS * options.electionMs;
+    this.#unsubscribe = options.replica.onLeadership((state) => this.#see(state));
+    this.#see(options.replica.status);
+  }
+
+  /** `listener` is told once, when the leader is lost. Gives what ends that. */
+  onLost(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Tells nobody from now on. Idempotent. */
+  async close(): Promise<void> {
+    this.#unsubscribe();
+    this.#waiting?.abort();
+    await this.#running;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #see({ leader }: Pick<SoftState, "leader">): void {
+    if (leader !== NONE) {
+      this.#waiting?.abort();
+      this.#waiting = undefined;
+    } else if (this.#waiting === undefined) {
+      this.#waiting = new AbortController();
+      this.#running = this.#wait(this.#waiting.signal);
+    }
+  }
+
+  async #wait(signal: AbortSignal): Promise<void> {
+    await sleepUnlessAborted(this.#clock, this.#graceMs, { signal });
+    if (signal.aborted) return;
+    const listeners = [...this.#listeners];
+    this.#listeners.clear();
+    for (const listener of listeners) listener();
+  }
 }

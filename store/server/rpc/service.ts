@@ -1,4 +1,5 @@
-import type { GrpcCode } from "../../proto/errors.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
 
 /**
  * Services know nothing of the transport: a table from method path to handler, over marshalled messages. An adapter
@@ -61,5 +62,21 @@ export class CallError extends Error {
   constructor(grpcCode: GrpcCode, message: string) {
     super(message);
     this.grpcCode = grpcCode;
+  }
+}
+
+/**
+ * Decodes a client's message with one of the generated decoders. Throws CallError INTERNAL for bytes that are not such a
+ * message, as grpc-go does.
+ */
+export function decodeRequest<Message>(
+  type: { decode(bytes: Uint8Array): Message },
+  bytes: Uint8Array,
+): Message {
+  try {
+    return type.decode(bytes);
+  } catch (error) {
+    if (errorCode(error) !== "PROTO_MALFORMED") throw error;
+    throw new CallError(GRPC_CODE.internal, `grpc: error unmarshalling request: ${errorMessage(error)}`);
   }
 }

@@ -5,6 +5,7 @@ import type { Logger } from "../../../base/log.ts";
 import { splitSocketAddress } from "../../../base/socket-address.ts";
 import type { Client } from "../../http2/client-socket.ts";
 import type { TlsAcceptor } from "../../tls/types.ts";
+import { STOP_LIMIT_MS } from "./grpc-adapter.ts";
 
 type OnConnection = (socket: Socket, client: Client) => void;
 
@@ -51,4 +52,22 @@ export class ClientPorts {
       this.#listeners.splice(0).map((listener) => new Promise((resolve) => listener.close(resolve))),
     );
   }
+}
+
+interface Stoppable {
+  /** Asks the calls under way to end. */
+  drain(): void;
+  destroy(): void;
+}
+
+/** Gives the calls some time to end, and then cuts them off. `closed` resolves when the last connection has closed. */
+export async function stopServers(servers: readonly Stoppable[], closed: Promise<unknown>): Promise<void> {
+  const destroy = () => {
+    for (const server of servers) server.destroy();
+  };
+  for (const server of servers) server.drain();
+  const force = setTimeout(destroy, STOP_LIMIT_MS);
+  await closed;
+  clearTimeout(force);
+  destroy();
 }

@@ -1,13 +1,24 @@
-import type { Clock } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
 import type { Random } from "../../../base/random.ts";
 import { untilAborted } from "../../../base/until-aborted.ts";
+import type { Change } from "../../mvcc/types.ts";
+import { COMPLETE_WATCH_KEY } from "../../proto/complete-watch.ts";
+import { STORE_ERRORS } from "../../proto/errors.ts";
+import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { WatchHub } from "../../watch/types.ts";
-import type { WatchGuard } from "../auth/watch-guard.ts";
+import type { Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "../../watch/types.ts";
+import type { GuardedStream, WatchClaim, WatchGuard } from "../auth/watch-guard.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
-import type { CallContext, Handler, ServiceTable } from "../rpc/service.ts";
-import { WatchStream } from "../watch-stream.ts";
+import { type CallContext, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
+import { OutboundQueue } from "./outbound-queue.ts";
 import type { StepPump } from "./step-pump.ts";
+import {
+  cutIntoPieces,
+  encodeEvents,
+  encodeWatchResponse,
+  eventsBytes,
+  type WatchNotice,
+} from "./watch-response.ts";
 
 export interface WatchServiceOptions {
   readonly replica: Replica;
@@ -49,4 +60,294 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
  */
 function cancelled(context: CallContext): Promise<never> {
   return untilAborted(Promise.withResolvers<never>().promise, context);
+}
+
+/** Stands for the whole stream in a response (etcd clientv3 InvalidWatchID). */
+const NO_WATCH_ID = -1;
+/** Words of etcd's mvcc package, which clients match on. */
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const EMPTY_RANGE = "mvcc: watcher range is empty";
+/** What a response without events is counted as in the queue. */
+const NOTICE_BYTES = 64;
+/** Watchers of a stream times changes of a revision. Above it, no response is marked as complete. */
+const COMPLETE_CHECKS_MAX = 1_024;
+const FROM_FIRST_KEY = Buffer.from([0]);
+
+/** One Watch stream: its watchers, and what waits to be sent to its client. */
+export class WatchStream implements EntryHost, GuardedStream {
+  readonly #options: WatchServiceOptions;
+  readonly #context: CallContext;
+  readonly #queue: OutboundQueue;
+  readonly #entries = new Map<number, WatchEntry>();
+  /** Those for which the hub had something while the queue was full. */
+  #refused: Set<WatchEntry> | undefined;
+  #nextId = 0;
+  /** Ends the notices of progress. Undefined until a watcher asks for them. */
+  #progress: AbortController | undefined;
+
+  constructor(
+    options: WatchServiceOptions,
+    respond: (message: Uint8Array) => Promise<void>,
+    context: CallContext,
+  ) {
+    this.#options = options;
+    this.#context = context;
+    this.#queue = new OutboundQueue({
+      respond,
+      bytesMax: options.streamBufferBytesMax,
+      onRoom: () => this.#resumeRefused(),
+    });
+  }
+
+  /** Serves until the requests fail, or until they and `linger` have ended. All watchers are gone after it. */
+  serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
+    this.#options.guard.add(this);
+    const iterator = requests[Symbol.asyncIterator]();
+    // A `for await` would hold its frame, the last request and the buffer around it for as long as the stream is idle.
+    return new Promise((resolve) => {
+      const fail = (error: unknown) => resolve(this.#end(iterator, () => Promise.reject(error)));
+      const take = async (next: IteratorResult<Uint8Array>): Promise<void> => {
+        if (next.done === true) return resolve(this.#end(iterator, linger));
+        try {
+          // Answers to requests are queued too: a client that only asks and never reads is not read from either.
+          await this.#queue.room();
+          const preparing = this.#options.guard.prepare(this.#context);
+          if (preparing !== undefined) await preparing;
+          this.#handle(decodeRequest(WatchRequest, next.value));
+          iterator.next().then(take, fail);
+        } catch (error) {
+          fail(error);
+        }
+      };
+      iterator.next().then(take, fail);
+    });
+  }
+
+  endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void {
+    for (const { watchId, claim, watcher } of this.#entries.values()) {
+      const cancelReason = watcher === undefined ? undefined : reasonOf(claim);
+      if (cancelReason !== undefined) this.#cancel(watchId, { cancelReason });
+    }
+  }
+
+  async #end(iterator: AsyncIterator<Uint8Array>, linger: (() => Promise<void>) | undefined): Promise<void> {
+    try {
+      await linger?.();
+      this.#cancelAll();
+      await this.#queue.drained();
+    } finally {
+      this.#options.guard.delete(this);
+      this.#progress?.abort();
+      this.#cancelAll();
+      this.#queue.discard();
+      await iterator.return?.();
+    }
+  }
+
+  #handle({ requestUnion: request }: WatchRequest): void {
+    switch (request?.$case) {
+      case "createRequest":
+        this.#create(request.value);
+        break;
+      case "cancelRequest":
+        this.#cancel(request.value.watchId);
+        break;
+      case "progressRequest":
+        this.#tellAllProgress();
+        break;
+      case undefined:
+        // A request of a newer kind is passed over, as etcd does.
+        break;
+      default:
+        request satisfies never;
+    }
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const { hub, catchUp, guard } = this.#options;
+    const spec = specOf(request);
+    const claim = request.startRevision < 0 ? STORE_ERRORS.Compacted[1] : guard.admit(this.#context, spec);
+    const admitted = typeof claim === "string" ? claim : (this.#refusalOf(request, spec) ?? claim);
+    if (typeof admitted === "string") {
+      this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason: admitted });
+      return;
+    }
+    const watchId = request.watchId === 0 ? this.#freeId() : request.watchId;
+    const { fragment, progressNotify } = request;
+    const entry = new WatchEntry(this, { watchId, fragment, progressNotify, claim: admitted });
+    this.#entries.set(watchId, entry);
+    this.#notify({ watchId, created: true, complete: this.#marksComplete });
+    entry.watcher = hub.watch(spec, entry);
+    catchUp.kick();
+    if (progressNotify) this.#startProgress();
+  }
+
+  #refusalOf(request: WatchCreateRequest, spec: WatchSpec): string | undefined {
+    const { key, rangeEnd } = spec;
+    const isToTheEnd = rangeEnd.length === 1 && rangeEnd[0] === 0;
+    if (rangeEnd.length > 0 && !isToTheEnd && Buffer.compare(key, rangeEnd) >= 0) return EMPTY_RANGE;
+    return this.#entries.has(request.watchId) && request.watchId !== 0 ? DUPLICATE_ID : undefined;
+  }
+
+  #freeId(): number {
+    while (this.#entries.has(this.#nextId)) this.#nextId += 1;
+    return this.#nextId++;
+  }
+
+  #cancel(watchId: number, why?: { readonly cancelReason: string }): void {
+    const entry = this.#entries.get(watchId);
+    if (entry === undefined) return;
+    this.#entries.delete(watchId);
+    this.#refused?.delete(entry);
+    entry.watcher?.cancel();
+    this.#notify({ watchId, canceled: true, ...why });
+  }
+
+  offer(entry: WatchEntry, output: WatchOutput): boolean {
+    const { watchId } = entry;
+    if (this.#queue.isFull) {
+      this.#refused ??= new Set();
+      this.#refused.add(entry);
+      return false;
+    }
+    switch (output.kind) {
+      case "events":
+        this.#queueEvents(watchId, entry, output);
+        break;
+      case "progress":
+        this.#notify({ watchId, revision: output.revision });
+        break;
+      case "compacted":
+        // As in etcd, the id is taken until the client cancels it, and the header names no revision.
+        entry.watcher = undefined;
+        this.#notify({ watchId, revision: 0, canceled: true, compactRevision: output.compactRevision });
+        break;
+      default:
+        output satisfies never;
+    }
+    return true;
+  }
+
+  #queueEvents(
+    watchId: number,
+    entry: WatchEntry,
+    { batches, through, changes }: Extract<WatchOutput, { kind: "events" }>,
+  ): void {
+    const { headers, responseBytesMax } = this.#options;
+    const { fragment } = entry;
+    const isComplete = changes !== undefined && this.#isCompleteWith(entry, changes);
+    entry.quiet = false;
+    this.#queue.put({
+      bytes: batches.reduce((total, batch) => total + eventsBytes(batch.events), NOTICE_BYTES),
+      encode: () =>
+        encodeEvents(
+          headers,
+          { watchId, isComplete },
+          cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment, through }),
+        ),
+    });
+  }
+
+  get #marksComplete(): boolean {
+    return this.#context.metadata.has(COMPLETE_WATCH_KEY);
+  }
+
+  #isCompleteWith(entry: WatchEntry, changes: readonly Change[]): boolean {
+    if (!this.#marksComplete || this.#entries.size * changes.length > COMPLETE_CHECKS_MAX) return false;
+    return this.#entries.values().every((one) => one === entry || one.watcher?.awaitsNoneOf(changes));
+  }
+
+  /** Queues a response without events. */
+  #notify(notice: Omit<WatchNotice, "revision"> & { readonly revision?: number }): void {
+    const { headers, replica } = this.#options;
+    const { revision = replica.state.revision } = notice;
+    this.#queue.put({
+      bytes: NOTICE_BYTES,
+      encode: () => [encodeWatchResponse(headers, { revision, ...notice })],
+    });
+  }
+
+  /** A manual progress request: one answer for the stream when every watcher on it has everything, else none (as etcd). */
+  #tellAllProgress(): void {
+    if (this.#entries.size === 0) return;
+    for (const { watcher } of this.#entries.values()) if (watcher?.synced !== true) return;
+    this.#notify({ watchId: NO_WATCH_ID });
+  }
+
+  #startProgress(): void {
+    if (this.#progress !== undefined) return;
+    this.#progress = new AbortController();
+    void this.#runProgress(this.#progress.signal);
+  }
+
+  async #runProgress(signal: AbortSignal): Promise<void> {
+    const { clock, random, progressIntervalMs } = this.#options;
+    // Up to a tenth later, so that streams opened together (after a restart) do not all speak together.
+    const intervalMs = progressIntervalMs * (1 + random.next() / 10);
+    while (!signal.aborted) {
+      await sleepUnlessAborted(clock, intervalMs, { signal });
+      if (signal.aborted) return;
+      for (const entry of this.#entries.values()) {
+        if (entry.progressNotify && entry.quiet) entry.watcher?.tellProgress();
+        entry.quiet = true;
+      }
+    }
+  }
+
+  #resumeRefused(): void {
+    const refused = this.#refused;
+    if (refused === undefined) return;
+    this.#refused = undefined;
+    for (const { watcher } of refused) watcher?.resume();
+    this.#options.catchUp.kick();
+  }
+
+  #cancelAll(): void {
+    for (const { watcher } of this.#entries.values()) watcher?.cancel();
+    this.#entries.clear();
+    this.#refused = undefined;
+  }
+}
+
+function specOf(request: WatchCreateRequest): WatchSpec {
+  const { key, rangeEnd, startRevision, prevKv, filters } = request;
+  return {
+    // etcd takes an empty key for the smallest one.
+    key: key.length === 0 ? FROM_FIRST_KEY : key,
+    rangeEnd,
+    startRevision,
+    prevKv,
+    noPut: filters.includes(WatchCreateRequest_FilterType.NOPUT),
+    noDelete: filters.includes(WatchCreateRequest_FilterType.NODELETE),
+  };
+}
+
+/** The stream that a watch belongs to. */
+export interface EntryHost {
+  offer(entry: WatchEntry, output: WatchOutput): boolean;
+}
+
+/** One watch of a stream. It is its own outlet, because a closure would cost each idle watch a hundred bytes. */
+export class WatchEntry implements WatchOutlet {
+  readonly watchId: number;
+  readonly fragment: boolean;
+  readonly progressNotify: boolean;
+  readonly claim: WatchClaim | undefined;
+  /** Undefined once its revision is compacted. */
+  watcher: Watcher | undefined;
+  /** No events since the last progress tick. */
+  quiet = true;
+  readonly #host: EntryHost;
+
+  constructor(host: EntryHost, watch: Pick<WatchEntry, "watchId" | "fragment" | "progressNotify" | "claim">) {
+    this.#host = host;
+    this.watchId = watch.watchId;
+    this.fragment = watch.fragment;
+    this.progressNotify = watch.progressNotify;
+    this.claim = watch.claim;
+  }
+
+  offer(output: WatchOutput): boolean {
+    return this.#host.offer(this, output);
+  }
 }

@@ -1,18 +1,21 @@
 import type { DescMethod } from "@bufbuild/protobuf";
+import { type Clock, TIMER_MS_MAX } from "../../../../base/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { GRPC_CODE } from "../../../proto/errors.ts";
 import { answersOf, only } from "../../rpc/local-calls.ts";
 import { type CallContext, CallError, type Handler, type StreamHandler } from "../../rpc/service.ts";
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import type { Turns } from "../../rpc/time-slicer.ts";
+import { parseTimeoutMs } from "../grpc/wire.ts";
 import { RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
-import { contextOf } from "./call-context.ts";
 import { errorAnswer, errorLine, streamErrorAnswer } from "./error-response.ts";
 import type { JsonGatewayOptions } from "./gateway.ts";
 import { readRequest } from "./read-request.ts";
 import { splitObjects, tooLarge } from "./split-objects.ts";
 import { writeAnswer } from "./write-response.ts";
+
+const METADATA_PREFIX = "grpc-metadata-";
 
 /** A request in JSON may be so many times as large as the largest message of gRPC. Base64 alone takes four thirds. */
 export const JSON_SIZE_FACTOR = 2;
@@ -146,4 +149,27 @@ async function* untilBroken(body: HttpRequest["body"]): AsyncGenerator<Uint8Arra
   } catch {
     throw BODY_BROKEN;
   }
+}
+
+/**
+ * What a handler sees of a request: Authorization, the headers `Grpc-Metadata-*`, and the deadline of `Grpc-Timeout`. It does not
+ * see the certificate. Throws CallError.
+ */
+export function contextOf({ headers, peer, signal }: HttpRequest, clock: Pick<Clock, "sleep">): CallContext {
+  const metadata = new Map<string, string>();
+  for (const [name, value] of headers) {
+    if (name === "authorization") metadata.set(name, value);
+    else if (name.startsWith(METADATA_PREFIX)) metadata.set(name.slice(METADATA_PREFIX.length), value);
+  }
+  const timeout = headers.get("grpc-timeout") ?? "";
+  const timeoutMs = timeout === "" ? 0 : parseTimeoutMs(timeout);
+  if (timeoutMs === undefined)
+    throw new CallError(GRPC_CODE.invalidArgument, `invalid grpc-timeout: ${timeout}`);
+  if (timeoutMs === 0 || timeoutMs > TIMER_MS_MAX) return { metadata, peer, signal };
+  const ending = new AbortController();
+  clock.sleep(timeoutMs, { signal }).then(
+    () => ending.abort(new CallError(GRPC_CODE.deadlineExceeded, "context deadline exceeded")),
+    (reason: unknown) => ending.abort(reason),
+  );
+  return { metadata, peer, signal: ending.signal };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AutoCompaction } from "../../../../conf/store-settings.ts";
-import { autoCompactionPolicy } from "../../../../store/server/auto-compaction-policy.ts";
+import { autoCompactionPolicy } from "../../../../store/server/kv/auto-compaction.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -12,7 +12,7 @@ import { WatchGuard } from "../../../../store/server/auth/watch-guard.ts";
 import { ResponseHeaders } from "../../../../store/server/rpc/response-header.ts";
 import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
-import { WatchStream } from "../../../../store/server/watch-stream.ts";
+import { WatchStream } from "../../../../store/server/watch/watch-service.ts";
 import type { WatchHub, WatchOutlet, WatchSpec } from "../../../../store/watch/types.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
