@@ -21,7 +21,7 @@ export type Method = (
 
 /** The services Lock and Election. Their code is loaded at the first call. */
 export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {
-  const lock = () => import("./lock.ts.none");
+  const lock = () => import("./lock.ts");
   const election = () => import("./election.ts");
   const unary = <Name extends string>(
     load: () => Promise<Record<NoInfer<Name>, Method>>,

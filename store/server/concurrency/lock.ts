@@ -2,8 +2,8 @@
 
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../proto/gen/lock.ts";
-import { decodeRequest, CallError } from "../rpc/service.ts";
 import { LocalCalls } from "../rpc/local-calls.ts";
+import { CallError, decodeRequest } from "../rpc/service.ts";
 import { takeTurn } from "./queue.ts";
 import type { Method } from "./services.ts";
 
