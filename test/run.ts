@@ -56,9 +56,15 @@ async function main(): Promise<number> {
   await download(suites);
   if (values.download) return 0;
 
+  // Copied now, because runTestFiles() adds its broker and its bundles to the environment.
+  const env = { ...process.env };
   let hasPassed = await runTestFiles(suites.filter(({ files }) => files.length > 0));
   for (const program of suites.flatMap(({ programs }) => programs)) {
-    const { status } = spawnSync(process.execPath, [...NODE_FLAGS, program], { cwd: root, stdio: "inherit" });
+    const { status } = spawnSync(process.execPath, [...NODE_FLAGS, program], {
+      cwd: root,
+      env,
+      stdio: "inherit",
+    });
     if (status !== 0) console.error(`${program} failed`);
     hasPassed &&= status === 0;
   }
@@ -97,7 +103,6 @@ async function download(suites: readonly Selection[]): Promise<void> {
 
 async function runTestFiles(suites: readonly Selection[]): Promise<boolean> {
   if (suites.length === 0) return true;
-  const env = { ...process.env };
   if (suites.some(({ name }) => name !== "unit"))
     process.env[PROGRAMS_VARIABLE] ??= await (await import("./support/built-package.ts")).builtPackage();
   if (suites.every(({ tools }) => tools.length === 0)) Object.assign(process.env, minimalEnvironment());
@@ -117,8 +122,6 @@ async function runTestFiles(suites: readonly Selection[]): Promise<boolean> {
     hasPassed = false;
   });
   await pipeline(results.compose(spec), process.stdout, { end: false });
-  // The programs that run next bring their own broker and bundles.
-  process.env = env;
   return hasPassed;
 }
 

@@ -38,7 +38,7 @@ export async function runBuildStage(): Promise<string> {
   const stage = temporaryFolder("build");
   const env = {
     PATH: `${path.dirname(process.execPath)}:${process.env.PATH}`,
-    TEST_PARTS: process.env.TEST_PARTS || path.join(root, ".cache", "parts"),
+    TEST_DOWNLOADS: process.env.TEST_DOWNLOADS || path.join(root, ".cache", "parts"),
     INIT_CWD: undefined,
   };
   let cwd = stage;
