@@ -6,8 +6,8 @@ import { ownPath } from "./own-path.ts";
 import { readWord } from "./spelled-value.ts";
 import { syslogSection } from "./syslog-section.ts";
 import { transactionsSection } from "./transactions-section.ts";
-import { BUILT_IN_VARIABLES, variablesField } from "./variables-field.ts";
-import { asWritten, fillIn, variablesIn } from "./variables-in-text.ts";
+import { variablesField } from "./variables-field.ts";
+import { asWritten, BUILT_IN_VARIABLES, fillIn, variablesIn } from "./variables-in-text.ts";
 
 /** `host:port`; an IPv6 address stands in brackets. */
 const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/;

@@ -1,6 +1,5 @@
-import { goBoolean, goDuration, goText } from "./go-values.ts";
-
-const text = (doc: string) => goText.default("").describe(doc);
+import { goBoolean, goDuration } from "./go-values.ts";
+import { text } from "./tls-flags.ts";
 
 /** The flags of `logstore` by which the first members of a cluster find each other. They are a part of its schema (store-config.ts). */
 export const DISCOVERY_FLAGS = {

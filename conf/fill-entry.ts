@@ -6,9 +6,9 @@ import { fillSource } from "./fill-source.ts";
 import type { EntryFinding } from "./parse-collect-config.ts";
 import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodStandIns } from "./pod-variables.ts";
 import { expectedOfTopic } from "./topic-field.ts";
-import { BUILT_IN_VARIABLES } from "./variables-field.ts";
 import {
   asWritten,
+  BUILT_IN_VARIABLES,
   fillIn,
   TEXT_KEY,
   type Variables,

@@ -2,7 +2,7 @@ import { goBoolean, goInteger, goText } from "./go-values.ts";
 
 const YEARS_MAX = 100;
 
-const text = (doc: string) => goText.default("").describe(doc);
+export const text = (doc: string) => goText.default("").describe(doc);
 const flag = (doc: string) => goBoolean.default(false).describe(doc);
 
 /** etcd's flags for TLS. They count for the URLs that begin with https://. */

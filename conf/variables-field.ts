@@ -1,7 +1,6 @@
 import { z } from "zod";
+import { BUILT_IN_VARIABLES } from "./variables-in-text.ts";
 
-/** Variables that every agent has. */
-export const BUILT_IN_VARIABLES: readonly string[] = ["hostname", "ip"];
 const VARIABLES_MAX = 256;
 const VALUE_CHARACTERS_MAX = 1024;
 const NAME = /^[A-Za-z_]\w{0,63}$/;

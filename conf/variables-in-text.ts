@@ -4,6 +4,9 @@ const MARK = /\$\$\{|\$\{([^{},]*)\}/g;
 /** Before the key of records that had variables: their values may make a word of it that means something else. */
 export const TEXT_KEY = "text:";
 
+/** Variables that every agent has. */
+export const BUILT_IN_VARIABLES: readonly string[] = ["hostname", "ip"];
+
 /** Variables by their names in lower case: case does not count. */
 export type Variables = ReadonlyMap<string, string>;
 
