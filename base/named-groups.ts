@@ -1,5 +1,5 @@
-import { compilePattern } from "./linear-pattern.ts";
-import { re2 } from "./re2.ts";
+import { compilePattern } from "./patterns/linear-pattern.ts";
+import { re2 } from "./patterns/re2.ts";
 
 /** A pattern whose named groups are asked for. */
 export interface GroupPattern {

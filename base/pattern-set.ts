@@ -1,5 +1,5 @@
 import type { RE2Set } from "re2js";
-import { re2 } from "./re2.ts";
+import { re2 } from "./patterns/re2.ts";
 
 /** Patterns in RE2's syntax that are all looked for at once: it costs about as much as one of them. */
 export class PatternSet {

@@ -1,4 +1,4 @@
-import { type HostPort, hostPortText, splitHostPort } from "./host-port.ts";
+import { type HostPort, hostPortText, splitHostPort } from "./net/address.ts";
 
 /** A port of TCP, or a socket in the file system. */
 export type SocketAddress = HostPort | { readonly path: string };

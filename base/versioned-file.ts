@@ -1,6 +1,6 @@
-import { readWholeFile, writeFileAtomically } from "./atomic-file.ts";
-import type { Disk } from "./disk.ts";
 import { CodedError, errorCode, errorMessage } from "./errors.ts";
+import { readWholeFile, writeFileAtomically } from "./fs/atomic-file.ts";
+import type { Disk } from "./fs/disk.ts";
 
 /** A small JSON file with a format version in its field `version`, replaced as a whole. */
 export interface VersionedFile<Content> {

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Entry } from "../conf/collect-config.ts";
+import type { Entry } from "../conf/collect/entry.ts";
 import { startLogstore } from "../test/support/harness.ts";
 import { startKafka } from "../test/support/kafka.ts";
 import { temporaryFolder } from "../test/support/process.ts";

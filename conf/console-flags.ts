@@ -1,4 +1,4 @@
-import { goBoolean, goText, urlList } from "./go-values.ts";
+import { goBoolean, goText, urlList } from "./store/flag-types.ts";
 
 /** The flags of `logstore` for its console. They are a part of its schema (store-config.ts). */
 export const CONSOLE_FLAGS = {

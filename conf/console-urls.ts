@@ -1,7 +1,7 @@
-import type { HostPort } from "../base/host-port.ts";
-import { urlList } from "./go-values.ts";
-import { listenAddresses } from "./listen-address.ts";
-import { UsageError } from "./store-command-line.ts";
+import type { HostPort } from "../base/net/address.ts";
+import { UsageError } from "./store/command-line.ts";
+import { urlList } from "./store/flag-types.ts";
+import { listenAddresses } from "./store/listen-urls.ts";
 
 /** `logctl console` prints this as one line of JSON when it listens, for the `logstore` that started it. */
 export interface ConsoleReady {

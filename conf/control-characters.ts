@@ -1,5 +1,5 @@
-import { redactValue } from "../base/redact.ts";
-import { type FieldIssue, fieldName, isSecretField, shownValue } from "./field-issues.ts";
+import { redactValue } from "../base/text/redact.ts";
+import { type FieldIssue, fieldName, isSecretField, shownValue } from "./schema/field-issues.ts";
 
 /**
  * The texts of a config that have a control character in them. No option means one, but YAML makes them of `"/data\new"`, and a

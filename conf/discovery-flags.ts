@@ -1,4 +1,4 @@
-import { goBoolean, goDuration } from "./go-values.ts";
+import { goBoolean, goDuration } from "./store/flag-types.ts";
 import { text } from "./tls-flags.ts";
 
 /** The flags of `logstore` by which the first members of a cluster find each other. They are a part of its schema (store-config.ts). */

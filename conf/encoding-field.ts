@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { encodingNamed, UTF_8 } from "./encodings.ts";
+import { encodingNamed, UTF_8 } from "./collect/encodings.ts";
 
 /** A label of the WHATWG Encoding Standard; a file in another encoding than UTF-8 is shipped in UTF-8. */
 export const encodingField = z

@@ -1,8 +1,8 @@
-import { compileGlob, type Glob, GlobError } from "../base/glob.ts";
-import type { FileEntry } from "./collect-config.ts";
-import { compileExcluded, excludedPaths } from "./excluded-paths.ts";
-import { shownValue } from "./field-issues.ts";
-import type { EntryCheck } from "./parse-collect-config.ts";
+import { compileGlob, type Glob, GlobError } from "../base/patterns/glob.ts";
+import type { FileEntry } from "./collect/entry.ts";
+import { compileExcluded, excludedPaths } from "./collect/excluded-paths.ts";
+import type { EntryCheck } from "./collect/parse-config.ts";
+import { shownValue } from "./schema/field-issues.ts";
 
 /** Refuses what is no pattern in `excludePaths`, and warns of one that does not do what it is there for. */
 export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {

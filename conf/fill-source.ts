@@ -1,9 +1,9 @@
 import { z } from "zod";
-import type { MessageEntry } from "./collect-config.ts";
-import { type Parsed, parseFields, shownValue } from "./field-issues.ts";
-import { journalField, journalPath } from "./journal-field.ts";
-import { syslogField, syslogPath } from "./syslog-field.ts";
-import { asWritten, fillIn, type Variables, variablesIn } from "./variables-in-text.ts";
+import type { MessageEntry } from "./collect/entry.ts";
+import { journalField, journalPath } from "./collect/inputs/journal.ts";
+import { syslogField, syslogPath } from "./collect/inputs/syslog.ts";
+import { asWritten, fillIn, type Variables, variablesIn } from "./collect/variables.ts";
+import { type Parsed, parseFields, shownValue } from "./schema/field-issues.ts";
 
 const journalSource = z.object({ journal: journalField });
 const syslogSource = z.object({ syslog: syslogField });

@@ -1,4 +1,4 @@
-import { goBoolean, goText, listOf } from "./go-values.ts";
+import { goBoolean, goText, listOf } from "./store/flag-types.ts";
 
 /** The flags of `logstore` for HTTP on the client ports. They are a part of its schema (store-config.ts). */
 export const HTTP_FLAGS = {

@@ -1,5 +1,5 @@
-import { patternProblem } from "../base/linear-pattern.ts";
 import { compileGroups } from "../base/named-groups.ts";
+import { patternProblem } from "../base/patterns/linear-pattern.ts";
 import { patternField } from "./pattern-field.ts";
 
 /** A pattern that is looked for in the path of each file; its named groups are variables. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { patternProblem } from "../base/linear-pattern.ts";
+import { patternProblem } from "../base/patterns/linear-pattern.ts";
 
 /**
  * JSON and double quotes of YAML make a backspace of `\b` before the pattern is read, and no line has one: a password would not be

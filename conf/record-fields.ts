@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { patternProblem } from "../base/linear-pattern.ts";
 import { compileGroups } from "../base/named-groups.ts";
-import { ENVELOPE_FIELDS } from "./line-rules.ts";
+import { patternProblem } from "../base/patterns/linear-pattern.ts";
+import { ENVELOPE_FIELDS } from "./collect/common-fields.ts";
 import { patternField } from "./pattern-field.ts";
 
 /** The named groups that a `timePattern` may have. */

@@ -1,4 +1,4 @@
-import type { Entry } from "./collect-config.ts";
+import type { Entry } from "./collect/entry.ts";
 
 /** `/debug/i`, as JavaScript, Perl and sed write a pattern with its flags. */
 const DELIMITED = /^\/(.+)\/([gimsuxy]+)$/s;

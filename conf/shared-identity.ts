@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { AgentConfig } from "./agent-config.ts";
+import type { AgentConfig } from "./agent/config.ts";
 
 /** Names and addresses that mean "this server" on every server. */
 const LOCAL = /^(?:localhost(?:\..*)?|127\..*|0\.0\.0\.0|::1?|hostname)$/i;

@@ -1,12 +1,12 @@
 /** What people write for the fields `journal` and `syslog`, and what they should write. */
-import { entrySchema } from "./collect-config.ts";
-import { type FieldIssue, shownValue } from "./field-issues.ts";
-import { journalField, PRIORITIES } from "./journal-field.ts";
-import { isOneSlipAway } from "./nearest.ts";
+import { entrySchema } from "./collect/entry.ts";
+import { journalField, PRIORITIES } from "./collect/inputs/journal.ts";
+import { syslogField } from "./collect/inputs/syslog.ts";
+import { isSection, MESSAGE_SOURCES, type MessageSource, messageSourceOf } from "./collect/raw-entry.ts";
 import { ourNameOf } from "./other-names.ts";
+import { type FieldIssue, shownValue } from "./schema/field-issues.ts";
+import { isOneSlipAway } from "./schema/suggestions.ts";
 import { listenField } from "./syslog-address.ts";
-import { syslogField } from "./syslog-field.ts";
-import { isSection, MESSAGE_SOURCES, type MessageSource, messageSourceOf } from "./written-entry.ts";
 
 type Written = Readonly<Record<string, unknown>>;
 

@@ -1,4 +1,4 @@
-import { parseGoDuration } from "./go-duration.ts";
+import { parseGoDuration } from "./schema/go-parse.ts";
 
 /** What a field counts, by the end of its name: the schema's names end in their units. */
 export type Unit = "ms" | "s" | "bytes" | "none";

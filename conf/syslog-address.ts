@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { type HostPort, hostPortText, withoutBrackets } from "../base/host-port.ts";
 import { invariant } from "../base/invariant.ts";
-import { variablesIn } from "./variables-in-text.ts";
+import { type HostPort, hostPortText, withoutBrackets } from "../base/net/address.ts";
+import { variablesIn } from "./collect/variables.ts";
 
 const PROTOCOLS = ["tcp", "udp", "tls"] as const;
 const PORT_MAX = 65_535;

@@ -1,6 +1,6 @@
-import type { Entry } from "./collect-config.ts";
+import type { Entry } from "./collect/entry.ts";
+import { variablesIn } from "./collect/variables.ts";
 import { syslogAddress } from "./syslog-address.ts";
-import { variablesIn } from "./variables-in-text.ts";
 
 /** It takes the port on all IPv4 addresses. */
 const ANY_IPV4 = "0.0.0.0";

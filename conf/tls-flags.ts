@@ -1,4 +1,4 @@
-import { goBoolean, goInteger, goText } from "./go-values.ts";
+import { goBoolean, goInteger, goText } from "./store/flag-types.ts";
 
 const YEARS_MAX = 100;
 

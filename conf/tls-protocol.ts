@@ -1,7 +1,7 @@
-import type { TlsSettings, TlsVersion } from "../base/tls-settings.ts";
-import { listOf } from "./go-values.ts";
-import { UsageError } from "./store-command-line.ts";
-import type { StoreFlags } from "./store-config.ts";
+import type { TlsSettings, TlsVersion } from "../base/net/tls-settings.ts";
+import { UsageError } from "./store/command-line.ts";
+import { listOf } from "./store/flag-types.ts";
+import type { StoreFlags } from "./store/flags.ts";
 
 const VERSIONS: Readonly<Record<string, TlsVersion>> = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" };
 /** As in Go, these can't be switched off. */

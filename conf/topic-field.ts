@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { variablesIn, withoutVariables } from "./variables-in-text.ts";
+import { variablesIn, withoutVariables } from "./collect/variables.ts";
 
 const NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 

@@ -1,4 +1,4 @@
-import { goBoolean } from "./go-values.ts";
+import { goBoolean } from "./store/flag-types.ts";
 
 /** The flags of `logstore` for the v2 API. They are a part of its schema (store-config.ts). */
 export const V2_FLAGS = {

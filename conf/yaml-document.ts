@@ -1,7 +1,7 @@
 import { Composer, type CST, type Document, Lexer, type LineCounter, Parser, YAMLParseError } from "yaml";
 import { invariant } from "../base/invariant.ts";
-import { NESTING_MAX, TOO_DEEP } from "./nesting.ts";
-import type { YamlMistake } from "./yaml-mistakes.ts";
+import { NESTING_MAX, TOO_DEEP } from "./schema/nesting.ts";
+import type { YamlMistake } from "./schema/yaml-issues.ts";
 
 /** Besides the open collections, the parser's stack holds the document and the current scalar. */
 const STACK_MAX = NESTING_MAX + 2;

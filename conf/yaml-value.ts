@@ -1,5 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, type ParsedNode, Scalar, type YAMLMap } from "yaml";
-import type { YamlMistake } from "./yaml-mistakes.ts";
+import type { YamlMistake } from "./schema/yaml-issues.ts";
 
 interface Anchored {
   readonly value: unknown;

@@ -1,5 +1,5 @@
 import { Command, Help, type Option } from "commander";
-import { redactCommandError, redactOptionError } from "../base/redact.ts";
+import { redactCommandError, redactOptionError } from "../base/text/redact.ts";
 import { addGlobalOptions } from "./cli/global-options.ts";
 import type { Io } from "./cli/io.ts";
 import { escapedMessage } from "./cli/io.ts";

@@ -1,4 +1,4 @@
-import { systemClock } from "../base/clock.ts";
+import { systemClock } from "../base/async/clock.ts";
 import { ClientError } from "../store/client/client-error.ts";
 import type { CallOptions } from "../store/client/operations.ts";
 

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Disk } from "../base/disk.ts";
 import { errorMessage } from "../base/errors.ts";
-import type { Entry, FileEntry } from "../conf/collect-config.ts";
+import type { Disk } from "../base/fs/disk.ts";
+import type { Entry, FileEntry } from "../conf/collect/entry.ts";
 import { isExactlyOnce } from "../conf/delivery-field.ts";
 import type { Condition } from "./control/status/agent-view.ts";
 import type { TransactionalSink } from "./outputs/transactional-port.ts";

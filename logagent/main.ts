@@ -1,6 +1,6 @@
 import { Command, CommanderError } from "commander";
-import { printableLines } from "../base/printable.ts";
-import { redactOptionError } from "../base/redact.ts";
+import { printableLines } from "../base/text/printable.ts";
+import { redactOptionError } from "../base/text/redact.ts";
 import { packageVersion } from "../base/version.ts";
 import { printError } from "./cli/commands/terminal.ts";
 import { allowCompilers, keepHeapSmall } from "./runtime/memory/heap.ts";

@@ -1,7 +1,7 @@
-import { systemClock as clock } from "../base/clock.ts";
-import { nodeDisk as disk } from "../base/node-disk.ts";
+import { systemClock as clock } from "../base/async/clock.ts";
+import { nodeDisk as disk } from "../base/fs/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
-import type { AgentConfig } from "../conf/agent-config.ts";
+import type { AgentConfig } from "../conf/agent/config.ts";
 import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand.ts";
 import type { BatchedSink } from "./outputs/batched-sink.ts";
 import { openSink } from "./outputs/open-sink.ts";

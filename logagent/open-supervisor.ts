@@ -1,9 +1,9 @@
-import { systemClock as clock } from "../base/clock.ts";
-import type { Logger } from "../base/log.ts";
-import { nodeDisk as disk } from "../base/node-disk.ts";
+import { systemClock as clock } from "../base/async/clock.ts";
+import { nodeDisk as disk } from "../base/fs/node-disk.ts";
+import type { Logger } from "../base/log/logger.ts";
 import { systemRandom as random } from "../base/random.ts";
-import type { AgentConfig } from "../conf/agent-config.ts";
-import { isFileEntry } from "../conf/collect-config.ts";
+import type { AgentConfig } from "../conf/agent/config.ts";
+import { isFileEntry } from "../conf/collect/entry.ts";
 import type { Taps } from "./control/queries/taps.ts";
 import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
 import { compileAllowList } from "./inputs/file/disk/allow-list.ts";

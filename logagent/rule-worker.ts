@@ -1,7 +1,7 @@
 // The entry point of a worker thread. It runs the jobs of `RuleWorkers`, and keeps no state between them.
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
-import { systemClock as clock } from "../base/clock.ts";
+import { systemClock as clock } from "../base/async/clock.ts";
 import type { JobResult } from "./inputs/file/shared/rule-workers.ts";
 import { TimeBudget } from "./inputs/file/shared/time-budget.ts";
 import { type MessageJob, MessageRules } from "./inputs/shared/message-rules.ts";

@@ -3,7 +3,7 @@
 import { type ClientRequest, type OutgoingHttpHeaders, request } from "node:http";
 import type { Socket } from "node:net";
 import { urlToHttpOptions } from "node:url";
-import { type HostPort, withoutBrackets } from "../host-port.ts";
+import { type HostPort, withoutBrackets } from "./address.ts";
 
 export interface HttpRequestOptions {
   readonly method?: string;

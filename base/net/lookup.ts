@@ -5,8 +5,8 @@
 
 import dns from "node:dns";
 import { isIP } from "node:net";
+import { type Abortable, untilAborted } from "../async/abort.ts";
 import { CodedError, errorCode } from "../errors.ts";
-import { type Abortable, untilAborted } from "../until-aborted.ts";
 
 /** glibc's defaults give up after 30 s with three name servers that are all down. */
 export const LOOKUP_TIMEOUT_MS = 30_000;

@@ -11,7 +11,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
-import type { Abortable } from "../until-aborted.ts";
+import type { Abortable } from "../async/abort.ts";
 
 /** An agent has at most four: for Kafka, the token endpoint, the store and the console. */
 const CONTEXTS_MAX = 4;

@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../clock.ts";
+import { type Clock, sleepUnlessAborted } from "../async/clock.ts";
 import { errorMessage } from "../errors.ts";
-import type { Logger } from "../log.ts";
+import type { Logger } from "../log/logger.ts";
 
 /** The pause between two reports doubles from the first to the second: the status changes most after a start. */
 const PAUSE_MS_MIN = 1_000;

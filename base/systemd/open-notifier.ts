@@ -1,7 +1,7 @@
 import { access } from "node:fs";
-import { systemClock as clock } from "../clock.ts";
+import { systemClock as clock } from "../async/clock.ts";
 import { errorMessage } from "../errors.ts";
-import type { Logger } from "../log.ts";
+import type { Logger } from "../log/logger.ts";
 import type { Notifier } from "./notifier.ts";
 
 const NOBODY: Notifier = {

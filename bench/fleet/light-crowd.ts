@@ -1,11 +1,11 @@
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
-import { type Clock, systemClock } from "../../base/clock.ts";
-import { createLogger, type Logger } from "../../base/log.ts";
-import { nodeDisk as disk } from "../../base/node-disk.ts";
+import { type Clock, systemClock } from "../../base/async/clock.ts";
+import { nodeDisk as disk } from "../../base/fs/node-disk.ts";
+import { createLogger, type Logger } from "../../base/log/logger.ts";
 import { systemRandom as random } from "../../base/random.ts";
-import { agentConfigSchema } from "../../conf/agent-config.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import { agentConfigSchema } from "../../conf/agent/config.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
 import { listRules } from "../../logagent/control/config/entry-checks.ts";
 import { linuxMachine as machine } from "../../logagent/control/identity/linux-machine.ts";
 import type { MemberDeps } from "../../logagent/control/identity/member-deps.ts";

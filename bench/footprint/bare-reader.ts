@@ -8,7 +8,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import { nodeDisk } from "../../base/node-disk.ts";
+import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
 import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
 import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";

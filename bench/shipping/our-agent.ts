@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
 import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
 import type { Shipper } from "./measure.ts";

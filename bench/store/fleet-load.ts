@@ -1,4 +1,4 @@
-import { untilAborted } from "../../base/until-aborted.ts";
+import { untilAborted } from "../../base/async/abort.ts";
 import { median } from "../runner/turns.ts";
 import type { Cluster } from "./cluster.ts";
 import { LeanClient } from "./lean-client.ts";

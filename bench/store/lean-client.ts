@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
-import { FLEET_LEASE_KEY } from "../../store/proto/fleet-lease.ts";
+import { FLEET_LEASE_KEY } from "../../store/proto/extensions.ts";
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
 const END_STREAM = 1;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { ALL, commonFolder, groupListKey, hostKeys, seenKey } from "../../conf/fleet/keys.ts";
-import { untilBeatMs } from "../../store/client/beat.ts";
+import { untilBeatMs } from "../../store/client/align.ts";
 import { keyRange } from "../../store/client/key-range.ts";
 import {
   Compare_CompareTarget,

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { CodedError } from "../../base/errors.ts";
-import { decodeText } from "../decode-text.ts";
-import { shownValue } from "../field-issues.ts";
-import { findJsonError } from "../json-syntax.ts";
+import { decodeText } from "../schema/decode-text.ts";
+import { shownValue } from "../schema/field-issues.ts";
+import { findJsonError } from "../schema/json-syntax.ts";
 
 /** Groups in an agent's file, and as many again in the store. The agent reads all of them in one transaction of at most 128 operations. */
 export const GROUPS_MAX = 32;

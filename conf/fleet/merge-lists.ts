@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { escapeGlob } from "../../base/glob.ts";
-import { fillIn, type Variables } from "../variables-in-text.ts";
-import { isSection, pathOf } from "../written-entry.ts";
+import { escapeGlob } from "../../base/patterns/glob.ts";
+import { isSection, pathOf } from "../collect/raw-entry.ts";
+import { fillIn, type Variables } from "../collect/variables.ts";
 
 /** A list as JSON has it. Nobody has checked its entries yet. */
 export interface WrittenList {

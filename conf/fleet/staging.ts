@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { jsonOf } from "../../base/json-of.ts";
+import { jsonOf } from "../../base/text/json.ts";
 
 /** The value of the switch. Readers ignore other fields. */
 const switchSchema = z.object({

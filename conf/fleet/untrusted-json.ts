@@ -1,9 +1,9 @@
 /** Reads JSON that an agent's login can write. The limits hold for every field, so a new field needs none of its own. */
 
 import type { z } from "zod";
-import { jsonOf } from "../../base/json-of.ts";
-import { fieldName } from "../field-issues.ts";
-import { NESTING_MAX, TOO_DEEP } from "../nesting.ts";
+import { jsonOf } from "../../base/text/json.ts";
+import { fieldName } from "../schema/field-issues.ts";
+import { NESTING_MAX, TOO_DEEP } from "../schema/nesting.ts";
 
 export const UNTRUSTED_BYTES_MAX = 64 * 1024;
 /** Items of a list, or fields of an object. */

@@ -1,4 +1,4 @@
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { systemRandom } from "../../base/random.ts";
 import { builtPage } from "./http/built-page.ts";
 import { type RunningConsole, type ServerOptions, startServer } from "./http/server.ts";

@@ -1,6 +1,6 @@
 import type { Option } from "commander";
-import { isOneSlipAway } from "../../conf/nearest.ts";
-import { variableText, withoutLineEnd } from "../../conf/variable-text.ts";
+import { variableText, withoutLineEnd } from "../../conf/schema/env-values.ts";
+import { isOneSlipAway } from "../../conf/schema/suggestions.ts";
 import { UsageError } from "../errors.ts";
 import { parseBoolean } from "../format/go-text.ts";
 import type { Io } from "./io.ts";

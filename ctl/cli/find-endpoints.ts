@@ -1,4 +1,4 @@
-import { untilAborted } from "../../base/until-aborted.ts";
+import { untilAborted } from "../../base/async/abort.ts";
 import { endpointList, type GlobalOptions } from "./global-options.ts";
 import type { Io } from "./io.ts";
 
@@ -12,7 +12,7 @@ export async function findEndpoints(
 }
 
 async function discover(options: GlobalOptions, io: Pick<Io, "err" | "signal">): Promise<string[]> {
-  const { clientEndpointsBySrv, systemResolveSrv: resolve } = await import("../../base/srv-records.ts");
+  const { clientEndpointsBySrv, systemResolveSrv: resolve } = await import("../../base/net/srv-records.ts");
   const query = { domain: options.discoverySrv, serviceName: options.discoverySrvName, resolve };
   const found = await untilAborted(clientEndpointsBySrv(query), io);
   const ignored = options.insecureDiscovery ? [] : found.filter((url) => url.startsWith("http://"));

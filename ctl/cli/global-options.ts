@@ -215,7 +215,7 @@ export async function tlsOptions(
   }
   const read = async () => {
     // Most stores have no TLS, and its part of Node takes a while to load.
-    const { readTlsFiles, withGrpcAuthorities } = await import("../../base/tls-files.ts");
+    const { readTlsFiles, withGrpcAuthorities } = await import("../../base/net/tls-files.ts");
     const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
     const files = await readTlsFiles(
       withGrpcAuthorities(paths),

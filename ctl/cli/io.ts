@@ -1,8 +1,8 @@
+import { untilAborted } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { printableLines } from "../../base/printable.ts";
-import { redactLoginFlags, redactUrls } from "../../base/redact.ts";
 import { onStopRequest } from "../../base/stop-requests.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
+import { printableLines } from "../../base/text/printable.ts";
+import { redactLoginFlags, redactUrls } from "../../base/text/redact.ts";
 import { CommandFailed, Interrupted } from "../errors.ts";
 
 /** Where a command reads from and writes to, so that it can run inside another program. */

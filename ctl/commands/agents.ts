@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { hostKeys } from "../../conf/fleet/keys.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { ConnectionState } from "../../store/client/types.ts";

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { printable } from "../../base/printable.ts";
+import { printable } from "../../base/text/printable.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { fleetHosts } from "../fleet/hosts.ts";

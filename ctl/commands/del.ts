@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import type { DeleteOptions } from "../../store/client/operations.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";

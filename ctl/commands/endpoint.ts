@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { addOpposites, countOption } from "../cli/flags.ts";

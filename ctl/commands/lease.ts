@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { parseLeaseId } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { parsePeerUrls } from "../../conf/peer-urls.ts";
+import { parsePeerUrls } from "../../conf/store/peer-urls.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { MemberListResult } from "../../store/client/results.ts";
 import type { Session } from "../cli/session.ts";

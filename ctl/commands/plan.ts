@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseGoDuration } from "../../conf/go-duration.ts";
+import { parseGoDuration } from "../../conf/schema/go-parse.ts";
 import type { Session } from "../cli/session.ts";
 import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
 import { answerLines } from "../fleet/plan/matches-text.ts";

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import type { RangeResult } from "../../store/client/results.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, printedError } from "../errors.ts";

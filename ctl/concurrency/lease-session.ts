@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted, TIMER_MS_MAX } from "../../base/clock.ts";
+import { type Clock, sleepUnlessAborted, TIMER_MS_MAX } from "../../base/async/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import type { CallOptions } from "../../store/client/operations.ts";

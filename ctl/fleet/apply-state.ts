@@ -1,5 +1,5 @@
 /** Has a host taken what the keys say now? */
-import type { AgentStatus } from "../../conf/agent-status.ts";
+import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
 import { fleetHost, listsMeantFor, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";

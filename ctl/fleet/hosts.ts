@@ -1,12 +1,12 @@
 /** The hosts of a fleet, and whether each runs what the keys say. */
 
 import { z } from "zod";
-import { type AgentStatus, agentStatusSchema } from "../../conf/agent-status.ts";
+import type { Variables } from "../../conf/collect/variables.ts";
+import { type AgentStatus, agentStatusSchema } from "../../conf/diagnostics/agent-status.ts";
+import { type Problem, problem } from "../../conf/diagnostics/problems.ts";
 import { type HostLists, hostLists, type Snapshot } from "../../conf/fleet/host-lists.ts";
 import { hostKeys, settingOfKey } from "../../conf/fleet/keys.ts";
 import { readUntrusted } from "../../conf/fleet/untrusted-json.ts";
-import { type Problem, problem } from "../../conf/problems.ts";
-import type { Variables } from "../../conf/variables-in-text.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
 import { STATUS_KEY } from "./key-names.ts";

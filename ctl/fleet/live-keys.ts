@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import { Wakeable } from "../../base/wakeable.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { Wakeable } from "../../base/async/wakeable.ts";
 import { figuresKey, groupsFolder } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { KeyValue, WatchEvent } from "../../store/client/types.ts";

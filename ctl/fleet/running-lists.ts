@@ -1,11 +1,11 @@
 /** Which lists does an agent really run? Its status names their revisions, and the store may still have those. */
 
-import type { AgentStatus, StatusSource } from "../../conf/agent-status.ts";
+import { readEntries } from "../../conf/collect/parse-config.ts";
+import type { AgentStatus, StatusSource } from "../../conf/diagnostics/agent-status.ts";
 import { digestOfLists, type HostLists, type ListSource } from "../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys, stagedKey } from "../../conf/fleet/keys.ts";
 import { type MergedList, mergeLists } from "../../conf/fleet/merge-lists.ts";
 import { readStaged } from "../../conf/fleet/staging.ts";
-import { readEntries } from "../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError, isDenied } from "../../store/client/client-error.ts";
 import type { KnownKeys } from "./fleet-keys.ts";

@@ -1,5 +1,9 @@
-import { compileGlob, GlobError } from "../../base/glob.ts";
-import { type AgentStatus, STATUS_ACCEPTS_BYTES_MAX, type StatusAccepts } from "../../conf/agent-status.ts";
+import { compileGlob, GlobError } from "../../base/patterns/glob.ts";
+import {
+  type AgentStatus,
+  STATUS_ACCEPTS_BYTES_MAX,
+  type StatusAccepts,
+} from "../../conf/diagnostics/agent-status.ts";
 import { GROUPS_MAX, isGroupName } from "../../conf/fleet/group-names.ts";
 
 /** The host's own list, the groups of its file and of its key, and `all`. Each may cost a read of the store. */

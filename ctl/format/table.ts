@@ -1,4 +1,4 @@
-import { printable } from "../../base/printable.ts";
+import { printable } from "../../base/text/printable.ts";
 import type { Format, FormatOptions } from "./format.ts";
 import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.ts";
 

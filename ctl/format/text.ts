@@ -1,5 +1,5 @@
-import { counted } from "../../base/counted.ts";
 import { someOf } from "../../base/some-of.ts";
+import { counted } from "../../base/text/format.ts";
 
 /** `3 hosts (a, b, c)` */
 export function namedHosts(ips: readonly string[]): string {

@@ -1,6 +1,6 @@
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { readTlsFiles, type TlsFileProblem, withGrpcAuthorities } from "../../base/tls-files.ts";
-import type { AgentConfig } from "../../conf/agent-config.ts";
+import { readTlsFiles, type TlsFileProblem, withGrpcAuthorities } from "../../base/net/tls-files.ts";
+import type { AgentConfig } from "../../conf/agent/config.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
 

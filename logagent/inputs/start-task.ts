@@ -1,4 +1,4 @@
-import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect-config.ts";
+import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/delivery-field.ts";
 import type { Taps } from "../control/queries/taps.ts";
 import type { ExactlyOnceOnDemand } from "../exactly-once-on-demand.ts";

@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
+import { untilAborted } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
-import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../conf/agent-config.ts";
+import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../conf/agent/config.ts";
 import type { Destination } from "./destination.ts";
 import { FairBytes } from "./fair-bytes.ts";
 import type { QueueDeps } from "./options.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk, DiskFile } from "../../base/disk.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import { cutTornLine } from "../../base/torn-line.ts";
 import { DeliveryError } from "./destination.ts";
 import type { ShippedFile } from "./port.ts";

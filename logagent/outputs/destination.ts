@@ -1,5 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
-import type { SinkProblemCode } from "../../conf/problems.ts";
+import type { SinkProblemCode } from "../../conf/diagnostics/problems.ts";
 import type { ProducerIdentity, ProducerStamp } from "../pipeline/encode/producer-stamp.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";

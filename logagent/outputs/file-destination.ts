@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import type { SharedDisk, SharedFile } from "../../base/disk.ts";
+import { SharedPromise } from "../../base/async/shared-promise.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import type { SharedDisk, SharedFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import { SharedPromise } from "../../base/shared-promise.ts";
 import { cutTornLine } from "../../base/torn-line.ts";
 import {
   type Batch,

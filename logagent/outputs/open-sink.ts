@@ -1,4 +1,4 @@
-import { nodeDisk } from "../../base/node-disk.ts";
+import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { BatchedSink } from "./batched-sink.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import type { Destination } from "./destination.ts";

@@ -1,9 +1,9 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { CodedError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
-import type { AgentConfig } from "../../conf/agent-config.ts";
-import type { Variables } from "../../conf/variables-in-text.ts";
+import type { AgentConfig } from "../../conf/agent/config.ts";
+import type { Variables } from "../../conf/collect/variables.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 
 type SinkConfig = AgentConfig["sink"];

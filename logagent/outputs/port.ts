@@ -1,5 +1,5 @@
-import type { Entry } from "../../conf/collect-config.ts";
-import type { Problem, SinkProblemCode } from "../../conf/problems.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
+import type { Problem, SinkProblemCode } from "../../conf/diagnostics/problems.ts";
 import type { LineSpans } from "../pipeline/framing/types.ts";
 
 /**

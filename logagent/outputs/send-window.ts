@@ -1,4 +1,4 @@
-import { type BackoffLimits, backoffMs } from "../../base/backoff.ts";
+import { type BackoffLimits, backoffMs } from "../../base/async/backoff.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Random } from "../../base/random.ts";
 import type { DeliveryError, ProducerIdentity, ProducerStamp } from "./destination.ts";

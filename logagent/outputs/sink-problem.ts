@@ -1,7 +1,7 @@
 /** Maps the errors of a sink to problem codes. */
 
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { type Problem, problem, type SinkProblemCode } from "../../conf/problems.ts";
+import { type Problem, problem, type SinkProblemCode } from "../../conf/diagnostics/problems.ts";
 import { DeliveryError } from "./destination.ts";
 
 /** Kafka error names, errnos and the sinks' own error codes, by the problem that they cause. */

@@ -1,5 +1,5 @@
-import { backoffMs } from "../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../base/clock.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { TopicInfo } from "./destination.ts";

@@ -1,5 +1,5 @@
+import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Abortable } from "../../base/until-aborted.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
 import type { Position, PositionWrite } from "./transactional-port.ts";
 

@@ -1,4 +1,4 @@
-import type { Problem, SinkProblemCode } from "../../conf/problems.ts";
+import type { Problem, SinkProblemCode } from "../../conf/diagnostics/problems.ts";
 import type { Delivery, ShippedFile, Sink } from "./port.ts";
 
 /**

@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { DeliveryError } from "./destination.ts";
 
 /** While topics are held up, a line says so this often, with counts. */

@@ -1,4 +1,4 @@
-import type { Entry } from "../../conf/collect-config.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
 
 /** What turns the running entries into the desired ones. Within a replacement the old task stops before the new starts. */
 export interface TaskDiff {

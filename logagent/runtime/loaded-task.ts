@@ -1,8 +1,8 @@
-import { type BackoffLimits, doubledMs } from "../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../base/clock.ts";
+import { type BackoffLimits, doubledMs } from "../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import type { Entry } from "../../conf/collect-config.ts";
-import { problem } from "../../conf/problems.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
+import { problem } from "../../conf/diagnostics/problems.ts";
 import { newTotals } from "../inputs/file/context/totals.ts";
 import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
 

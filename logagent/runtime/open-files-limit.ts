@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { DESCRIPTORS_SPARED, OPEN_FILES_DEFAULT_MAX } from "../../conf/agent-config.ts";
+import { DESCRIPTORS_SPARED, OPEN_FILES_DEFAULT_MAX } from "../../conf/agent/config.ts";
 
 /** What a process may open that cannot say so. */
 const DESCRIPTORS_UNKNOWN = 1_024;

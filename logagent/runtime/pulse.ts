@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import { Slice } from "../../base/slice.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { Slice } from "../../base/async/slice.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import { FolderHints } from "../inputs/file/disk/folder-hints.ts";
 
 /** Members are beaten on a grid no finer than this, so that a thousand of them cost few wake-ups, and a hint is soon heard. */

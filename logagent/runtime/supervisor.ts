@@ -1,7 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Entry } from "../../conf/collect-config.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "./types.ts";

@@ -1,7 +1,7 @@
-import type { AgentConfig } from "../../conf/agent-config.ts";
-import type { Entry } from "../../conf/collect-config.ts";
-import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-question.ts";
-import type { Problem } from "../../conf/problems.ts";
+import type { AgentConfig } from "../../conf/agent/config.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
+import type { Problem } from "../../conf/diagnostics/problems.ts";
+import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
 import type { TailDeps } from "../inputs/file/context/tail-deps.ts";
 
 export type { TailDeps };

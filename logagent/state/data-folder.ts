@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
-import { systemClock as clock, sleepUnlessAborted, untilGridMs } from "../../base/clock.ts";
+import { systemClock as clock, sleepUnlessAborted, untilGridMs } from "../../base/async/clock.ts";
 import { CodedError, errorMessage, ignoreDiskFull } from "../../base/errors.ts";
-import type { FolderLock } from "../../base/folder-lock.ts";
-import { lockFolder } from "../../base/folder-lock.ts";
-import { problem } from "../../conf/problems.ts";
+import type { FolderLock } from "../../base/fs/folder-lock.ts";
+import { lockFolder } from "../../base/fs/folder-lock.ts";
+import { problem } from "../../conf/diagnostics/problems.ts";
 import type { Condition } from "../control/status/agent-view.ts";
 import { keyOf } from "./checkpoints/record.ts";
 

@@ -1,5 +1,5 @@
+import type { RunSteps } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
-import type { RunSteps } from "../../base/steps.ts";
 import { AuthStore } from "../auth/auth-store.ts";
 import type { AuthView } from "../auth/types.ts";
 import { isFormerFormat, writeFormatVersion } from "../backend/format.ts";

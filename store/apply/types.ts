@@ -1,4 +1,4 @@
-import type { RunSteps } from "../../base/steps.ts";
+import type { RunSteps } from "../../base/async/steps.ts";
 import type { AuthView } from "../auth/types.ts";
 import type { Backend } from "../backend/port.ts";
 import type { Lessor } from "../lease/types.ts";

@@ -1,5 +1,5 @@
-import { ByteSemaphore } from "../../base/byte-semaphore.ts";
-import type { Clock } from "../../base/clock.ts";
+import { ByteSemaphore } from "../../base/async/byte-semaphore.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { JwtKeys } from "./jwt-keys.ts";
 import type { AuthView, Caller, Tokens } from "./types.ts";

@@ -1,5 +1,5 @@
-import { ByteSemaphore } from "../../base/byte-semaphore.ts";
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import { ByteSemaphore } from "../../base/async/byte-semaphore.ts";
+import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 
 /** The first wrong password takes so long, whether its user exists or not. Each further one takes twice as long. */

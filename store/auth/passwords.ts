@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { createRequire } from "node:module";
-import { ByteSemaphore } from "../../base/byte-semaphore.ts";
+import { ByteSemaphore } from "../../base/async/byte-semaphore.ts";
 import { StoreError } from "../proto/errors.ts";
 
 type Bcrypt = typeof import("@node-rs/bcrypt");

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { Random } from "../../base/random.ts";
 import type { AuthView, Caller, Loss, Tokens } from "./types.ts";
 

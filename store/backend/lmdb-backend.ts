@@ -2,8 +2,8 @@ import { open as openFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import { nodeDisk } from "../../base/node-disk.ts";
 import { checkFormatVersion } from "./format.ts";
 import type { CheckedFile } from "./lmdb-check.ts";
 import { copyLent } from "./lmdb-encoding.ts";
@@ -53,7 +53,7 @@ export class LmdbBackend implements Backend {
   }
 
   /**
-   * Opens the file, or makes it; its folder must exist and belong to this process alone (base/folder-lock.ts). Throws
+   * Opens the file, or makes it; its folder must exist and belong to this process alone (base/fs/folder-lock.ts). Throws
    * CodedError: EFORMAT for a file that is not ours or of a newer version, EDAMAGED, ENOENT, EACCES, EOPEN.
    */
   static async open(path: string, freeBytes: FreeBytes = diskFreeBytes): Promise<LmdbBackend> {

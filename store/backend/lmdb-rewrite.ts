@@ -1,6 +1,6 @@
 import { chmod, rename, rm, stat } from "node:fs/promises";
+import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Abortable } from "../../base/until-aborted.ts";
 import { damagedBackend } from "./damaged-backend.ts";
 import { latin1FromBytes } from "./latin1.ts";
 import { findMismatch } from "./lmdb-check.ts";

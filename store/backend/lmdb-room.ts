@@ -3,7 +3,7 @@
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { CodedError, errorCode } from "../../base/errors.ts";
-import { nodeDisk } from "../../base/node-disk.ts";
+import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { diskFreeBytes } from "./reserved-file.ts";
 
 const KIB = 1024;

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
-import { readWholeFile } from "../../base/atomic-file.ts";
-import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode } from "../../base/errors.ts";
+import { readWholeFile } from "../../base/fs/atomic-file.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import { checkFormatVersion } from "./format.ts";
 import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";

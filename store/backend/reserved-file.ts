@@ -1,8 +1,8 @@
 import { statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { DiskFile } from "../../base/disk.ts";
 import { CodedError } from "../../base/errors.ts";
-import { nodeDisk } from "../../base/node-disk.ts";
+import type { DiskFile } from "../../base/fs/disk.ts";
+import { nodeDisk } from "../../base/fs/node-disk.ts";
 
 const MIB = 1024 * 1024;
 /** The file grows by so much at a time. */

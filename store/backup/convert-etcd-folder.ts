@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.ts";
-import { tryFlock } from "../../base/flock.ts";
+import { tryFlock } from "../../base/fs/flock.ts";
 import { findMember } from "../membership/types.ts";
 import { idText } from "../raft/id-text.ts";
 import { openBolt } from "./bolt-reader.ts";

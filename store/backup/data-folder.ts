@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk } from "../../base/disk.ts";
 import { errorCode } from "../../base/errors.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 
 /** In a data folder: a member's files, and the same while they are being made. */
 export const MEMBER_FOLDER = "member";

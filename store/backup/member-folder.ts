@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk } from "../../base/disk.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Disk } from "../../base/fs/disk.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { AppliedIndex } from "../apply/applied-index.ts";
 import { LmdbBackend } from "../backend/lmdb-backend.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 import { readWalStart } from "../wal/open-log.ts";
 import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
 import type { FolderPorts } from "./member-folder.ts";

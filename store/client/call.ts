@@ -1,13 +1,13 @@
 import type { Metadata } from "@grpc/grpc-js";
-import { backoffMs } from "../../base/backoff.ts";
-import type { Clock } from "../../base/clock.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { Random } from "../../base/random.ts";
-import type { ClientLimits } from "../../conf/client-config.ts";
 import { type AuthToken, callMetadata, type Token } from "./auth-token.ts";
 import { ClientError } from "./client-error.ts";
 import type { Connection } from "./connection.ts";
 import type { Connections } from "./connections.ts";
 import { type Failure, failureOf } from "./failure.ts";
+import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
 
 /** A timer may fire this much before its time. */

@@ -1,9 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
-import { systemClock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
-import { type ClientLimits, clientLimits } from "../../conf/client-config.ts";
-import { FLEET_LEASE_KEY } from "../proto/fleet-lease.ts";
+import { FLEET_LEASE_KEY } from "../proto/extensions.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../proto/gen/rpc.ts";
 import { AuthCalls } from "./auth-calls.ts";
 import { AuthToken, type Credentials } from "./auth-token.ts";
@@ -26,6 +25,7 @@ import { deleteRequest, isReadOnly, putRequest, rangeRequest, txnRequest } from 
 import { type EndpointDefaults, parseEndpoint } from "./endpoint.ts";
 import { toBuffer } from "./key-range.ts";
 import { type KeepAliveOptions, keepAliveOnce } from "./lease-keep-alive.ts";
+import { type ClientLimits, clientLimits } from "./limits.ts";
 import { METHODS, type Method } from "./method.ts";
 import type {
   Bytes,

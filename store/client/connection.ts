@@ -9,17 +9,17 @@ import {
   credentials,
   type Metadata,
 } from "@grpc/grpc-js";
+import { untilAborted } from "../../base/async/abort.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { splitHostPort } from "../../base/host-port.ts";
 import { invariant } from "../../base/invariant.ts";
+import { splitHostPort } from "../../base/net/address.ts";
 import { inDialOrder, lookupHost } from "../../base/net/lookup.ts";
 import { clientContext, serverNameOf } from "../../base/net/tls-client.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
-import type { ClientLimits } from "../../conf/client-config.ts";
 import { withDialSockets } from "./dial-sockets.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
-import { resolvedTarget } from "./grpc-resolver.ts";
+import { resolvedTarget } from "./grpc-hooks.ts";
+import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
 
 /** What a TLS connection is made with; PEM. */

@@ -1,5 +1,4 @@
 import type { Random } from "../../base/random.ts";
-import type { ClientLimits } from "../../conf/client-config.ts";
 import { ClientError } from "./client-error.ts";
 import {
   Connection,
@@ -10,6 +9,7 @@ import {
 } from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
+import type { ClientLimits } from "./limits.ts";
 import type { ConnectionState } from "./types.ts";
 
 export interface ConnectionsOptions {

@@ -1,5 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
-import { redactValue } from "../../base/redact.ts";
+import { redactValue } from "../../base/text/redact.ts";
 
 /** Where a member of the store listens for clients. */
 export interface Endpoint {

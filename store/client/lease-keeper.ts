@@ -1,8 +1,8 @@
-import { backoffMs } from "../../base/backoff.ts";
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
-import { BEAT_MS, untilBeatMs } from "./beat.ts";
+import { BEAT_MS, untilBeatMs } from "./align.ts";
 import type { StoreClient } from "./client.ts";
 import { ClientError } from "./client-error.ts";
 

@@ -1,5 +1,5 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
-import { backoffMs } from "../../base/backoff.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
 import { invariant } from "../../base/invariant.ts";
 import { COMPLETE_WATCH_KEY } from "../proto/complete-watch.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";

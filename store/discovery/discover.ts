@@ -1,8 +1,8 @@
-import { systemResolveSrv } from "../../base/srv-records.ts";
-import type { TlsSettings } from "../../base/tls-settings.ts";
-import type { Discovery, SrvDiscovery, V2Discovery, V3Discovery } from "../../conf/discovery-settings.ts";
-import { parseInitialCluster } from "../../conf/initial-cluster.ts";
-import { UsageError } from "../../conf/store-command-line.ts";
+import { systemResolveSrv } from "../../base/net/srv-records.ts";
+import type { TlsSettings } from "../../base/net/tls-settings.ts";
+import { UsageError } from "../../conf/store/command-line.ts";
+import type { Discovery, SrvDiscovery, V2Discovery, V3Discovery } from "../../conf/store/discovery.ts";
+import { parseInitialCluster } from "../../conf/store/initial-cluster.ts";
 import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
 import type { FirstMembers } from "../membership/first-members.ts";
 import { memberId } from "../membership/member-id.ts";

@@ -1,4 +1,4 @@
-import { backoffMs } from "../../base/backoff.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { WaitPorts } from "./types.ts";
 

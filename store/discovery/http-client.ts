@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
+import type { Abortable } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { hostPortText } from "../../base/host-port.ts";
+import { hostPortText } from "../../base/net/address.ts";
 import { dial } from "../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../base/net/http-request.ts";
 import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
-import type { Abortable } from "../../base/until-aborted.ts";
-import type { V2Discovery } from "../../conf/discovery-settings.ts";
+import type { V2Discovery } from "../../conf/store/discovery.ts";
 import { refusal, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 

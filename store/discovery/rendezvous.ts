@@ -1,4 +1,4 @@
-import { sleepUnlessAborted } from "../../base/clock.ts";
+import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { refusal, untilReached } from "./errors.ts";
 import { nextStep, type Registration } from "./roster.ts";
 import type { Registry, WaitPorts } from "./types.ts";

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../base/errors.ts";
-import { readTlsFiles, type TlsFiles } from "../../base/tls-files.ts";
-import type { DiscoveryService } from "../../conf/discovery-settings.ts";
+import { readTlsFiles, type TlsFiles } from "../../base/net/tls-files.ts";
+import type { DiscoveryService } from "../../conf/store/discovery.ts";
 import { refusal } from "./errors.ts";
 
 const FLAGS = { ca: "--discovery-cacert", cert: "--discovery-cert", key: "--discovery-key" };

@@ -1,7 +1,7 @@
+import { untilAborted } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { hostPortText } from "../../base/host-port.ts";
-import { type SrvQuery, srvName } from "../../base/srv-records.ts";
-import { untilAborted } from "../../base/until-aborted.ts";
+import { hostPortText } from "../../base/net/address.ts";
+import { type SrvQuery, srvName } from "../../base/net/srv-records.ts";
 import type { BootstrapPorts, NewClusterConfig } from "../membership/bootstrap-plan.ts";
 import { sameUrls } from "../membership/same-urls.ts";
 import { refusal, unreachable } from "./errors.ts";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Abortable } from "../../base/async/abort.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
-import type { Abortable } from "../../base/until-aborted.ts";
 import type { BootstrapPorts } from "../membership/bootstrap-plan.ts";
 import type { Registration, Roster } from "./roster.ts";
 

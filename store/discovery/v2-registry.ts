@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { z } from "zod";
-import type { V2Discovery } from "../../conf/discovery-settings.ts";
+import type { V2Discovery } from "../../conf/store/discovery.ts";
 import { refusal, unreachable } from "./errors.ts";
 import { type HttpAsking, HttpClient } from "./http-client.ts";
 import type { Registry } from "./types.ts";

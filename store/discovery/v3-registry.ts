@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import type { V3Discovery } from "../../conf/discovery-settings.ts";
+import type { V3Discovery } from "../../conf/store/discovery.ts";
 import { StoreClient } from "../client/client.ts";
 import { ClientError } from "../client/client-error.ts";
 import { refusal, unreachable } from "./errors.ts";

@@ -1,4 +1,4 @@
-import { FLEET_TTL_SECONDS_MAX } from "../proto/fleet-lease.ts";
+import { FLEET_TTL_SECONDS_MAX } from "../proto/extensions.ts";
 
 /** The TTL grows by a second for so many leases in the store. */
 const LEASES_PER_TTL_SECOND = 30;

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../base/errors.ts";
-import { withoutBrackets } from "../../base/host-port.ts";
+import { withoutBrackets } from "../../base/net/address.ts";
 
 /** Gives the IP address of a host name; rejects, after trying for as long as makes sense, when there is none. */
 export type Lookup = (host: string, options: { readonly signal: AbortSignal }) => Promise<string>;

@@ -1,5 +1,5 @@
+import { runAtOnce } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
-import { runAtOnce } from "../../base/steps.ts";
 import { latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { StoreError } from "../proto/errors.ts";

@@ -1,7 +1,7 @@
-import { backoffMs } from "../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../base/clock.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log-limits.ts";
+import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message } from "../raft/message.ts";
 import { type DialBack, isPeersOwnWord } from "./dial-back.ts";

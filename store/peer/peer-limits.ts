@@ -1,4 +1,4 @@
-import type { BackoffLimits } from "../../base/backoff.ts";
+import type { BackoffLimits } from "../../base/async/backoff.ts";
 
 /** The bounds of what members give each other and wait for. */
 export interface PeerLimits {

@@ -1,6 +1,6 @@
 import type { Server, Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log-limits.ts";
+import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { TlsAcceptor } from "../tls/types.ts";
 import { FrameChannel } from "./frame-channel.ts";

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log-limits.ts";
+import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";
 import { DialBack } from "./dial-back.ts";

@@ -1,6 +1,6 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { type Later, systemLater } from "../../base/later.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message, SnapshotMessage } from "../raft/message.ts";

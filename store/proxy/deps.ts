@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 
 /** Time, chance and the log, as every part of a proxy gets them. */

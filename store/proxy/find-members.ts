@@ -1,10 +1,10 @@
 import dns from "node:dns";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { hostPortText, isLoopback, splitHostPort } from "../../base/host-port.ts";
-import type { Logger } from "../../base/log.ts";
-import { interfaces } from "../../base/network-interfaces.ts";
-import { clientEndpointsBySrv } from "../../base/srv-records.ts";
-import type { MemberSearch, ProxyAddress } from "../../conf/proxy-settings.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import { hostPortText, isLoopback, splitHostPort } from "../../base/net/address.ts";
+import { interfaces } from "../../base/net/network-interfaces.ts";
+import { clientEndpointsBySrv } from "../../base/net/srv-records.ts";
+import type { MemberSearch, ProxyAddress } from "../../conf/store/proxy-settings.ts";
 import { type Endpoint, parseEndpoint } from "../client/endpoint.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 

@@ -1,9 +1,9 @@
-import { systemClock } from "../../base/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { CodedError } from "../../base/errors.ts";
-import { createLogger, type Logger } from "../../base/log.ts";
+import { createLogger, type Logger } from "../../base/log/logger.ts";
 import { systemRandom } from "../../base/random.ts";
 import { openNotifier } from "../../base/systemd/open-notifier.ts";
-import { loadProxyConfig, type ProxyKind } from "../../conf/proxy-command-line.ts";
+import { loadProxyConfig, type ProxyKind } from "../../conf/store/proxy-command-line.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { GrpcProxy } from "./grpc/grpc-proxy.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { Applied, Configure, StateMachine } from "../apply/types.ts";
 import type { Entry } from "../raft/types.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { StoreError } from "../proto/errors.ts";
 import { PendingCall } from "./pending-call.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";
 import { NONE, type RaftCore, type SoftState } from "../raft/types.ts";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Disk } from "../../base/disk.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 import { type Later, systemLater } from "../../base/later.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerHandler, PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";

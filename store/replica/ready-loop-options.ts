@@ -1,6 +1,6 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { Later } from "../../base/later.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { StateMachine } from "../apply/types.ts";
 import type { PeerTransport } from "../peer/transport.ts";
 import type { RaftCore } from "../raft/types.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 
 const LOW_16 = 0xffffn;
 const LOW_40 = (1n << 40n) - 1n;

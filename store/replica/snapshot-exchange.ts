@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { PeerTransport, SnapshotContent } from "../peer/transport.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import type { LoopDelay } from "./loop-delay.ts";
 
 /** The election clock: a tick each period, and how late the event loop was for it. */

@@ -1,11 +1,11 @@
 import { join } from "node:path";
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
-import type { Disk } from "../../base/disk.ts";
+import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
+import { runInSlices } from "../../base/async/steps.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 import { systemLater } from "../../base/later.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
-import { runInSlices } from "../../base/steps.ts";
-import type { StoreSettings } from "../../conf/store-settings.ts";
+import type { StoreSettings } from "../../conf/store/settings.ts";
 import { StoreError } from "../proto/errors.ts";
 import { type AuthSetup, readAuthSetup } from "./auth/auth-setup.ts";
 import { answerKnowsUsers } from "./auth/legacy-members.ts";

@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 
 /** So many new watch streams within a period are a crowd. */
 const CROWD_MIN = 50;

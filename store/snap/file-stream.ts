@@ -1,5 +1,5 @@
-import type { Disk, DiskFile } from "../../base/disk.ts";
 import { CodedError } from "../../base/errors.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 
 /** Bytes of one read, and so of one chunk of a file that is sent. */
 const READ_BYTES = 256 * 1024;

@@ -1,8 +1,8 @@
 import { dirname, join } from "node:path";
-import { ByteSemaphore } from "../../base/byte-semaphore.ts";
-import type { Disk } from "../../base/disk.ts";
+import { ByteSemaphore } from "../../base/async/byte-semaphore.ts";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Disk } from "../../base/fs/disk.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import { removeLogId } from "../backend/log-id.ts";
 import type { Backend } from "../backend/port.ts";
 import { idText } from "../raft/id-text.ts";

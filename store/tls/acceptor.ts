@@ -1,9 +1,9 @@
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import { LogLimits } from "../../base/log-limits.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import { LogLimits } from "../../base/log/rate-limiter.ts";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
 import { tlsFailureText } from "./handshake-errors.ts";
 import { addressRefusalOf, otherSideOf, refusalOf } from "./remote-certificate.ts";

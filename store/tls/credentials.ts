@@ -1,12 +1,12 @@
 import { statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { SecureContext, SecureContextOptions } from "node:tls";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import { clientContext } from "../../base/net/tls-client.ts";
-import { readNamedTlsFiles, readTlsFiles } from "../../base/tls-files.ts";
-import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/tls-settings.ts";
+import { readNamedTlsFiles, readTlsFiles } from "../../base/net/tls-files.ts";
+import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
 
 /** Files that could not be read for one of these reasons are read again, although they have not changed. */
 const PASSING_FAULTS = ["EMFILE", "ENFILE", "ENOMEM", "EIO", "ESTALE"];

@@ -1,6 +1,6 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
-import type { TlsSettings } from "../../base/tls-settings.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import type { TlsSettings } from "../../base/net/tls-settings.ts";
 import { NodeTlsAcceptor } from "./acceptor.ts";
 import { CredentialFiles } from "./credentials.ts";
 import { tlsDialer } from "./dialer.ts";

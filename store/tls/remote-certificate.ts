@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { lookup, lookupService } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import type { TlsSettings } from "../../base/tls-settings.ts";
+import type { TlsSettings } from "../../base/net/tls-settings.ts";
 
 /** As Go does it: the common name is no host, and a wildcard is a whole label. */
 const HOST_RULES = { subject: "never", partialWildcards: false } as const;

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import type { KeyPairPaths, TlsSettings } from "../../base/tls-settings.ts";
+import type { KeyPairPaths, TlsSettings } from "../../base/net/tls-settings.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
 /** The clock of a client may be behind. */

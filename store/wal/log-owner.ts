@@ -1,8 +1,8 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { writeFileAtomically } from "../../base/atomic-file.ts";
-import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode } from "../../base/errors.ts";
+import { writeFileAtomically } from "../../base/fs/atomic-file.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 
 /**
  * Makes sure that the log in `folder`, outside the data folder, is used only through the link `path`. A copy of the data folder has

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import type { Disk, DiskFile } from "../../base/disk.ts";
 import { errorCode } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import { NEXT_SEGMENT } from "./segment-name.ts";
 
 const CHUNK_BYTES = 1024 * 1024;

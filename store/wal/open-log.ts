@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path";
-import type { Disk, DiskFile } from "../../base/disk.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Entry, EntryId, KeptEntries } from "../raft/types.ts";
 import { corrupt, SECTOR_BYTES, WalError } from "./format.ts";

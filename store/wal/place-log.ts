@@ -1,7 +1,7 @@
 import { copyFile, lstat, readlink, realpath, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import type { Disk } from "../../base/disk.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
 import { claimLog, ownerFileOf } from "./log-owner.ts";
 

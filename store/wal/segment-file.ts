@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from "../../base/disk.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
 import { encodeSegmentHeader, type SegmentHeader } from "./segment-header.ts";
 

@@ -1,4 +1,4 @@
-import type { DiskFile } from "../../base/disk.ts";
+import type { DiskFile } from "../../base/fs/disk.ts";
 import { countZeroSectors, hex32, isZero, SECTOR_BYTES } from "./format.ts";
 import {
   decodeFrameHeader,

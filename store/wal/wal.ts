@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import type { Disk, DiskFile } from "../../base/disk.ts";
 import { errorMessage } from "../../base/errors.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { Entry, EntryId, HardState, KeptEntries } from "../raft/types.ts";
 import { SECTOR_BYTES, WalError } from "./format.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
-import { agentStatusSchema } from "../../conf/agent-status.ts";
+import { agentStatusSchema } from "../../conf/diagnostics/agent-status.ts";
 import { root } from "../../scripts/build/dependency-cache.js";
 import { GuideMachine, printedVariables } from "../compat/etcd/guide-machines.ts";
 import { consumeAll } from "../support/consume.ts";

@@ -1,6 +1,6 @@
 import { basename, dirname } from "node:path";
-import type { Disk, DiskFile } from "../../base/disk.ts";
 import { CodedError } from "../../base/errors.ts";
+import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Random } from "../../base/random.ts";
 import { MemoryFile } from "./memory-file.ts";

@@ -1,4 +1,4 @@
-import { problem } from "../../conf/problems.ts";
+import { problem } from "../../conf/diagnostics/problems.ts";
 import type { TopicStatus } from "../../logagent/outputs/port.ts";
 
 /** The status of a topic that accepts no records, with this message. */

@@ -1,5 +1,5 @@
 import PQueue from "p-queue";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { Refusal } from "../http/refusal.ts";
 
 /** So each kind of work takes a quarter of the console's time at most, however many people type. */

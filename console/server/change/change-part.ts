@@ -1,6 +1,6 @@
 /** The topic and the actions of the view Change. */
 import { z } from "zod";
-import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/question.ts";
+import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
 import { DEFAULT_SAMPLE, type Subject } from "../../../ctl/fleet/plan/choose-queries.ts";
 import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
 import { askHosts } from "../../../ctl/fleet/plan/query-hosts.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { HostChanges } from "../../../ctl/fleet/live-keys.ts";

@@ -1,4 +1,4 @@
-import { counted } from "../../../base/counted.ts";
+import { counted } from "../../../base/text/format.ts";
 import { type Difference, differenceText } from "../../../ctl/fleet/rollout/history/history-text.ts";
 
 const LINES_MAX = 200;

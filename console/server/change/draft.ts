@@ -1,9 +1,10 @@
 /** A key's value as a text for a person, and back. A list is YAML, as in a fleet.yaml; so JSON may be pasted too. */
-import { shownValue } from "../../../conf/field-issues.ts";
+
+import { readEntries } from "../../../conf/collect/parse-config.ts";
+import { isSection, pathOf } from "../../../conf/collect/raw-entry.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
-import { readEntries } from "../../../conf/parse-collect-config.ts";
-import { isSection, pathOf } from "../../../conf/written-entry.ts";
-import { readYaml } from "../../../conf/yaml-text.ts";
+import { shownValue } from "../../../conf/schema/field-issues.ts";
+import { readYaml } from "../../../conf/schema/yaml.ts";
 import { orProblem } from "../../../ctl/fleet/lists/entries.ts";
 import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import type { SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";

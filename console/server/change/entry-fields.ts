@@ -1,7 +1,7 @@
 /** What an entry may say, for who has no manual at hand. */
-import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect-config.ts";
-import { fieldTree, type TreeField } from "../../../conf/schema-fields.ts";
-import { MESSAGE_SOURCES } from "../../../conf/written-entry.ts";
+import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect/entry.ts";
+import { MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
+import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts";
 import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import type { Field } from "../../protocol/change.ts";
 

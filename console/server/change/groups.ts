@@ -1,5 +1,5 @@
+import { pathOf } from "../../../conf/collect/raw-entry.ts";
 import { ALL, groupListKey, groupsFolder, settingOfKey } from "../../../conf/fleet/keys.ts";
-import { pathOf } from "../../../conf/written-entry.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
 import { byName } from "../../../ctl/format/text.ts";

@@ -1,6 +1,6 @@
-import { sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
-import { wishedEveryMs } from "../../../conf/fleet/figures-wish.ts";
+import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { figuresKey } from "../../../conf/fleet/keys.ts";
+import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import { byText, type FleetMessage, type HostRow, worstOrder } from "../../protocol/fleet.ts";
 import type { Visit } from "../http/part.ts";
 import { type Board, type FleetSight, LOOK_EVERY_MS } from "./board.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
+import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import type { Header } from "../../protocol/header.ts";

@@ -1,5 +1,5 @@
-import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../conf/fleet/figures-wish.ts";
 import { figuresKey } from "../../../conf/fleet/keys.ts";
+import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Visit } from "../http/part.ts";

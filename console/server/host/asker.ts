@@ -1,7 +1,7 @@
-import { doubledMs } from "../../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { doubledMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
+import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/operations.ts";
 import type { Visit } from "../http/part.ts";

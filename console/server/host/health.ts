@@ -1,7 +1,7 @@
 /** How a host is, and why it is behind. Fleet and Host both judge by this, in these words. */
 
-import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";

@@ -1,4 +1,4 @@
-import { TAIL_DOOR } from "../../../conf/fleet/tail-question.ts";
+import { TAIL_DOOR } from "../../../conf/fleet/tail-query.ts";
 import type { Boards } from "../fleet/board.ts";
 import type { Part } from "../http/part.ts";
 import { hostTopic } from "./host-topic.ts";

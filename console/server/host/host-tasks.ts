@@ -1,10 +1,10 @@
 /** The tasks of a host: what its lists, its status and the agent's last answer say of each, put together. */
 
 import { z } from "zod";
-import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-question.ts";
-import { severityRank } from "../../../conf/problems.ts";
-import { fillIn } from "../../../conf/variables-in-text.ts";
-import { isDerivedPath } from "../../../conf/written-entry.ts";
+import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { fillIn } from "../../../conf/collect/variables.ts";
+import { severityRank } from "../../../conf/diagnostics/problems.ts";
+import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-query.ts";
 import { agentTasks } from "../../../ctl/fleet/agents/agent-tasks.ts";
 import { type Finding, missingFiles, taskFindings, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";

@@ -1,5 +1,5 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { groupsFolder } from "../../../conf/fleet/keys.ts";
 import { readIdentity, unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { type AgentReport, identityReports, joinedReports } from "../../../ctl/fleet/agents/report.ts";

@@ -1,7 +1,7 @@
 /** What the view Host shows. The findings are those of `logctl agents`, and the origins those of `logctl explain`. */
 
-import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";

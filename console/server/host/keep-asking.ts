@@ -1,6 +1,6 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { readTasksAnswer, TASKS_QUESTION, type TasksAnswer } from "../../../conf/fleet/tasks-question.ts";
+import { readTasksAnswer, TASKS_QUESTION, type TasksAnswer } from "../../../conf/fleet/tasks-query.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { Visit } from "../http/part.ts";
 import { Asker } from "./asker.ts";

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { untilAborted } from "../../../base/until-aborted.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
 import {
   readTailRow,
   TAIL_BEAT_MS,
   TAIL_ROW_BYTES_MAX,
   type TailItem,
-} from "../../../conf/fleet/tail-question.ts";
+} from "../../../conf/fleet/tail-query.ts";
 import { hasHash } from "../http/secret-hash.ts";
 
 /** An agent may call before its answer has come from the store. It waits so long for that. */

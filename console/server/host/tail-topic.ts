@@ -1,7 +1,7 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { linesRightKey, readTailAnswer, tailQuestion } from "../../../conf/fleet/tail-question.ts";
+import { linesRightKey, readTailAnswer, tailQuestion } from "../../../conf/fleet/tail-query.ts";
 import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { statusKeyOf } from "../../../ctl/fleet/key-names.ts";
 import { isDenied } from "../../../store/client/client-error.ts";

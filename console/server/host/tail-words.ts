@@ -1,6 +1,6 @@
 /** Why no lines come, and what to do about it. */
 
-import { linesRightKey, type TailRefusal } from "../../../conf/fleet/tail-question.ts";
+import { linesRightKey, type TailRefusal } from "../../../conf/fleet/tail-query.ts";
 import type { TailState } from "../../protocol/tail.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";

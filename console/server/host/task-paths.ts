@@ -1,11 +1,11 @@
 /** An entry has its path as written, and the agent reports its task with the variables filled in. */
 
-import { isFileEntry } from "../../../conf/collect-config.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { parseEntry } from "../../../conf/collect/parse-entry.ts";
+import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { fillSource } from "../../../conf/fill-source.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
-import { parseEntry } from "../../../conf/parse-entry.ts";
-import { fillIn, type Variables, variablesIn } from "../../../conf/variables-in-text.ts";
-import { isDerivedPath } from "../../../conf/written-entry.ts";
 import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 
 /** No path has this character. */

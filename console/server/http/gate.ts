@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
-import type { Abortable } from "../../../base/until-aborted.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";

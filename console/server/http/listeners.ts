@@ -1,12 +1,12 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer, Server as SecureServer } from "node:https";
 import { hostname } from "node:os";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { type HostPort, hostPortText, isLoopback } from "../../../base/host-port.ts";
-import { listenOn, whyNotListening } from "../../../base/listen.ts";
-import type { Logger } from "../../../base/log.ts";
-import { readNamedTlsFiles, type TlsFiles } from "../../../base/tls-files.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { type HostPort, hostPortText, isLoopback } from "../../../base/net/address.ts";
+import { listenOn, whyNotListening } from "../../../base/net/listen.ts";
+import { readNamedTlsFiles, type TlsFiles } from "../../../base/net/tls-files.ts";
 import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 
 export const CONNECTIONS_MAX = 2_048;

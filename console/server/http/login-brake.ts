@@ -1,5 +1,5 @@
-import { doubledMs } from "../../../base/backoff.ts";
-import type { Clock } from "../../../base/clock.ts";
+import { doubledMs } from "../../../base/async/backoff.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { Refusal } from "./refusal.ts";
 
 /** Wrong tries that cost no wait: for one name from one address, for all names from one address, and for one name from anywhere. */

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { z } from "zod";
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

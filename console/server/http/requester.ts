@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { isLoopback, withoutBrackets } from "../../../base/host-port.ts";
+import { isLoopback, withoutBrackets } from "../../../base/net/address.ts";
 
 /** Where a request comes from, as far as a server can tell. */
 export interface Requester {

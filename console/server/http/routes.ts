@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { ACTIONS_PATH, HEADER_TOPIC, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../../protocol/wire.ts";
 import { BodyBudget } from "./body-budget.ts";
 import type { BuiltPage } from "./built-page.ts";

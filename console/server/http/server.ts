@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
+import { untilAborted } from "../../../base/async/abort.ts";
 import type { Random } from "../../../base/random.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { BuiltPage } from "./built-page.ts";
 import { type Admission, Gate, type GateOptions } from "./gate.ts";

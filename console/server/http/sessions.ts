@@ -1,6 +1,6 @@
 import { hash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { Refusal } from "./refusal.ts";
 
 /** A page that is open keeps its session from being idle. */

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import { SharedPromise } from "../../../base/shared-promise.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";

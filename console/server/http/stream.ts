@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { BEAT_EVERY_MS, type Frame } from "../../protocol/wire.ts";
 import type { Topic, ViewParams, Visit } from "./part.ts";
 import { isUnexpected, problemOf } from "./refusal.ts";

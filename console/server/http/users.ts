@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClientOptions } from "../../../store/client/client.ts";
 import { isUnexpected, Refusal } from "./refusal.ts";

@@ -1,6 +1,7 @@
 /** What the answers of the store's members mean. */
-import { counted } from "../../../base/counted.ts";
-import { isRenewalLate } from "../../../base/renewal.ts";
+
+import { isRenewalLate } from "../../../base/net/certificate-renewal.ts";
+import { counted } from "../../../base/text/format.ts";
 import type { Alarm, MemberInfo, StatusResult } from "../../../store/client/results.ts";
 import {
   type CertificateRow,

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
-import { chainOf, lifeOf } from "../../../base/certificate-chain.ts";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { chainOf, lifeOf } from "../../../base/net/certificate-chain.ts";
 import { dial } from "../../../base/net/dial.ts";
 import { serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";

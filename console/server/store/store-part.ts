@@ -1,4 +1,4 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { Alarm, MemberInfo } from "../../../store/client/results.ts";
 import type { StoreMessage } from "../../protocol/store.ts";

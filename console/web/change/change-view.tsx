@@ -1,6 +1,6 @@
 import "./change.css";
 import "./editor.css";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { type ChangeMessage, TARGET_KINDS } from "../../protocol/change.ts";
 import { Title } from "../parts/parts.tsx";
 import { Pending, ProblemNotice } from "../parts/problem.tsx";

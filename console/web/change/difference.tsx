@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 
 const TONES: Readonly<Record<string, string>> = { "+": "good", "-": "bad", "~": "warn" };
 

@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Target, Uptake } from "../../protocol/change.ts";
 import { countedText, countText, sentence } from "../parts/format.ts";
 import { Badge, Notice, Title } from "../parts/parts.tsx";

@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { countedText } from "../parts/format.ts";
 import { Badge, Card, Notice } from "../parts/parts.tsx";
 import { ApplyForm } from "./apply-form.tsx";

@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { FileMatches, Review } from "../../protocol/change.ts";
 import { bytesText, countedText, countText } from "../parts/format.ts";
 import { Badge } from "../parts/parts.tsx";

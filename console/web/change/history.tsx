@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Moment } from "../../protocol/change.ts";
 import { countedText, dateText, sentence } from "../parts/format.ts";
 import { Badge, Card, Empty } from "../parts/parts.tsx";

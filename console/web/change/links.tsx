@@ -1,5 +1,5 @@
 import { Fragment } from "preact";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { Hosts, Target } from "../../protocol/change.ts";
 import { countText } from "../parts/format.ts";
 import { hrefOf } from "../shell/route.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Group, Target } from "../../protocol/change.ts";
 import { countText } from "../parts/format.ts";
 import { Badge, Card, Title } from "../parts/parts.tsx";

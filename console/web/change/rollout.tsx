@@ -1,5 +1,5 @@
 import { useRef, useState } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
 import { countText, dateText, durationText, sentence } from "../parts/format.ts";
 import { Icon, type Tone } from "../parts/icon.tsx";

@@ -1,6 +1,6 @@
 import type { RefObject } from "preact";
 import { useId } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { Findings } from "../../protocol/change.ts";
 import { sentence } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";

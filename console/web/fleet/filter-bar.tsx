@@ -1,5 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { HEALTHS, type HealthCounts } from "../../protocol/fleet.ts";
 import { countText } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";

@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { bytesText, durationText, rateText, sentence } from "../parts/format.ts";
 import { Badge } from "../parts/parts.tsx";

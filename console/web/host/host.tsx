@@ -1,5 +1,5 @@
 import "./host.css";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { HostAgent, HostFinding, HostLoss, HostMessage, HostView } from "../../protocol/host.ts";
 import { HEALTH_LOOKS } from "../fleet/healths.ts";
 import { bytesText, countText, dateText, durationText, rateText, sentence } from "../parts/format.ts";

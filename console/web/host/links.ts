@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { ListName } from "../../protocol/host.ts";
 import { hrefOf } from "../shell/route.ts";
 

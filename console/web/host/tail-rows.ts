@@ -1,5 +1,5 @@
 /** What a live tail has shown so far. It knows no browser. */
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { TailItem } from "../../protocol/tail.ts";
 
 /** The oldest rows go beyond either limit, so that a page that is left open stays quick. */

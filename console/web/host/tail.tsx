@@ -1,6 +1,6 @@
 import "./tail.css";
 import { useMemo, useRef, useState } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { TailMessage, TailState } from "../../protocol/tail.ts";
 import { countedText, countText } from "../parts/format.ts";
 import { Badge, Empty, Notice, Title } from "../parts/parts.tsx";

@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { Problem, ProblemCode } from "../../protocol/wire.ts";
 import { Loading, Notice } from "./parts.tsx";
 

@@ -1,6 +1,6 @@
 import type { ComponentType } from "preact";
 import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { timeText } from "../parts/format.ts";
 import { Empty, Notice, Title } from "../parts/parts.tsx";
 import { ProblemNotice } from "../parts/problem.tsx";

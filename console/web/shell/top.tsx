@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { Header } from "../../protocol/header.ts";
 import { countText } from "../parts/format.ts";
 import { Icon, type Tone } from "../parts/icon.tsx";

@@ -1,5 +1,5 @@
 import "./store.css";
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import {
   type CertificateRow,
   LAG_MAX,

@@ -1,5 +1,5 @@
-import { printable } from "../../../base/printable.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { printable } from "../../../base/text/printable.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { UsageError } from "../../errors.ts";
 import { fieldsWriter } from "../../format/fields.ts";
 import type { FormatName, FormatOptions } from "../../format/format.ts";

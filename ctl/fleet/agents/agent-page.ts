@@ -1,6 +1,6 @@
-import { printable } from "../../../base/printable.ts";
-import { STATUS_WORST_TASKS_MAX } from "../../../conf/agent-status.ts";
-import { isDerivedPath } from "../../../conf/written-entry.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import { STATUS_WORST_TASKS_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { drawTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";

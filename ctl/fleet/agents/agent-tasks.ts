@@ -1,8 +1,12 @@
 import { z } from "zod";
 import { errorCode } from "../../../base/errors.ts";
-import { type AgentStatus, STATUS_WORST_TASKS_MAX, type StatusTask } from "../../../conf/agent-status.ts";
+import {
+  type AgentStatus,
+  STATUS_WORST_TASKS_MAX,
+  type StatusTask,
+} from "../../../conf/diagnostics/agent-status.ts";
+import type { ReportedProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { ListSource } from "../../../conf/fleet/host-lists.ts";
-import type { ReportedProblems } from "../../../conf/reported-problems.ts";
 import { mergedFor } from "../running-lists.ts";
 
 /** One entry of the config that runs, with what the agent's status says of its task. */

@@ -1,5 +1,5 @@
-import { counted } from "../../../base/counted.ts";
-import { printable } from "../../../base/printable.ts";
+import { counted } from "../../../base/text/format.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { oneLine } from "../../format/text.ts";
 import type { Finding } from "./findings.ts";
 import type { AgentReport } from "./report.ts";

@@ -1,4 +1,4 @@
-import { counted } from "../../../base/counted.ts";
+import { counted } from "../../../base/text/format.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { drawTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";

@@ -1,6 +1,11 @@
 /** Turns the problems in an agent's status into findings: a severity, a message and advice, all chosen by the problem's code. */
 
-import { type AgentStatus, STATUS_AGE_MAX_MS, type StatusLoss } from "../../../conf/agent-status.ts";
+import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
+import {
+  type AgentStatus,
+  STATUS_AGE_MAX_MS,
+  type StatusLoss,
+} from "../../../conf/diagnostics/agent-status.ts";
 import {
   definitionOf,
   isProblemCode,
@@ -9,18 +14,17 @@ import {
   problem,
   type Severity,
   severityRank,
-} from "../../../conf/problems.ts";
+} from "../../../conf/diagnostics/problems.ts";
 import {
   type ProblemDetail,
   type ReportedProblems,
   reportedParams,
-} from "../../../conf/reported-problems.ts";
-import { isDerivedPath } from "../../../conf/written-entry.ts";
+} from "../../../conf/diagnostics/reported-problems.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { legacyDetail } from "./legacy-problems.ts";
 
 export interface Finding {
-  /** A code of conf/problems.ts, or one that only a newer agent knows. */
+  /** A code of conf/diagnostics/problems.ts, or one that only a newer agent knows. */
   readonly code: string;
   readonly params: ProblemDetail["params"];
   readonly severity: Severity;

@@ -1,9 +1,9 @@
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL, groupListKey, groupsFolder, settingOfKey, stagedKey } from "../../../conf/fleet/keys.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
-import { nearestName } from "../../../conf/nearest.ts";
-import { type Problem, problem } from "../../../conf/problems.ts";
+import { nearestName } from "../../../conf/schema/suggestions.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { unfollowedProblem } from "../hosts.ts";
 

@@ -3,8 +3,8 @@
  * agents say, so they never change when a message is reworded. Do not add rows for new problems.
  */
 
-import { definitionOf, type ProblemCode } from "../../../conf/problems.ts";
-import type { ProblemDetail } from "../../../conf/reported-problems.ts";
+import { definitionOf, type ProblemCode } from "../../../conf/diagnostics/problems.ts";
+import type { ProblemDetail } from "../../../conf/diagnostics/reported-problems.ts";
 
 /** The first match counts, so causes come before the messages that contain them. */
 const PATTERNS: readonly (readonly [RegExp, ProblemCode])[] = [

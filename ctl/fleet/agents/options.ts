@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { nearestHint } from "../../../conf/nearest.ts";
+import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { addPrefixOption } from "../../cli/flags.ts";
 import { type Filters, type Lag, readLag, SORT_COLUMNS, type SortColumn, STATES } from "./selection.ts";
 

@@ -1,7 +1,7 @@
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { messagesOf, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL, settingOfKey } from "../../../conf/fleet/keys.ts";
-import { messagesOf, type Problem, problem } from "../../../conf/problems.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
 import { byKey } from "../fleet-keys.ts";

@@ -1,8 +1,8 @@
 /** Which agents does `logctl agents` show, and in which order? */
 
+import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { parseGoDuration } from "../../../conf/go-duration.ts";
-import { severityRank } from "../../../conf/problems.ts";
+import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { readNumber } from "../../../conf/spelled-number.ts";
 import { byName } from "../../format/text.ts";
 import { isToActOn } from "./findings.ts";

@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { LiveKeys } from "../live-keys.ts";
 import { HostChanges } from "../live-keys.ts";
 import { type AgentReport, identityReports, joinedReports } from "./report.ts";

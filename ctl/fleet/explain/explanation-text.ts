@@ -1,7 +1,7 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { isSection } from "../../../conf/collect/raw-entry.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { messagesOf } from "../../../conf/problems.ts";
-import { isSection } from "../../../conf/written-entry.ts";
 import { drawTable } from "../../format/table.ts";
 import { refusal as refusalText } from "../agents/findings.ts";
 import { conflictProblem } from "../agents/group-findings.ts";

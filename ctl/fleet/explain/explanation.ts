@@ -1,7 +1,7 @@
 /** Why does a host run what it runs? `logctl explain -w json` prints these fields as they are. */
 
 import { invariant } from "../../../base/invariant.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { digestOfLists, type HostLists, type ListSource } from "../../../conf/fleet/host-lists.ts";
 import { stagedKey, switchKey } from "../../../conf/fleet/keys.ts";

@@ -1,7 +1,7 @@
 /** The guards of `put` for the keys that agents read. Loaded for these keys alone: the schemas of all fields are large. */
 
-import { printable } from "../../../base/printable.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { printable } from "../../../base/text/printable.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { groupNameField, parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { ALL, groupListKey, type Setting, settingOfKey } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

@@ -1,5 +1,5 @@
 import { CONFIG_NAME, GROUPS_NAME, groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
-import { isOneSlipAway } from "../../../conf/nearest.ts";
+import { isOneSlipAway } from "../../../conf/schema/suggestions.ts";
 import type { Session } from "../../cli/session.ts";
 
 const FLEET = "logagent";

@@ -1,12 +1,12 @@
 /** What would the put of one setting do to the hosts that it concerns? `logctl plan` asks the same judge. */
 
-import { counted } from "../../../base/counted.ts";
-import { shownValue } from "../../../conf/field-issues.ts";
+import { counted } from "../../../base/text/format.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { sourceOf } from "../../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
-import { isOneSlipAway } from "../../../conf/nearest.ts";
-import { messagesOf } from "../../../conf/problems.ts";
+import { shownValue } from "../../../conf/schema/field-issues.ts";
+import { isOneSlipAway } from "../../../conf/schema/suggestions.ts";
 import { namedHosts } from "../../format/text.ts";
 import { conflictProblem, listlessGroups } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet-keys.ts";

@@ -1,9 +1,9 @@
-import type { StatusAccepts } from "../../../conf/agent-status.ts";
-import { listChecks } from "../../../conf/list-checks.ts";
-import { nearestHint } from "../../../conf/nearest.ts";
-import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/parse-collect-config.ts";
-import { variablesIn } from "../../../conf/variables-in-text.ts";
-import { decidingTexts, messageSourceOf } from "../../../conf/written-entry.ts";
+import { listChecks } from "../../../conf/collect/list-checks.ts";
+import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
+import { decidingTexts, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
+import { variablesIn } from "../../../conf/collect/variables.ts";
+import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
+import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { CommandFailed } from "../../errors.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** Entries as JSON or YAML has them, before anybody has checked them. */
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { schemaOfEntry } from "../../../conf/parse-entry.ts";
-import { readBoolean } from "../../../conf/spelled-value.ts";
-import { isSection } from "../../../conf/written-entry.ts";
+import { schemaOfEntry } from "../../../conf/collect/parse-entry.ts";
+import { isSection } from "../../../conf/collect/raw-entry.ts";
+import { readBoolean } from "../../../conf/schema/coerce.ts";
 
 /** The result of reading a list or the names of groups, or why they cannot be used, as a clause. */
 export function orProblem<Value>(

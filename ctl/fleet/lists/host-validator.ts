@@ -1,7 +1,10 @@
 /** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
 
-import type { StatusAccepts } from "../../../conf/agent-status.ts";
-import { shownValue } from "../../../conf/field-issues.ts";
+import { ENTRIES_MAX, readEntries } from "../../../conf/collect/parse-config.ts";
+import { parseEntry } from "../../../conf/collect/parse-entry.ts";
+import { decidingTexts, isSection, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
+import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
+import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import { fillSource } from "../../../conf/fill-source.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import {
@@ -11,12 +14,9 @@ import {
   mergeLists,
   type PlacedEntry,
 } from "../../../conf/fleet/merge-lists.ts";
-import { ENTRIES_MAX, readEntries } from "../../../conf/parse-collect-config.ts";
-import { parseEntry } from "../../../conf/parse-entry.ts";
+import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { withWordEdges } from "../../../conf/stored-patterns.ts";
 import { TakenPorts } from "../../../conf/taken-ports.ts";
-import { fillIn, type Variables, variablesIn } from "../../../conf/variables-in-text.ts";
-import { decidingTexts, isSection, messageSourceOf } from "../../../conf/written-entry.ts";
 import type { FleetHost } from "../hosts.ts";
 import { checkConfig } from "./check-config.ts";
 import { orProblem } from "./entries.ts";

@@ -1,5 +1,5 @@
 /** Each host has its own `hostname` and `ip`. Mostly an entry that is taken with one such name is taken with each of its length. */
-import type { StatusAccepts } from "../../../conf/agent-status.ts";
+import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 
 const FILLER = "Q";
 /** It is one name in a path, and no pattern. A topic takes all of it but the colon. */

@@ -1,7 +1,7 @@
 /** Which keys does a file change? Values are compared by what they say, not by how they are spelled. */
 import { isDeepStrictEqual } from "node:util";
+import { readEntries } from "../../../conf/collect/parse-config.ts";
 import { ALL, keyOfSetting, type Setting } from "../../../conf/fleet/keys.ts";
-import { readEntries } from "../../../conf/parse-collect-config.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { diffEntries, type ListDiff } from "../lists/diff-entries.ts";

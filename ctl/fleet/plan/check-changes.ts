@@ -1,10 +1,10 @@
 /** What is wrong with a change by itself, whoever runs it. */
 
-import { counted } from "../../../base/counted.ts";
+import { counted } from "../../../base/text/format.ts";
+import { readEntries } from "../../../conf/collect/parse-config.ts";
+import { parseEntry } from "../../../conf/collect/parse-entry.ts";
+import { isSection, pathOf } from "../../../conf/collect/raw-entry.ts";
 import { GROUPS_MAX } from "../../../conf/fleet/group-names.ts";
-import { readEntries } from "../../../conf/parse-collect-config.ts";
-import { parseEntry } from "../../../conf/parse-entry.ts";
-import { isSection, pathOf } from "../../../conf/written-entry.ts";
 import { namedHosts } from "../../format/text.ts";
 import { checkConfig } from "../lists/check-config.ts";
 import { orProblem } from "../lists/entries.ts";

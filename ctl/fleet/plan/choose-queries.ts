@@ -1,8 +1,9 @@
 /** Which hosts are asked about which entries? */
+
+import { isAboutFiles, isSection } from "../../../conf/collect/raw-entry.ts";
 import type { PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
-import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../../../conf/fleet/question.ts";
+import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
 import { digestOf } from "../../../conf/fleet/staging.ts";
-import { isAboutFiles, isSection } from "../../../conf/written-entry.ts";
 import type { AffectedHost } from "./effects.ts";
 
 /** Without `--ask`. */

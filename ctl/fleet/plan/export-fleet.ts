@@ -1,6 +1,6 @@
 /** The file that says what the store has. The same keys give the same text, so that git shows only what has changed. */
 
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
 import { byName } from "../../format/text.ts";
 import type { FleetKeys } from "../fleet-keys.ts";

@@ -1,12 +1,12 @@
 /** What a `fleet.yaml` says. docs/fleet-file.md describes it. */
 import { z } from "zod";
-import { printable } from "../../../base/printable.ts";
-import { decodeText } from "../../../conf/decode-text.ts";
-import { type FieldIssue, fieldName, parseFields, shownValue } from "../../../conf/field-issues.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { isSection } from "../../../conf/collect/raw-entry.ts";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { isSection } from "../../../conf/written-entry.ts";
-import { readYaml, type YamlText } from "../../../conf/yaml-text.ts";
+import { decodeText } from "../../../conf/schema/decode-text.ts";
+import { type FieldIssue, fieldName, parseFields, shownValue } from "../../../conf/schema/field-issues.ts";
+import { readYaml, type YamlText } from "../../../conf/schema/yaml.ts";
 import { CommandFailed } from "../../errors.ts";
 
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;

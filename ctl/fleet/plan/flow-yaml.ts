@@ -1,6 +1,6 @@
 import { isIPv4 } from "node:net";
-import { printable } from "../../../base/printable.ts";
-import { isSection } from "../../../conf/written-entry.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { isSection } from "../../../conf/collect/raw-entry.ts";
 
 /** Needs no quotes at any place of a YAML text. */
 const PLAIN = /^[A-Za-z_/][\w/.*@+-]*$/;

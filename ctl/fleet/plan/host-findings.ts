@@ -1,8 +1,8 @@
 /** What a person has to know of the hosts, in sentences. Hosts of which the same is true share one. */
 
-import { counted } from "../../../base/counted.ts";
-import { shownValue } from "../../../conf/field-issues.ts";
+import { counted } from "../../../base/text/format.ts";
 import { reservedIdentity } from "../../../conf/fleet/keys.ts";
+import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { namedHosts } from "../../format/text.ts";
 import type { Findings } from "./check-changes.ts";
 import type { AffectedHost, Effects } from "./effects.ts";

@@ -1,4 +1,4 @@
-import { counted } from "../../../base/counted.ts";
+import { counted } from "../../../base/text/format.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { byName, namedHosts } from "../../format/text.ts";
 import type { AnsweredSubject, Answers } from "./query-hosts.ts";

@@ -1,6 +1,6 @@
-import { counted } from "../../../base/counted.ts";
-import { printable } from "../../../base/printable.ts";
 import { someOf } from "../../../base/some-of.ts";
+import { counted } from "../../../base/text/format.ts";
+import { printable } from "../../../base/text/printable.ts";
 import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
 import type { Change, GroupsDiff } from "./changes.ts";
 import { nameOf } from "./check-changes.ts";

@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { type Answer, type Matches, readAnswer } from "../../../conf/fleet/question.ts";
+import { type Answer, type Matches, readAnswer } from "../../../conf/fleet/query.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/operations.ts";

@@ -1,8 +1,8 @@
+import { parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { type Stored, sourceOf } from "../../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, settingOfKey, switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch, type Switch } from "../../../conf/fleet/staging.ts";
-import { parseCollectConfig, readEntries } from "../../../conf/parse-collect-config.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { orProblem } from "../lists/entries.ts";
 

@@ -1,4 +1,4 @@
-import { sleepUnlessAborted, systemClock } from "../../../base/clock.ts";
+import { sleepUnlessAborted, systemClock } from "../../../base/async/clock.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { Session } from "../../cli/session.ts";
 import { printedCause } from "../../errors.ts";

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import { parseInitialCluster } from "../../../conf/initial-cluster.ts";
-import { parsePeerUrls } from "../../../conf/peer-urls.ts";
+import { parseInitialCluster } from "../../../conf/store/initial-cluster.ts";
+import { parsePeerUrls } from "../../../conf/store/peer-urls.ts";
 import { restoreSnapshot } from "../../../store/backup/restore-snapshot.ts";
 import type { Session } from "../../cli/session.ts";
 import { CommandFailed, UsageError } from "../../errors.ts";

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { writeAll } from "../../../base/write-all.ts";
 import { HASH_BYTES, hasHash } from "../../../store/backup/snapshot-hash.ts";
 import { callWithRetries } from "../../../store/client/call.ts";

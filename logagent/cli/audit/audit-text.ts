@@ -1,4 +1,4 @@
-import { printable } from "../../../base/printable.ts";
+import { printable } from "../../../base/text/printable.ts";
 import { lostBytes } from "../../state/checkpoints/loss.ts";
 import { lossText } from "../../state/checkpoints/lost-entries.ts";
 import type { Audit, AuditRow } from "./audit.ts";

@@ -2,7 +2,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { versionedFile } from "../../../base/versioned-file.ts";
 import { fileProblem } from "../../../conf/file-problem.ts";
 

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { cannotRead } from "../../state/checkpoints/cannot-read.ts";
 import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";

@@ -1,9 +1,9 @@
 import { Command, Option } from "commander";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { isFolderLocked } from "../../../base/folder-lock.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { isFileEntry } from "../../../conf/collect-config.ts";
-import { messagesOf } from "../../../conf/problems.ts";
+import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { FolderIndex } from "../../inputs/file/disk/folder-index.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { inspect } from "../../inputs/file/inspect.ts";

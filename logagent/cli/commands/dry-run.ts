@@ -1,11 +1,11 @@
 import { pino } from "pino";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
+import type { Variables } from "../../../conf/collect/variables.ts";
 import { prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
-import type { Variables } from "../../../conf/variables-in-text.ts";
 import { readLists, variablesOf } from "../../control/config/entry-checks.ts";
 import { keptLists, lastGoodFile } from "../../control/config/last-good.ts";
 import { identityFile } from "../../control/identity/kept-identity.ts";

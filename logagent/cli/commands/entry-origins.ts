@@ -1,8 +1,8 @@
 /** What `logagent explain` says of the lists that entries come from. */
-import { compileGlob, GlobError, matchesAny } from "../../../base/glob.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { fillIn } from "../../../conf/collect/variables.ts";
 import { type PlacedEntry, pathValues } from "../../../conf/fleet/merge-lists.ts";
-import { fillIn } from "../../../conf/variables-in-text.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 
 /** A sentence for an entry of a group, and none for one of the agent's own list. */

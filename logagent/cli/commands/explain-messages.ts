@@ -1,10 +1,10 @@
 /** What `logagent explain` says of entries that ship the journal or syslog. */
 
-import type { JournalEntry, MessageEntry } from "../../../conf/collect-config.ts";
-import { isFileEntry } from "../../../conf/collect-config.ts";
-import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/journal-field.ts";
-import { fillIn } from "../../../conf/variables-in-text.ts";
-import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/written-entry.ts";
+import type { JournalEntry, MessageEntry } from "../../../conf/collect/entry.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
+import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
+import { fillIn } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { offText, originNotes } from "./entry-origins.ts";

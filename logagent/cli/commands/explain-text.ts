@@ -1,8 +1,8 @@
 import { closeSync } from "node:fs";
 import { dirname, relative } from "node:path";
-import { isCompressedName } from "../../../base/generation-name.ts";
-import { printable } from "../../../base/printable.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
+import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { printable } from "../../../base/text/printable.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { openLogFile, peek } from "../../inputs/file/disk/open-file.ts";

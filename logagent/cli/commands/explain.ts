@@ -1,9 +1,9 @@
 import { dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { CodedError } from "../../../base/errors.ts";
-import { namesBefore, uncompressedPath } from "../../../base/generation-name.ts";
-import { type FileEntry, isFileEntry } from "../../../conf/collect-config.ts";
-import { messagesOf } from "../../../conf/problems.ts";
+import { namesBefore, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
+import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import { inspect } from "../../inputs/file/inspect.ts";

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { JournalEntry } from "../../../conf/collect-config.ts";
+import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { startJournalTask } from "../../inputs/journal/journal-task.ts";
 import type { TailDeps, TaskStatus } from "../../runtime/types.ts";
 

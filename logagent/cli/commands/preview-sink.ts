@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { Writable } from "node:stream";
-import { printable, printableLines } from "../../../base/printable.ts";
+import { printable, printableLines } from "../../../base/text/printable.ts";
 import type { Delivery, Sink, TopicStatus } from "../../outputs/port.ts";
 
 const LF = Buffer.from("\n");

@@ -1,5 +1,5 @@
 import { Command } from "commander";
-import { createLogger, type Logger } from "../../../base/log.ts";
+import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
 import { withConfig } from "./config-option.ts";

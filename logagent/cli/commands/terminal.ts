@@ -1,7 +1,7 @@
 /** All output for people goes through here, so a file name cannot control the terminal or forge a line. */
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { printable } from "../../../base/printable.ts";
-import { redactUrls } from "../../../base/redact.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { redactUrls } from "../../../base/text/redact.ts";
 
 /** A failure that takes several lines to report. The message of any other error is printed as one line. */
 export class MultilineError extends CodedError {

@@ -1,5 +1,5 @@
+import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { judgeAgent } from "./checks/agent.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import { wholeLimitMs, within } from "./examination.ts";

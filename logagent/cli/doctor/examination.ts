@@ -1,7 +1,8 @@
 /** What the doctor and its examiner share. */
+
+import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { Check, Finding } from "./checks/finding.ts";
 import type { InotifyFacts } from "./checks/limits.ts";
 import type { Subject } from "./checks/subject.ts";

@@ -1,8 +1,8 @@
 /** The check of each entry's source, and what the list needs of Kafka and of the machine. */
 
-import { counted } from "../../../base/counted.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
-import { variablesIn } from "../../../conf/variables-in-text.ts";
+import { counted } from "../../../base/text/format.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { variablesIn } from "../../../conf/collect/variables.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";

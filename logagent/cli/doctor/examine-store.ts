@@ -1,7 +1,7 @@
 /** The checks that ask the store: its endpoints, the login, the list, the identity and the clock. */
 
 import { hostname } from "node:os";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { CONFIG_NAME } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";

@@ -1,9 +1,9 @@
 /** Runs the checks in the order in which they depend on each other. */
 
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { hostPortText } from "../../../base/host-port.ts";
-import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent-config.ts";
+import { hostPortText } from "../../../base/net/address.ts";
+import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { isExactlyOnce } from "../../../conf/delivery-field.ts";
 import { logOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";

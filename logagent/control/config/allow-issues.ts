@@ -1,6 +1,6 @@
-import { compileGlob, GlobError } from "../../../base/glob.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { type FieldIssue, fieldName, shownValue } from "../../../conf/field-issues.ts";
+import { compileGlob, GlobError } from "../../../base/patterns/glob.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { type FieldIssue, fieldName, shownValue } from "../../../conf/schema/field-issues.ts";
 
 /** The patterns of `allow` that cannot be used. */
 export function allowIssues({ allow }: Pick<AgentConfig, "allow">): readonly FieldIssue[] {

@@ -1,5 +1,5 @@
+import type { MergedConfig } from "../../../conf/collect/parse-config.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
-import type { MergedConfig } from "../../../conf/parse-collect-config.ts";
 import type { AppliedConfig } from "../status/config-state.ts";
 
 /** What the status and the metrics may tell of a config that runs. */

@@ -1,13 +1,13 @@
 import { hostname } from "node:os";
 import { CodedError } from "../../../base/errors.ts";
-import { interfaces } from "../../../base/network-interfaces.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { fillEntry } from "../../../conf/fill-entry.ts";
+import { interfaces } from "../../../base/net/network-interfaces.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { fillEntry } from "../../../conf/collect/interpolate.ts";
+import { type ListRules, listChecks } from "../../../conf/collect/list-checks.ts";
+import { type EntryCheck, type MergedConfig, parseLists } from "../../../conf/collect/parse-config.ts";
+import { POD_STAND_INS } from "../../../conf/collect/pod-variables.ts";
+import type { Variables } from "../../../conf/collect/variables.ts";
 import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
-import { type ListRules, listChecks } from "../../../conf/list-checks.ts";
-import { type EntryCheck, type MergedConfig, parseLists } from "../../../conf/parse-collect-config.ts";
-import { POD_STAND_INS } from "../../../conf/pod-variables.ts";
-import type { Variables } from "../../../conf/variables-in-text.ts";
 
 type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;

@@ -1,4 +1,3 @@
-import { wishedEveryMs } from "../../../conf/fleet/figures-wish.ts";
 import type { Host } from "../../../conf/fleet/host-lists.ts";
 import {
   ALL,
@@ -11,6 +10,7 @@ import {
   switchKey,
 } from "../../../conf/fleet/keys.ts";
 import { isReached, readSwitch } from "../../../conf/fleet/staging.ts";
+import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue, WatchEvent, WatchedRange } from "../../../store/client/types.ts";

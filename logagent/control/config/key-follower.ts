@@ -1,6 +1,6 @@
-import { backoffMs } from "../../../base/backoff.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
 import type { LastGood } from "./last-good.ts";
 

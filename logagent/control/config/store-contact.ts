@@ -1,5 +1,5 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreAway } from "../status/config-state.ts";
 
 /** An election takes a second or two, the way to the next member less: neither is worth a word. */

@@ -1,4 +1,4 @@
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { LastGood } from "../config/last-good.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";

@@ -1,8 +1,8 @@
-import { untilGridMs } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { untilGridMs } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import type { LastGood } from "../config/last-good.ts";
 import { lastGoodFile } from "../config/last-good.ts";

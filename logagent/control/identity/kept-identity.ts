@@ -1,10 +1,10 @@
 import { z } from "zod";
-import type { Disk } from "../../../base/disk.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
 import { versionedFile } from "../../../base/versioned-file.ts";
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import type { Sender } from "../../runtime/types.ts";
 import type { Condition } from "../status/agent-view.ts";

@@ -1,9 +1,9 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { hostKeys, prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";

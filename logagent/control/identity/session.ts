@@ -1,7 +1,7 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { problem } from "../../../conf/problems.ts";
-import { untilBeatMs } from "../../../store/client/beat.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
+import { untilBeatMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";

@@ -1,5 +1,5 @@
-import { readTailQuestion } from "../../../conf/fleet/tail-question.ts";
-import { isTasksQuestion } from "../../../conf/fleet/tasks-question.ts";
+import { readTailQuestion } from "../../../conf/fleet/tail-query.ts";
+import { isTasksQuestion } from "../../../conf/fleet/tasks-query.ts";
 import type { Sink } from "../../outputs/port.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";

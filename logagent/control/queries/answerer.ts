@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Compare } from "../../../store/client/operations.ts";
 import type { KeyValue } from "../../../store/client/types.ts";

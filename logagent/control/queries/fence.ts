@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
-import type { Clock } from "../../../base/clock.ts";
-import { compileGlob } from "../../../base/glob.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { compileGlob } from "../../../base/patterns/glob.ts";
 import { type MountRefusal, MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
 

@@ -1,4 +1,4 @@
-import { TAIL_LIMITS, type TailItem } from "../../../conf/fleet/tail-question.ts";
+import { TAIL_LIMITS, type TailItem } from "../../../conf/fleet/tail-query.ts";
 import type { Delivery } from "../../outputs/port.ts";
 
 const SECOND_MS = 1_000;

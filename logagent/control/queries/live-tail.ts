@@ -1,13 +1,13 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { ClientRequest } from "node:http";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { dial } from "../../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
-import { readTlsFiles, withGrpcAuthorities } from "../../../base/tls-files.ts";
-import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-question.ts";
+import { readTlsFiles, withGrpcAuthorities } from "../../../base/net/tls-files.ts";
+import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-query.ts";
 import type { Answer } from "./answerer.ts";
 import { LineSampler } from "./line-sampler.ts";
 import { type TailRules, tailTarget } from "./tail-target.ts";

@@ -1,20 +1,20 @@
 /** Which files would an entry match? It lists folders and asks for sizes. It opens no file, and tells nothing from outside `allow`. */
 import { closeSync, constants, openSync } from "node:fs";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { Slice } from "../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
-import { compileGlob, type Glob } from "../../../base/glob.ts";
-import { Slice } from "../../../base/slice.ts";
-import { type Entry, entrySchema } from "../../../conf/collect-config.ts";
-import { excludedPaths } from "../../../conf/excluded-paths.ts";
-import { fillEntry } from "../../../conf/fill-entry.ts";
+import { compileGlob, type Glob } from "../../../base/patterns/glob.ts";
+import { type Entry, entrySchema } from "../../../conf/collect/entry.ts";
+import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
+import { fillEntry } from "../../../conf/collect/interpolate.ts";
+import { type ListRules, listChecks } from "../../../conf/collect/list-checks.ts";
 import {
   ANSWER_NAMES_MAX,
   type AskedEntry,
   type Matches,
   QUESTION_BYTES_MAX,
   readQuestion,
-} from "../../../conf/fleet/question.ts";
-import { type ListRules, listChecks } from "../../../conf/list-checks.ts";
+} from "../../../conf/fleet/query.ts";
 import { type AllowList, compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { type FileStats, fileAt } from "../../inputs/file/disk/file-at.ts";
 import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts";

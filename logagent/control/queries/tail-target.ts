@@ -1,5 +1,5 @@
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { TAIL_DOOR, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-question.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { TAIL_DOOR, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-query.ts";
 
 export interface TailRules {
   readonly liveTail: AgentConfig["liveTail"];

@@ -1,11 +1,11 @@
+import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import {
   TASK_FILES_MAX,
   TASK_ROTATED_MAX,
   TASKS_ANSWER_BYTES_MAX,
   type TaskFigures,
   type TasksAnswer,
-} from "../../../conf/fleet/tasks-question.ts";
-import { reportProblems } from "../../../conf/reported-problems.ts";
+} from "../../../conf/fleet/tasks-query.ts";
 import { isOfJournal } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/port.ts";
 import type { TailTask, TaskStatus } from "../../runtime/types.ts";

@@ -1,6 +1,6 @@
-import type { AgentInstance } from "../../../conf/agent-status.ts";
-import type { ListRules } from "../../../conf/list-checks.ts";
-import type { FlagCode, Problem } from "../../../conf/problems.ts";
+import type { ListRules } from "../../../conf/collect/list-checks.ts";
+import type { AgentInstance } from "../../../conf/diagnostics/agent-status.ts";
+import type { FlagCode, Problem } from "../../../conf/diagnostics/problems.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { TransactionCounts } from "../../outputs/transactional-port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";

@@ -1,3 +1,4 @@
+import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
   type AgentStatus,
   STATUS_BYTES_MAX,
@@ -7,11 +8,10 @@ import {
   STATUS_WORST_TASKS_MAX,
   type StatusLoss,
   type StatusTask,
-} from "../../../conf/agent-status.ts";
+} from "../../../conf/diagnostics/agent-status.ts";
+import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
+import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
-import { LIST_FIELDS } from "../../../conf/parse-collect-config.ts";
-import { definitionOf, type FlagCode, type Problem } from "../../../conf/problems.ts";
-import { reportProblems } from "../../../conf/reported-problems.ts";
 import { isOfJournal } from "../../inputs/journal/journal-status.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";

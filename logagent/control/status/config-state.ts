@@ -1,4 +1,4 @@
-import type { ConfigFailure, StatusSource } from "../../../conf/agent-status.ts";
+import type { ConfigFailure, StatusSource } from "../../../conf/diagnostics/agent-status.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 
 /** Nobody at the store answers, or none lets the agent read its config. */

@@ -1,7 +1,7 @@
-import type { StatusSource } from "../../../conf/agent-status.ts";
+import type { StatusSource } from "../../../conf/diagnostics/agent-status.ts";
+import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { definitionOf } from "../../../conf/problems.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
 import type { AgentView } from "./agent-view.ts";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../base/clock.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "./agent-view.ts";
 import type { StatusServer } from "./http-server.ts";
 import { startStatusServer } from "./http-server.ts";

@@ -1,10 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
-import { hostPortText, splitHostPort } from "../../../base/host-port.ts";
-import { listenOn } from "../../../base/listen.ts";
-import type { Logger } from "../../../base/log.ts";
-import { reportProblems } from "../../../conf/reported-problems.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { hostPortText, splitHostPort } from "../../../base/net/address.ts";
+import { listenOn } from "../../../base/net/listen.ts";
+import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { AgentView } from "./agent-view.ts";
 import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
 import type { AgentMetrics } from "./metrics.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { ClaimResult, TakenKey } from "./status-key.ts";

@@ -1,4 +1,4 @@
-import type { AgentStatus, StatusTask } from "../../../conf/agent-status.ts";
+import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 
 /** An agent that keeps up still has the lines of a moment under way. */
 const USUAL = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import type { Disk } from "../../../base/disk.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 
 /** Each start takes a lease, and so does each long time without the store. A backup is seldom older than so many of them. */

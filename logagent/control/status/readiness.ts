@@ -1,4 +1,4 @@
-import { messagesOf } from "../../../conf/problems.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import type { AgentView } from "./agent-view.ts";
 import { topicsOf } from "./build-status.ts";
 

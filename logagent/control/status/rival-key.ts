@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { encodeStatus } from "./build-status.ts";
 

@@ -1,9 +1,9 @@
+import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import {
   STATUS_ACCEPTS_BYTES_MAX,
   STATUS_VARIABLE_CHARACTERS_MAX,
   type StatusAccepts,
-} from "../../../conf/agent-status.ts";
-import type { ListRules } from "../../../conf/list-checks.ts";
+} from "../../../conf/diagnostics/agent-status.ts";
 
 /** All who may read the store see the status. A value that is hidden for nothing costs little: the agent checks what has it. */
 const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;

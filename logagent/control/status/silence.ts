@@ -1,4 +1,4 @@
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "./agent-view.ts";
 
 /** A silence is no news before it has lasted so long, and so many times the longest pause of before. */

@@ -1,5 +1,5 @@
 import { CodedError } from "../../../base/errors.ts";
-import { type AgentInstance, agentStatusSchema } from "../../../conf/agent-status.ts";
+import { type AgentInstance, agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Operation, Transaction } from "../../../store/client/operations.ts";
 

@@ -1,11 +1,11 @@
-import { type Clock, untilGridMs } from "../../../base/clock.ts";
+import { type Clock, untilGridMs } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { untilBeatMs } from "../../../store/client/beat.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { untilBeatMs } from "../../../store/client/align.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../../store/client/lease-keeper.ts";

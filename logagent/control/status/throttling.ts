@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 
 /** Throttling is reported once it adds up to this much. Brokers also throttle for a few milliseconds after a short burst. */
 const REPORT_FROM_MS = 1_000;

@@ -1,5 +1,5 @@
-import { Slice } from "../../../base/slice.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
+import { Slice } from "../../../base/async/slice.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { LEFT_OUT } from "./shared/file-claims.ts";

@@ -1,6 +1,6 @@
-import { isCompressedName } from "../../../base/generation-name.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
-import type { Problem } from "../../../conf/problems.ts";
+import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import { RECORD_KEEP_MS } from "../../state/checkpoints/long-gone.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";

@@ -1,8 +1,8 @@
+import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { isExactlyOnce } from "../../../conf/delivery-field.ts";
-import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-question.ts";
-import { type Problem, problem } from "../../../conf/problems.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { FolderHints, Hint } from "./disk/folder-hints.ts";

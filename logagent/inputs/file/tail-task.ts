@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../base/errors.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
-import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-question.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { Pulse, type PulseMember } from "../../runtime/pulse.ts";
 import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
 import { SourceContext } from "./context/source-context.ts";

@@ -1,5 +1,5 @@
-import { compilePattern } from "../../../base/linear-pattern.ts";
-import { type Journal, PRIORITIES } from "../../../conf/journal-field.ts";
+import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
+import { type Journal, PRIORITIES } from "../../../conf/collect/inputs/journal.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 
 /** All that the filter looks at. */

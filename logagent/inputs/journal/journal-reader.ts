@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { MessageShipper } from "../shared/message-shipper.ts";
 import type { Message } from "../shared/types.ts";

@@ -1,4 +1,4 @@
-import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/journal-field.ts";
+import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
 
 /** Where journald keeps what ends with the boot. */
 const VOLATILE_DIRECTORY = "/run/log/journal";

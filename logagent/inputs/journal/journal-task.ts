@@ -1,12 +1,12 @@
 import { readFile } from "node:fs/promises";
-import { backoffMs } from "../../../base/backoff.ts";
-import { sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { nodeDisk as disk } from "../../../base/node-disk.ts";
+import { nodeDisk as disk } from "../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../base/random.ts";
-import { STATUS_LOSSES_MAX } from "../../../conf/agent-status.ts";
-import type { JournalEntry } from "../../../conf/collect-config.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { JournalEntry } from "../../../conf/collect/entry.ts";
+import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { TaskDeps } from "../../runtime/types.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "../../state/checkpoints/lost-entries.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { JournalEntry } from "../../../conf/collect-config.ts";
+import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "../../state/checkpoints/lost-entries.ts";
 import type { Message } from "../shared/types.ts";
 import type { Cursor } from "./cursor.ts";

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
+import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorCode } from "../../../base/errors.ts";
-import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
 
 /** So much of the end of its stderr is kept, for a message. */
 const STDERR_CHARACTERS_MAX = 1000;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk } from "../../../base/disk.ts";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";

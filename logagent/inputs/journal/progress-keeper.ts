@@ -1,11 +1,11 @@
 import { dirname } from "node:path";
-import type { Clock } from "../../../base/clock.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
-import { problem } from "../../../conf/problems.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { NO_LOSSES } from "../../state/checkpoints/lost-entries.ts";
 import type { Problems } from "../file/context/problems.ts";
 import { type JournalProgress, type Owner, progressFile, progressPath } from "./progress-file.ts";

@@ -1,5 +1,5 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { UTF_8_LINES } from "../../pipeline/framing/line-coding.ts";
 import type { PartMark } from "../../pipeline/framing/types.ts";
 import { type JsonEnvelope, jsonEnvelopes } from "../../pipeline/rules/json-envelope.ts";

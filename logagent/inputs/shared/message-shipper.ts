@@ -1,11 +1,11 @@
 import { hostname } from "node:os";
-import { type BackoffLimits, doubledMs } from "../../../base/backoff.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { type BackoffLimits, doubledMs } from "../../../base/async/backoff.ts";
+import { Slice } from "../../../base/async/slice.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { Slice } from "../../../base/slice.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
 import { Problems } from "../file/context/problems.ts";

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../../base/errors.ts";
-import type { SyslogEntry } from "../../../conf/collect-config.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { idleStatus } from "../../runtime/loaded-task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "../../runtime/types.ts";

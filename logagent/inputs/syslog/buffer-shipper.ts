@@ -1,8 +1,8 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
-import type { SyslogEntry } from "../../../conf/collect-config.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Sender, TaskStatus } from "../../runtime/types.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";

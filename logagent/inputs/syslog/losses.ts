@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import type { LossRecord } from "../../state/checkpoints/loss.ts";
 import { NO_BYTES } from "../../state/checkpoints/record.ts";

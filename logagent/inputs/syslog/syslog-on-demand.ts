@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Entry, SyslogEntry } from "../../../conf/collect-config.ts";
+import type { Entry, SyslogEntry } from "../../../conf/collect/entry.ts";
 import type { Remains } from "../../runtime/supervisor.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/types.ts";

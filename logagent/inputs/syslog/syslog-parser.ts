@@ -1,5 +1,5 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
-import type { SyslogEntry } from "../../../conf/collect-config.ts";
+import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { isJson } from "../../../conf/record-fields.ts";
 import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
 import type { Arrival } from "./buffer/frame.ts";

@@ -1,9 +1,9 @@
-import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
-import type { SyslogEntry } from "../../../conf/collect-config.ts";
-import { type Problem, problem } from "../../../conf/problems.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { type SyslogAddress, syslogAddress } from "../../../conf/syslog-address.ts";
 import { Problems } from "../file/context/problems.ts";
 import type { TailTotals } from "../file/context/totals.ts";

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../base/errors.ts";
-import type { SyslogEntry } from "../../../conf/collect-config.ts";
+import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "../../runtime/types.ts";
 import { AddressSlot, type Wish } from "./address-slot.ts";

@@ -1,4 +1,4 @@
-import type { Disk } from "../../../base/disk.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Sender, TailDeps } from "../../runtime/types.ts";
 import type { MessageDeps } from "../shared/types.ts";

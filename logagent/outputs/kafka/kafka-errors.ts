@@ -1,6 +1,6 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isTlsMisconfigured, withoutTlsNoise } from "../../../base/net/tls-errors.ts";
-import type { TlsFileProblem } from "../../../base/tls-files.ts";
+import type { TlsFileProblem } from "../../../base/net/tls-files.ts";
 import { DeliveryError } from "../destination.ts";
 import { outcomeOf, SILENCES } from "./outcomes.ts";
 import type { PartitionResult } from "./protocol/produce.ts";

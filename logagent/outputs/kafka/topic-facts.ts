@@ -1,4 +1,4 @@
-import { fillIn } from "../../../conf/variables-in-text.ts";
+import { fillIn } from "../../../conf/collect/variables.ts";
 import { DeliveryError } from "../destination.ts";
 import type { SinkDeps, SinkOptions } from "../options.ts";
 import type { TopicWarning } from "../port.ts";

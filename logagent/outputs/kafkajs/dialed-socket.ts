@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
-import type { Abortable } from "../../../base/until-aborted.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
 import { CONNECT_TIMEOUT_MS } from "../kafka/connection/dial.ts";
 
 /** kafkajs needs a socket at once, but ours is known only after the dial. This has the part of `net.Socket` that kafkajs uses. */

@@ -1,7 +1,7 @@
 import type { Admin, Kafka, Producer } from "kafkajs";
+import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { SharedPromise } from "../../../base/shared-promise.ts";
 import type { Compression } from "../../pipeline/encode/batch-header.ts";
 import {
   type Batch,

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import type { Kafka, SASLOptions } from "kafkajs";
-import { splitHostPort } from "../../../base/host-port.ts";
+import { splitHostPort } from "../../../base/net/address.ts";
 import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
-import { readNamedTlsFiles } from "../../../base/tls-files.ts";
+import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { compress, decompress } from "../../pipeline/encode/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";

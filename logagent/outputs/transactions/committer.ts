@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
-import { TIMER_MS_MAX } from "../../../base/clock.ts";
+import { TIMER_MS_MAX } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { Wakeable } from "../../../base/wakeable.ts";
 import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
 import type { SessionLoss, SessionTrouble } from "../transactional-port.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { POSITIONS_TOPIC_PREFIX } from "../../../conf/transactions-section.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { POSITIONS_TOPIC_PREFIX } from "../../../conf/agent/transactions.ts";
 import type { TransactionLogOptions } from "../transaction-log.ts";
 
 const TOPIC_LENGTH_MAX = 249;

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { jsonOf } from "../../../base/json-of.ts";
+import { jsonOf } from "../../../base/text/json.ts";
 import type { SessionLoss } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 

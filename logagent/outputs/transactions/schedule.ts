@@ -1,4 +1,4 @@
-import { type BackoffLimits, backoffMs } from "../../../base/backoff.ts";
+import { type BackoffLimits, backoffMs } from "../../../base/async/backoff.ts";
 import type { CodedError } from "../../../base/errors.ts";
 import { DeliveryError } from "../destination.ts";
 import type { Now } from "../send-window.ts";

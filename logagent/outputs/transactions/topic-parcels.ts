@@ -1,7 +1,7 @@
-import { backoffMs } from "../../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
-import type { Problem, SinkProblemCode } from "../../../conf/problems.ts";
+import type { Problem, SinkProblemCode } from "../../../conf/diagnostics/problems.ts";
 import type { Batch, TopicInfo } from "../destination.ts";
 import { DeliveryError } from "../destination.ts";
 import type { ByteAccount } from "../fair-bytes.ts";

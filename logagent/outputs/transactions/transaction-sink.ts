@@ -1,9 +1,9 @@
 import { setMaxListeners } from "node:events";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { rejectWhenAborted, untilAborted } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
-import { rejectWhenAborted, untilAborted } from "../../../base/until-aborted.ts";
-import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent-config.ts";
+import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import { FairBytes } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";

@@ -1,6 +1,6 @@
 import { read, readSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 
 /** A full read within this time holds up little. It allows for a wait for the processor on a busy server. */
 export const PROMPT_MS = 20;

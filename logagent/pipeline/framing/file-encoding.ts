@@ -1,4 +1,4 @@
-import { UTF_8, UTF_16 } from "../../../conf/encodings.ts";
+import { UTF_8, UTF_16 } from "../../../conf/collect/encodings.ts";
 
 /** From the start of a file: what tells its encoding. */
 export const HEAD_BYTES = 64;

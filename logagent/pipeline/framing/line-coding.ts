@@ -1,4 +1,4 @@
-import { UTF_8, UTF_16 } from "../../../conf/encodings.ts";
+import { UTF_8, UTF_16 } from "../../../conf/collect/encodings.ts";
 import { type Characters, characters, utf16Characters } from "./characters.ts";
 
 const LF = 10;

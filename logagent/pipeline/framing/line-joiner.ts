@@ -1,4 +1,4 @@
-import { compilePattern } from "../../../base/linear-pattern.ts";
+import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
 import type { Multiline } from "../../../conf/multiline-field.ts";
 import { CLOSED, type LineJoiner } from "./joining.ts";
 import { stackTraceJoiner } from "./stack-traces.ts";

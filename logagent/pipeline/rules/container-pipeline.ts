@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { type ContainerFormat, containerFormat, mayMatchContainers } from "../../../conf/container-field.ts";
 import type { RowFormat } from "../container/find-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";

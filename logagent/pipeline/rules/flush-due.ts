@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { containerFormat } from "../../../conf/container-field.ts";
 import { type Flush, NO_FLUSH } from "../framing/types.ts";
 

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 
 /**
  * Is a file, seen for the first time, left alone because it was last written too long ago? Never one of which something was

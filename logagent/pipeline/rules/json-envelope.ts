@@ -1,5 +1,5 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { isJson } from "../../../conf/record-fields.ts";
 import { partHeader } from "../framing/part-header.ts";
 import type { PartMark } from "../framing/types.ts";

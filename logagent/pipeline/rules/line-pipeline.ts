@@ -1,5 +1,5 @@
-import type { Entry } from "../../../conf/collect-config.ts";
-import { UTF_8 } from "../../../conf/encodings.ts";
+import { UTF_8 } from "../../../conf/collect/encodings.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { isJson } from "../../../conf/record-fields.ts";
 import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { TokenBucket, TURN_MS } from "./token-bucket.ts";
 
 /** What may be read now. */

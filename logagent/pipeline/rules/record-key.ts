@@ -1,7 +1,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { compileGroups } from "../../../base/named-groups.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
-import { fillIn, TEXT_KEY, type Variables } from "../../../conf/variables-in-text.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { fillIn, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
 import { partsOfPath } from "./file-texts.ts";
 import { valueAt } from "./json-line.ts";
 import { quoteNumbers } from "./json-scan.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import type { LineSpans, PartMark } from "../framing/types.ts";
 import { jsonEnvelopes } from "./json-envelope.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";

@@ -1,5 +1,5 @@
-import { compilePattern, type LinearPattern } from "../../../base/linear-pattern.ts";
-import type { Redaction } from "../../../conf/line-rules.ts";
+import { compilePattern, type LinearPattern } from "../../../base/patterns/linear-pattern.ts";
+import type { Redaction } from "../../../conf/collect/common-fields.ts";
 import type { WorkBudget } from "./work-budget.ts";
 
 /**

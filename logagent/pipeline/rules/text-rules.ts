@@ -1,6 +1,6 @@
-import { compilePattern, type LinearPattern } from "../../../base/linear-pattern.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
-import { UTF_8 } from "../../../conf/encodings.ts";
+import { compilePattern, type LinearPattern } from "../../../base/patterns/linear-pattern.ts";
+import { UTF_8 } from "../../../conf/collect/encodings.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { Redactor } from "./redact.ts";
 import type { WorkBudget } from "./work-budget.ts";
 

@@ -1,5 +1,5 @@
-import { compilePattern } from "../../../base/linear-pattern.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 
 /**
  * Lets a scheduler interrupt rules, which are synchronous and read no clock. Work is counted in steps: one step is one instruction of

@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 
 export const HEAP_LOOK_MS = 1_000;
 /** A burst of work is over when the process has taken less than this share of a core, at so many looks in a row. */

@@ -1,5 +1,5 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { FIRST_READING, nextReading, REDUCE_ABOVE, type Reading, readingBytes } from "./reading.ts";
 
 /** How often the resident memory is looked at. */

@@ -3,8 +3,8 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { errorCode } from "../../../base/errors.ts";
-import { compileGlob, GlobError, matchesAny } from "../../../base/glob.ts";
-import { excludedPaths } from "../../../conf/excluded-paths.ts";
+import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.ts";
+import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 
 /** In the folder of a file sink. It has one note for each agent that writes there. */

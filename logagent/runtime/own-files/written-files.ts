@@ -1,8 +1,8 @@
 import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { clearPathsBefore } from "../../../base/generation-name.ts";
-import type { AgentConfig } from "../../../conf/agent-config.ts";
-import { type Entry, isFileEntry } from "../../../conf/collect-config.ts";
+import { clearPathsBefore } from "../../../base/patterns/rotated-names.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { presentPath } from "../../inputs/file/disk/open-file.ts";
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";

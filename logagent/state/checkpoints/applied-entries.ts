@@ -1,4 +1,4 @@
-import { ENTRIES_MAX } from "../../../conf/parse-collect-config.ts";
+import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
 
 /** The entries that run now, and as many of before. */
 export const APPLIED_ENTRIES_MAX = 2 * ENTRIES_MAX;

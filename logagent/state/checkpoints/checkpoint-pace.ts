@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 
 /** Progress is written at most this often: what a crash may make the agent send again. */
 export const CHECKPOINT_INTERVAL_MS = 1_000;

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
-import type { Disk, DiskFile } from "../../../base/disk.ts";
 import { CodedError } from "../../../base/errors.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
 /** A disk that takes every write and keeps none: checkpoints of a run that must leave no trace. */
 export const forgetfulDisk: Disk = {

@@ -2,8 +2,8 @@ import type { Dirent } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode } from "../../../base/errors.ts";
-import { statFile } from "../../../base/file-stats.ts";
-import { readFolder } from "../../../base/read-folder.ts";
+import { statFile } from "../../../base/fs/file-stats.ts";
+import { readFolder } from "../../../base/fs/read-folder.ts";
 
 /** The event loop gets its turn after so many names. */
 const NAMES_PER_TURN = 1_000;

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { goneRecords } from "./gone-records.ts";
 import type { Folders } from "./inodes-in.ts";
 import { type Loss, type LossRecord, lossesOfRest } from "./loss.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import { readWholeFile } from "../../../base/atomic-file.ts";
-import type { Disk } from "../../../base/disk.ts";
 import { errorCode } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { readWholeFile } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { cutTornLine } from "../../../base/torn-line.ts";
 import { cannotRead } from "./cannot-read.ts";
 import type { CheckpointContent } from "./checkpoint-codec.ts";

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Folders } from "./inodes-in.ts";
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { writeFileAtomically } from "../../../base/atomic-file.ts";
-import type { Disk } from "../../../base/disk.ts";
 import { errorCode } from "../../../base/errors.ts";
+import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "./read-newest.ts";
 
 /** Replaces the checkpoints of a folder, and keeps those that were there as the previous ones. Gives the bytes written. */

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
-import { clearPathsBefore, isCompressedName } from "../../../base/generation-name.ts";
-import { Slice } from "../../../base/slice.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
+import { Slice } from "../../../base/async/slice.ts";
+import { clearPathsBefore, isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
 import { SourceContext } from "../../inputs/file/context/source-context.ts";
 import type { EntryBeginning, TailDeps } from "../../inputs/file/context/tail-deps.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Disk } from "../../../base/disk.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 
 const VERSION = 1;

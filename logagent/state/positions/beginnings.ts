@@ -1,10 +1,10 @@
 import { dirname } from "node:path";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { Beginning } from "./beginning.ts";

@@ -1,4 +1,4 @@
-import type { FileEntry } from "../../../conf/collect-config.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import type { TransactionalSink } from "../../outputs/transactional-port.ts";
 import type { Sender, TailDeps, TailTask } from "../../runtime/types.ts";

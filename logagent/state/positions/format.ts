@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CodedError } from "../../../base/errors.ts";
-import { jsonOf } from "../../../base/json-of.ts";
+import { jsonOf } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/transactional-port.ts";
 import { toldTo } from "../checkpoints/checkpoint-codec.ts";
 import type { CheckpointRecord } from "../checkpoints/record.ts";

@@ -1,5 +1,5 @@
+import { rejectWhenAborted } from "../../../base/async/abort.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { rejectWhenAborted } from "../../../base/until-aborted.ts";
 import { ContentLedger } from "../../inputs/file/context/content-ledger.ts";
 import type { Delivery, Rejection, ShippedFile, Sink, TopicStatus } from "../../outputs/port.ts";
 import type { PositionedFile, PositionWrite, TransactionalSink } from "../../outputs/transactional-port.ts";

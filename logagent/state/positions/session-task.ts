@@ -1,6 +1,6 @@
-import type { FileEntry } from "../../../conf/collect-config.ts";
-import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-question.ts";
-import type { Problem } from "../../../conf/problems.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import type { Problem } from "../../../conf/diagnostics/problems.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { newTotals, type TailTotals } from "../../inputs/file/context/totals.ts";
 import { idleStatus } from "../../runtime/loaded-task.ts";
 import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";

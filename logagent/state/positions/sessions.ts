@@ -1,11 +1,11 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
-import type { FileEntry } from "../../../conf/collect-config.ts";
-import { type Problem, problem } from "../../../conf/problems.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
 import type { FileClaims } from "../../inputs/file/shared/file-claims.ts";

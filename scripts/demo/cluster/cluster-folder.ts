@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { CodedError, errorCode } from "../../../base/errors.ts";
-import { type FolderLock, lockFolder } from "../../../base/folder-lock.ts";
+import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
 import { localAddresses } from "./local-addresses.ts";
 import type { MemberAddress } from "./local-member.ts";
 

@@ -1,4 +1,4 @@
-import { nearestHint } from "../../../conf/nearest.ts";
+import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { drawTable } from "../../../ctl/format/table.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { StatusResult } from "../../../store/client/results.ts";

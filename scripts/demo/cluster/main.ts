@@ -1,7 +1,7 @@
 import { join, relative, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
+import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { answerUsage } from "../answer-usage.ts";
 import { stopRequest } from "../stop-request.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";

@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createLogger } from "../../../base/log.ts";
-import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { createLogger } from "../../../base/log/logger.ts";
+import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { runAgent } from "../../../logagent/agent.ts";
 import { agentConfigOf, hostsOf } from "./hosts.ts";
 

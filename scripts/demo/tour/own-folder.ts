@@ -1,6 +1,6 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { relative, resolve } from "node:path";
-import { type FolderLock, lockFolder } from "../../../base/folder-lock.ts";
+import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
 
 /** An empty folder for one run. Only the `usual` one is ever emptied, and not while another run has it. */
 export async function takeFolder({

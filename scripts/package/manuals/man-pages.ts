@@ -1,8 +1,8 @@
 import { stringify } from "yaml";
-import { agentConfigSchema } from "../../../conf/agent-config.ts";
-import { variableName } from "../../../conf/env-overrides.ts";
-import { FLAGS_WITHOUT_EFFECT } from "../../../conf/etcd-flags.ts";
-import { leafFields } from "../../../conf/schema-fields.ts";
+import { agentConfigSchema } from "../../../conf/agent/config.ts";
+import { variableName } from "../../../conf/agent/env-overrides.ts";
+import { leafFields } from "../../../conf/schema/schema-fields.ts";
+import { FLAGS_WITHOUT_EFFECT } from "../../../conf/store/etcd-flags.ts";
 import type { CommandName } from "../programs.ts";
 import { example, paragraphs, section, terms, text } from "./roff.ts";
 import { allVerbs, type Verb } from "./verbs.ts";

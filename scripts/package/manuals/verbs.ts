@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { z } from "zod";
-import { BOOLEAN_FLAGS } from "../../../conf/etcd-flags.ts";
-import { gatewayFlagsSchema, grpcProxyFlagsSchema } from "../../../conf/proxy-flags.ts";
-import { COMMAND_FLAGS, storeFlagsSchema } from "../../../conf/store-config.ts";
+import { BOOLEAN_FLAGS } from "../../../conf/store/etcd-flags.ts";
+import { COMMAND_FLAGS, storeFlagsSchema } from "../../../conf/store/flags.ts";
+import { gatewayFlagsSchema, grpcProxyFlagsSchema } from "../../../conf/store/proxy-flags.ts";
 import type { Io } from "../../../ctl/cli/io.ts";
 import { Session } from "../../../ctl/cli/session.ts";
 import { addVerbs, createProgram as createLogctl } from "../../../ctl/program.ts";

@@ -1,4 +1,4 @@
-import { untilAborted } from "../../../base/until-aborted.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
 import { STORE_ERRORS } from "../../proto/errors.ts";
 import {
   ResponseHeader,

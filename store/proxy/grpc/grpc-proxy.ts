@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
-import { hostPortText, isLoopback } from "../../../base/host-port.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
-import type { GrpcProxySettings, ProxyAddress } from "../../../conf/proxy-settings.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { hostPortText, isLoopback } from "../../../base/net/address.ts";
+import type { GrpcProxySettings, ProxyAddress } from "../../../conf/store/proxy-settings.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import { codeName } from "../../server/metrics/call-metrics.ts";
 import type { Handler } from "../../server/rpc/service.ts";

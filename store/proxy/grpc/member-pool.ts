@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
+import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log-limits.ts";
-import { type Abortable, untilAborted } from "../../../base/until-aborted.ts";
+import { LogLimits } from "../../../base/log/rate-limiter.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import type { World } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";

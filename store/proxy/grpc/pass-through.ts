@@ -1,4 +1,4 @@
-import { FLEET_LEASE_KEY } from "../../proto/fleet-lease.ts";
+import { FLEET_LEASE_KEY } from "../../proto/extensions.ts";
 import type { CallContext, StreamHandler } from "../../server/rpc/service.ts";
 import { requiresLeader, tokenOf } from "./login.ts";
 import { type MemberCall, tooLarge } from "./member-call.ts";

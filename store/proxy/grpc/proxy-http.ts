@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
+import type { Abortable } from "../../../base/async/abort.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import { httpGet } from "../../client/http-get.ts";
 import { StoreError } from "../../proto/errors.ts";

@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { jsonOf } from "../../../base/json-of.ts";
-import { LogLimits } from "../../../base/log-limits.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
+import { LogLimits } from "../../../base/log/rate-limiter.ts";
+import { jsonOf } from "../../../base/text/json.ts";
 import { keyRange } from "../../client/key-range.ts";
 import { Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { CallError, type UnaryHandler } from "../../server/rpc/service.ts";

@@ -1,4 +1,4 @@
-import type { Abortable } from "../../../base/until-aborted.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
 import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
 import type { World } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";

@@ -1,5 +1,5 @@
-import { backoffMs } from "../../../base/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { type ResponseHeader, WatchRequest, WatchResponse } from "../../proto/gen/rpc.ts";
 import type { World } from "../deps.ts";

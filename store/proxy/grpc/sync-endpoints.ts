@@ -1,8 +1,8 @@
-import { sleepUnlessAborted } from "../../../base/clock.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log-limits.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
-import type { ProxyAddress } from "../../../conf/proxy-settings.ts";
+import { LogLimits } from "../../../base/log/rate-limiter.ts";
+import type { ProxyAddress } from "../../../conf/store/proxy-settings.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
 import type { World } from "../deps.ts";
 import { isOwn } from "../find-members.ts";

@@ -1,8 +1,8 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { type AuthSettings, authSettings, DEFAULT_AUTH_SETTINGS } from "../../../conf/auth-flags.ts";
-import type { StoreFlags } from "../../../conf/store-config.ts";
+import { type AuthSettings, authSettings, DEFAULT_AUTH_SETTINGS } from "../../../conf/store/auth.ts";
+import type { StoreFlags } from "../../../conf/store/flags.ts";
 import { type JwtKeys, readJwtKeys } from "../../auth/jwt-keys.ts";
 import { JwtTokens } from "../../auth/jwt-tokens.ts";
 import { SimpleTokens, type TokenLog } from "../../auth/simple-tokens.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { NAME_BYTES_MAX } from "../../auth/auth-changes.ts";
 import { LoginBrake } from "../../auth/login-brake.ts";
 import type { Passwords } from "../../auth/passwords.ts";

@@ -1,5 +1,5 @@
 import { lookup } from "node:dns/promises";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { DiscoveryPorts } from "../../discovery/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
 import type { Lookup } from "../../membership/same-urls.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { wrappedDisk } from "./wrapped-disk.ts";
 
 /** A write up to this size only fills a page or two of the kernel's cache. */

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { TlsSettings } from "../../../base/tls-settings.ts";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { TlsSettings } from "../../../base/net/tls-settings.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { TlsSide } from "../../tls/provider.ts";
 
 /** Undefined: that side has no TLS. */

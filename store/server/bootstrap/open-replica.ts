@@ -1,10 +1,10 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { runInSlices } from "../../../base/async/steps.ts";
 import { CodedError } from "../../../base/errors.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import type { Later } from "../../../base/later.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { runInSlices } from "../../../base/steps.ts";
 import { readSnapshotMeta } from "../../apply/snapshot-meta.ts";
 import { openStateMachine } from "../../apply/state-machine.ts";
 import type { OpenedStateMachine, StateMachine } from "../../apply/types.ts";

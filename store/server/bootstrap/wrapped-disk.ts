@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from "../../../base/disk.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
 /** The same disk, with other ways to write or sync each of its files. */
 export function wrappedDisk(

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import { parsePeerUrls } from "../../../conf/peer-urls.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { parsePeerUrls } from "../../../conf/store/peer-urls.ts";
 import { toMessage } from "../../membership/member-codec.ts";
 import { memberId } from "../../membership/member-id.ts";
 import { unstarted } from "../../membership/types.ts";

@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { findMember, type MemberAttributes } from "../../membership/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { ClusterMemberAttrSetRequest } from "../../proto/gen/membership.ts";

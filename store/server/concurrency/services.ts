@@ -1,4 +1,4 @@
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
 import type { Callers } from "../auth/callers.ts";
 import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";

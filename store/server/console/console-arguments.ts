@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
-import { hostPortText, isLoopback } from "../../../base/host-port.ts";
+import { hostPortText, isLoopback } from "../../../base/net/address.ts";
+import type { TlsSettings } from "../../../base/net/tls-settings.ts";
 import { splitSocketAddress } from "../../../base/socket-address.ts";
-import type { TlsSettings } from "../../../base/tls-settings.ts";
 import { consolePlaces } from "../../../conf/console-urls.ts";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";
 
 /** The loopback of each address that stands for all. */

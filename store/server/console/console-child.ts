@@ -1,13 +1,13 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { doubledMs } from "../../../base/backoff.ts";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { doubledMs } from "../../../base/async/backoff.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError, unlessSystemError } from "../../../base/errors.ts";
-import { jsonOf } from "../../../base/json-of.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { jsonOf } from "../../../base/text/json.ts";
 import type { ConsoleReady } from "../../../conf/console-urls.ts";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 import { logctlCommand } from "../logctl-command.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";
 import { consoleArguments, nodeTlsFlags } from "./console-arguments.ts";

@@ -1,5 +1,5 @@
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Member } from "../../membership/types.ts";
 import {
   AlarmRequest,

@@ -1,6 +1,6 @@
+import type { RunSteps } from "../../../base/async/steps.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { RunSteps } from "../../../base/steps.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { StateMachine } from "../../apply/types.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { CallMember } from "../peers/call-member.ts";

@@ -1,7 +1,7 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { AutoCompaction } from "../../../conf/store-settings.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { AutoCompaction } from "../../../conf/store/settings.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { CompactionRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import type { Lessor } from "../../lease/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { LeaseCheckpointRequest } from "../../proto/gen/rpc.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { Cancellation, type Waits } from "../../replica/cancellation.ts";
 import { PendingCall } from "../../replica/pending-call.ts";

@@ -1,7 +1,7 @@
 import type { Random } from "../../../base/random.ts";
 import { fleetTtlSeconds } from "../../lease/fleet-ttl.ts";
 import type { Lessor } from "../../lease/types.ts";
-import { FLEET_LEASE_KEY } from "../../proto/fleet-lease.ts";
+import { FLEET_LEASE_KEY } from "../../proto/extensions.ts";
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,

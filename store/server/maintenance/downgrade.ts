@@ -1,4 +1,4 @@
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
 import {
   DowngradeRequest,

@@ -1,5 +1,5 @@
 import { Counter, Histogram, type Registry } from "prom-client";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
 import type { Handler, ServiceTable } from "../rpc/service.ts";
 

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import type { Backend } from "../../backend/port.ts";
 import { wrappedDisk } from "../bootstrap/wrapped-disk.ts";
 

@@ -1,5 +1,5 @@
 import { Histogram, type Registry } from "prom-client";
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { PEER_LIMITS } from "../../peer/peer-limits.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { MeasuredTransport } from "./peer-metrics.ts";

@@ -1,5 +1,5 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import type { Backend } from "../../backend/port.ts";
 import { idText } from "../../raft/id-text.ts";
 import { NONE } from "../../raft/types.ts";

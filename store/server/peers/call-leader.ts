@@ -1,6 +1,6 @@
-import type { Clock } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { findMember } from "../../membership/types.ts";
 import type { CallHandler } from "../../peer/call-server.ts";
 import type { PeerCall } from "../../peer/peer-call.ts";

@@ -1,5 +1,5 @@
+import { untilAborted } from "../../../base/async/abort.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,

@@ -1,4 +1,4 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { NONE, type SoftState } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";

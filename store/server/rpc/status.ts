@@ -1,5 +1,5 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE, type GrpcCode, StoreError } from "../../proto/errors.ts";
 import { CallError } from "./service.ts";
 

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { runSlice } from "../../../base/async/steps.ts";
 import { type Later, systemLater } from "../../../base/later.ts";
-import { runSlice } from "../../../base/steps.ts";
 
 /** A put needs about six turns of the event loop, and waits for a slice in each of them. */
 const SLICE_MS = 2;

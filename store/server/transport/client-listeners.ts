@@ -1,9 +1,9 @@
 import { CodedError } from "../../../base/errors.ts";
-import { whyNotListening } from "../../../base/listen.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { whyNotListening } from "../../../base/net/listen.ts";
 import { socketAddressText } from "../../../base/socket-address.ts";
-import type { ListenAddress } from "../../../conf/listen-address.ts";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { TlsSide } from "../../tls/provider.ts";
 import { ClientPorts, stopServers } from "./client-ports.ts";
 import type { GrpcAdapter } from "./grpc-adapter.ts";

@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { listenOn } from "../../../base/listen.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { listenOn } from "../../../base/net/listen.ts";
 import { splitSocketAddress } from "../../../base/socket-address.ts";
 import type { Client } from "../../http2/client-socket.ts";
 import type { TlsAcceptor } from "../../tls/types.ts";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { StoreFlags } from "../../../conf/store-config.ts";
+import type { StoreFlags } from "../../../conf/store/flags.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { TlsSide } from "../../tls/provider.ts";
 import { HttpEndpoints } from "../health/http-endpoints.ts";

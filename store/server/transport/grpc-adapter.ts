@@ -1,4 +1,4 @@
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { GrpcCode } from "../../proto/errors.ts";
 import type { TlsAcceptor } from "../../tls/types.ts";
 import type { ServiceTable } from "../rpc/service.ts";

@@ -1,7 +1,7 @@
-import { isLoopback } from "../../../base/host-port.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { ListenAddress } from "../../../conf/listen-address.ts";
-import type { StoreSettings } from "../../../conf/store-settings.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { isLoopback } from "../../../base/net/address.ts";
+import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
+import type { StoreSettings } from "../../../conf/store/settings.ts";
 
 /** Warns if other machines can reach a port that has no TLS, or that asks nobody who they are. */
 export function warnIfOpenToAll(

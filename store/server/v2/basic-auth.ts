@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
+import { untilAborted } from "../../../base/async/abort.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import { NAME_BYTES_MAX } from "../../auth/auth-changes.ts";
 import type { AuthView } from "../../auth/types.ts";
 import { StoreError } from "../../proto/errors.ts";

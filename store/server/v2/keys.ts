@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../transport/http/exchange.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { KeyValue } from "../../proto/gen/kv.ts";
 import type { RequestOp, TxnResponse } from "../../proto/gen/rpc.ts";

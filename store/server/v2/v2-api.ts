@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { ROOT } from "../../auth/types.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";

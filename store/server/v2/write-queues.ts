@@ -1,5 +1,5 @@
-import { ByteSemaphore } from "../../../base/byte-semaphore.ts";
-import type { Abortable } from "../../../base/until-aborted.ts";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
 import { StoreError } from "../../proto/errors.ts";
 
 /** Writes that wait for one path. */

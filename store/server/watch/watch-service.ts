@@ -1,6 +1,6 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/clock.ts";
+import { untilAborted } from "../../../base/async/abort.ts";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Random } from "../../../base/random.ts";
-import { untilAborted } from "../../../base/until-aborted.ts";
 import type { Change } from "../../mvcc/types.ts";
 import { COMPLETE_WATCH_KEY } from "../../proto/complete-watch.ts";
 import { STORE_ERRORS } from "../../proto/errors.ts";

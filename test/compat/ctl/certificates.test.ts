@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readNamedTlsFiles } from "../../../base/tls-files.ts";
+import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { eventually, freePort, runBin, temporaryFolder } from "../../support/process.ts";

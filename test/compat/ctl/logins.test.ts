@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
-import { clientLimits } from "../../../conf/client-config.ts";
 import { Connection } from "../../../store/client/connection.ts";
 import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import { clientLimits } from "../../../store/client/limits.ts";
 import { METHODS } from "../../../store/client/method.ts";
 import { freePort } from "../../support/process.ts";
 import { logctlOnTerminal } from "../../unit/ctl/on-terminal.ts";

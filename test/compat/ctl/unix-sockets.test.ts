@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite, test } from "node:test";
-import { readNamedTlsFiles } from "../../../base/tls-files.ts";
+import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { residentBytes } from "../../../ctl/maintenance/check/resident-bytes.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { type EtcdServer, etcdctl, startEtcd } from "../../support/etcd.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { bootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
 import { idText } from "../../../store/raft/id-text.ts";
 import { bootstrapConfig } from "../../../store/server/bootstrap/bootstrap-config.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import type { BootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
 import { memberPlan } from "../../../store/server/bootstrap/bootstrap-config.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { readTlsFiles } from "../../../base/tls-files.ts";
+import { readTlsFiles } from "../../../base/net/tls-files.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { Certificates } from "../../support/certificates.ts";
 import { type EtcdServer, startEtcd } from "../../support/etcd.ts";

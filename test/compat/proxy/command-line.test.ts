@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadProxyConfig, type ProxyKind } from "../../../conf/proxy-command-line.ts";
+import { loadProxyConfig, type ProxyKind } from "../../../conf/store/proxy-command-line.ts";
 import { etcdProgram } from "../../support/etcd.ts";
 import { run, runBin } from "../../support/process.ts";
 

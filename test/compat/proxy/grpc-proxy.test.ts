@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { agentStatusSchema } from "../../../conf/agent-status.ts";
+import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import { ProtoFields } from "../../../store/backup/proto-fields.ts";
 import { Permission_Type } from "../../../store/proto/gen/auth.ts";
 import type { LeaseKeepAliveResponse, RangeResponse, WatchResponse } from "../../../store/proto/gen/rpc.ts";

@@ -6,8 +6,8 @@ import {
   type IncomingHttpHeaders,
 } from "node:http2";
 import { pino } from "pino";
-import { systemClock } from "../../../base/clock.ts";
-import { loadProxyConfig } from "../../../conf/proxy-command-line.ts";
+import { systemClock } from "../../../base/async/clock.ts";
+import { loadProxyConfig } from "../../../conf/store/proxy-command-line.ts";
 import type { WatchResponse } from "../../../store/proto/gen/rpc.ts";
 import { Gateway } from "../../../store/proxy/gateway/gateway.ts";
 import { GrpcProxy } from "../../../store/proxy/grpc/grpc-proxy.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { agentStatusSchema } from "../../../conf/agent-status.ts";
+import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import { root } from "../../../scripts/build/dependency-cache.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {

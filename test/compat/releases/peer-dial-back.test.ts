@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { suite, test } from "node:test";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { systemLater } from "../../../base/later.ts";
 import type { CallHandler } from "../../../store/peer/call-server.ts";
 import { OFFERING_PING } from "../../../store/peer/dial-back.ts";

@@ -3,7 +3,12 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { PROBLEM_SECTIONS, type Problem, type ProblemCode, problem } from "../../../conf/problems.ts";
+import {
+  PROBLEM_SECTIONS,
+  type Problem,
+  type ProblemCode,
+  problem,
+} from "../../../conf/diagnostics/problems.ts";
 import * as current from "../../../ctl/fleet/rollout/gates/gates.ts";
 import { buildStatus, encodeStatus } from "../../../logagent/control/status/build-status.ts";
 import { checkOut } from "../../support/release.ts";
@@ -11,7 +16,8 @@ import { agentView, taskStatus } from "../../unit/logagent/control/status/task-s
 
 const folder = await checkOut("733b4158");
 const released: typeof current = await import(path.join(folder, "ctl/fleet/rollout/gates/gates.ts"));
-const releasedSchema = (await import(path.join(folder, "conf/agent-status.ts"))).agentStatusSchema;
+const releasedSchema = (await import(path.join(folder, "conf/diagnostics/agent-status.ts")))
+  .agentStatusSchema;
 
 const INPUT_DOWN = [
   "journal-unreadable",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Locator, Page } from "playwright-core";
-import type { StatusTask } from "../../../conf/agent-status.ts";
+import type { StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import type { FleetMessage } from "../../../console/protocol/fleet.ts";
 import { FrameReader } from "../../../console/web/shell/frames.ts";
 import { eventually } from "../../support/process.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { alterUserScramCredentialsV0, Connection } from "@platformatic/kafka";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
 import { Certificates } from "../../support/certificates.ts";

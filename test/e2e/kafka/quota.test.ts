@@ -7,7 +7,7 @@ import path from "node:path";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { alterClientQuotasV1, Connection } from "@platformatic/kafka";
-import { splitHostPort } from "../../../base/host-port.ts";
+import { splitHostPort } from "../../../base/net/address.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import { consumeAll } from "../../support/consume.ts";
 import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";

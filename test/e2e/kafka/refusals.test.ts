@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import { consumeAll } from "../../support/consume.ts";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";

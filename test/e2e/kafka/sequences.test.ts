@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { alterClientQuotasV1, Connection } from "@platformatic/kafka";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { DeliveryError, type ProducerStamp } from "../../../logagent/outputs/destination.ts";
 import { KafkaDestination } from "../../../logagent/outputs/kafka/kafka-destination.ts";

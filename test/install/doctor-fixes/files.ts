@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { escapeGlob } from "../../../base/glob.ts";
+import { escapeGlob } from "../../../base/patterns/glob.ts";
 import { Practice } from "../../e2e/doctor/practice.ts";
 import { startLogstore } from "../../support/harness.ts";
 import { must } from "../../support/namespace.ts";

@@ -5,9 +5,9 @@ import { mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { isFolderLocked, lockFolder } from "../../../base/folder-lock.ts";
+import { isFolderLocked, lockFolder } from "../../../base/fs/folder-lock.ts";
 
-const LOCK_MODULE = join(import.meta.dirname, "../../../base/folder-lock.ts");
+const LOCK_MODULE = join(import.meta.dirname, "../../../base/fs/folder-lock.ts");
 /** Locks the folder, says how that went, releases when told to, and stays. */
 const CHILD = `
   const { lockFolder } = await import(process.argv[1]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../base/errors.ts";
-import { LOG_BACKLOG_BYTES_MAX, LogOutput } from "../../../base/log-output.ts";
+import { LOG_BACKLOG_BYTES_MAX, LogOutput } from "../../../base/log/log-output.ts";
 import { run } from "../../support/process.ts";
 
 test("LogOutput keeps lines for an output that hangs, counts those beyond its limit, and tears none", () => {
@@ -28,7 +28,7 @@ test("LogOutput keeps lines for an output that hangs, counts those beyond its li
 });
 
 test("a process that ends waits for a slow reader of its log", async () => {
-  const script = `import { createLogger } from ${JSON.stringify(import.meta.resolve("../../../base/log.ts"))};
+  const script = `import { createLogger } from ${JSON.stringify(import.meta.resolve("../../../base/log/logger.ts"))};
     const log = createLogger({ name: "test", level: "info" });
     for (let line = 0; line < 2000; line += 1) log.info("a line that helps to fill the pipe");`;
   const { stdout } = await run("sh", [

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { parseAgentConfig } from "../../../conf/load.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { runBin, temporaryFolder } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 

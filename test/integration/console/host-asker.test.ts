@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
-import { TASKS_QUESTION } from "../../../conf/fleet/tasks-question.ts";
+import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
 import { Asker } from "../../../console/server/host/asker.ts";
 import type { Visit } from "../../../console/server/http/part.ts";
 import { lackOfRoom, MEASURE_EVERY_MS } from "../../../console/server/http/store-room.ts";

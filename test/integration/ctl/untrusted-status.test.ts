@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { z } from "zod";
-import { readAnswer } from "../../../conf/fleet/question.ts";
+import { readAnswer } from "../../../conf/fleet/query.ts";
 import { readUntrusted, UNTRUSTED_CHARACTERS_MAX } from "../../../conf/fleet/untrusted-json.ts";
 import { hostRow } from "../../../console/server/fleet/host-row.ts";
 import { hostView } from "../../../console/server/host/host-view.ts";

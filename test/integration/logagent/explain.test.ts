@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, renameSync, unlinkSync, writeFileSync } f
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { zstdCompressSync } from "node:zlib";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { lastGoodFile } from "../../../logagent/control/config/last-good.ts";
 import { runBin } from "../../support/process.ts";
 import type { SourceFixture } from "../../support/source-fixture.ts";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, linkSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../conf/problems.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { watchFs } from "../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../base/random.ts";
-import { messagesOf } from "../../../conf/problems.ts";
+import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../logagent/inputs/file/context/scan-timing.ts";
 import { TURN_MS } from "../../../logagent/inputs/file/shared/open-files.ts";
 import { tailStatus } from "../../../logagent/inputs/file/tail-status.ts";

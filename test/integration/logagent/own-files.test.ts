@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { renameSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { suite, test } from "node:test";
-import { isFolderLocked } from "../../../base/folder-lock.ts";
+import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import { eventually, freePort } from "../../support/process.ts";
 import { LifeFixture, PATIENCE } from "../../system/agent-lifecycle/life-fixture.ts";
 

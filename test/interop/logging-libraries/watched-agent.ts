@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pino } from "pino";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
 import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
 import { type RunningProcess, runBin, spawnBin } from "../../support/process.ts";

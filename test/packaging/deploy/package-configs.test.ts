@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseAgentConfig } from "../../../conf/load.ts";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { storeConfig } from "../../../scripts/package/host-files.ts";
 import { read, variablesOf } from "./deployed-files.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
-import { readFlags } from "../../../conf/store-command-line.ts";
+import { readFlags } from "../../../conf/store/command-line.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { type RunningProcess, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { compose, read, unitCommands, units, variablesOf } from "./deployed-files.ts";
 

@@ -4,8 +4,8 @@ import { readFileSync, statSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { agentConfigSchema } from "../../../conf/agent-config.ts";
-import { leafFields } from "../../../conf/schema-fields.ts";
+import { agentConfigSchema } from "../../../conf/agent/config.ts";
+import { leafFields } from "../../../conf/schema/schema-fields.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 
 const MAIN = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");

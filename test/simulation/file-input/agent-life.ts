@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { invariant } from "../../../base/invariant.ts";
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { entrySchema, type FileEntry } from "../../../conf/collect-config.ts";
+import { entrySchema, type FileEntry } from "../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/context/tail-deps.ts";
 import { compileAllowList } from "../../../logagent/inputs/file/disk/allow-list.ts";

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from "../../../base/disk.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
 /** A disk as one process sees it: when the process dies, nothing that it still wanted to do happens. */
 export class DyingDisk implements Disk {

@@ -1,5 +1,5 @@
 import { pino } from "pino";
-import { compileGlob, matchesAny } from "../../../base/glob.ts";
+import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
 import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
 import type { Content } from "./content.ts";

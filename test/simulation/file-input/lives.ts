@@ -1,4 +1,4 @@
-import type { Logger } from "../../../base/log.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
 import type { ManualClock } from "../../support/manual-clock.ts";

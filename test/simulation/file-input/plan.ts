@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from "../../../base/random.ts";
-import type { Entry } from "../../../conf/collect-config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { CHUNK_POOL_BYTES, SMALL_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
 
 /** What may happen, and how often, beside each other. */

@@ -1,6 +1,6 @@
-import { readWholeFile } from "../../../base/atomic-file.ts";
-import type { Disk } from "../../../base/disk.ts";
 import { errorCode } from "../../../base/errors.ts";
+import { readWholeFile } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { audit } from "../../../logagent/cli/audit/audit.ts";
 import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { decodeJournal } from "../../../logagent/state/checkpoints/decode-journal.ts";

@@ -1,4 +1,4 @@
-import { runAtOnce } from "../../../base/steps.ts";
+import { runAtOnce } from "../../../base/async/steps.ts";
 import { BUCKETS } from "../../../store/backend/port.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { RangeRequest } from "../../../store/proto/gen/rpc.ts";

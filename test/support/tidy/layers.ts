@@ -98,10 +98,10 @@ const PACKAGE_OWNERS: readonly { readonly packages: RegExp; readonly folders: re
 
 /** The folders and files that hold no I/O, timer, clock, chance or logger of their own. */
 const PURE = [
-  "base/glob.ts",
-  "base/generation-name.ts",
+  "base/patterns/glob.ts",
+  "base/patterns/rotated-names.ts",
   "conf/fleet/",
-  "conf/list-checks.ts",
+  "conf/collect/list-checks.ts",
   "console/protocol/",
   "ctl/fleet/rollout/gates/gates.ts",
   "ctl/fleet/rollout/gates/step-or-roll-back.ts",
@@ -154,7 +154,7 @@ const PURE_USES: Readonly<Record<string, string>> = {
   "store/membership/member-id.ts": "node:crypto",
   "conf/fleet/staging.ts": "node:crypto",
   "conf/fleet/merge-lists.ts": "node:util",
-  "base/re2.ts": "node:module",
+  "base/patterns/re2.ts": "node:module",
 };
 const IMPURE_PACKAGES =
   /^(?:node:|pino(?:$|[-/])|lmdb(?:$|\/)|@grpc\/|kafkajs$|@platformatic\/kafka$|p-queue$|tail$)/;

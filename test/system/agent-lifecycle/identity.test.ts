@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { isFolderLocked } from "../../../base/folder-lock.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { checkWritten } from "../../simulation/file-input/written-accounts.ts";
 import { inNamespace, must } from "../../support/namespace.ts";
 import { eventually, startProcess } from "../../support/process.ts";

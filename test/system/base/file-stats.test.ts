@@ -4,10 +4,10 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { statFile } from "../../../base/file-stats.ts";
+import { statFile } from "../../../base/fs/file-stats.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
-const MODULE = pathToFileURL(path.join(import.meta.dirname, "../../../base/file-stats.ts")).href;
+const MODULE = pathToFileURL(path.join(import.meta.dirname, "../../../base/fs/file-stats.ts")).href;
 
 /** Prints the birth that node:fs gives for a file, and those that the functions give by its path and when it is open. */
 const PROGRAM = `

@@ -4,7 +4,7 @@ import path from "node:path";
 import { before, suite, test } from "node:test";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { errorMessage } from "../../../base/errors.ts";
-import { readTlsFiles } from "../../../base/tls-files.ts";
+import { readTlsFiles } from "../../../base/net/tls-files.ts";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
 import { temporaryFolder } from "../../support/process.ts";
 

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { linesRightKey } from "../../../conf/fleet/tail-question.ts";
+import { linesRightKey } from "../../../conf/fleet/tail-query.ts";
 import type { HostView } from "../../../console/protocol/host.ts";
 import type { TailMessage } from "../../../console/protocol/tail.ts";
 import { Boards } from "../../../console/server/fleet/board.ts";

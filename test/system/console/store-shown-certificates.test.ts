@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServer } from "node:tls";
-import { listenOn } from "../../../base/listen.ts";
+import { listenOn } from "../../../base/net/listen.ts";
 import {
   ASK_AGAIN_MS,
   ASK_SILENT_AGAIN_MS,

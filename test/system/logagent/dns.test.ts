@@ -9,7 +9,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
-import { splitHostPort } from "../../../base/host-port.ts";
+import { splitHostPort } from "../../../base/net/address.ts";
 import { dialBroker } from "../../../logagent/outputs/kafka/connection/dial.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";

@@ -5,7 +5,7 @@ import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { isOwnCertificateRejected, isVerifyError } from "../../../base/net/tls-errors.ts";
-import { agentConfigSchema } from "../../../conf/agent-config.ts";
+import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { askEndpoint } from "../../../logagent/cli/doctor/facts/store.ts";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { readAnswer } from "../../../conf/fleet/question.ts";
+import { readAnswer } from "../../../conf/fleet/query.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 
 const ASK = `

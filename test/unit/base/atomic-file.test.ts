@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { readWholeFile, writeFileAtomically } from "../../../base/atomic-file.ts";
+import { readWholeFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { backoffMs } from "../../../base/backoff.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
 import { seededRandom } from "../../../base/random.ts";
 
 const limits = { baseMs: 100, maxMs: 5000 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { ByteSemaphore } from "../../../base/byte-semaphore.ts";
+import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
 import { seededRandom } from "../../../base/random.ts";
 
 const signal = new AbortController().signal;

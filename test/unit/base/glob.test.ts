@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { compileGlob, matchesAny } from "../../../base/glob.ts";
+import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import { compileAllowList } from "../../../logagent/inputs/file/disk/allow-list.ts";
 
 const matches = (pattern: string, path: string) => matchesAny(compileGlob(pattern), path);

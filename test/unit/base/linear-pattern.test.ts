@@ -7,7 +7,7 @@ import {
   PATTERN_CHARACTERS_MAX,
   PATTERN_STEPS_MAX,
   patternProblem,
-} from "../../../base/linear-pattern.ts";
+} from "../../../base/patterns/linear-pattern.ts";
 
 const matchesOf = (text: string, bytes: Uint8Array, max = 100): [number, number][] => {
   const found: [number, number][] = [];

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { writeAll } from "../../../base/write-all.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { printable, printableLines } from "../../../base/printable.ts";
-import { readableLine } from "../../../base/readable-line.ts";
+import { readableLine } from "../../../base/log/pretty-print.ts";
+import { printable, printableLines } from "../../../base/text/printable.ts";
 
 const C1 = Array.from({ length: 32 }, (_, index) => String.fromCharCode(0x80 + index));
 const BIDI = [..."\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { SharedPromise } from "../../../base/shared-promise.ts";
+import { SharedPromise } from "../../../base/async/shared-promise.ts";
 
 function newShared(outcomes: readonly (number | Error)[]) {
   let begun = 0;

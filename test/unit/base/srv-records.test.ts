@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import dns from "node:dns";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { clientEndpointsBySrv, systemResolveSrv } from "../../../base/srv-records.ts";
+import { clientEndpointsBySrv, systemResolveSrv } from "../../../base/net/srv-records.ts";
 import { startDnsServer } from "../../support/dns-server.ts";
 
 test("clientEndpointsBySrv() lists https before http, by priority, and needs one of the two names", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listChecks } from "../../../conf/list-checks.ts";
-import { CollectConfigError, parseCollectConfig } from "../../../conf/parse-collect-config.ts";
+import { listChecks } from "../../../conf/collect/list-checks.ts";
+import { CollectConfigError, parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 
 function mistakesOf(...entries: readonly object[]) {
   const checks = listChecks({ allow: ["/var/log/**"], variables: new Map() });

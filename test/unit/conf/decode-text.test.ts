@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { decodeText } from "../../../conf/decode-text.ts";
-import { parseAgentConfig } from "../../../conf/load.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
+import { decodeText } from "../../../conf/schema/decode-text.ts";
 
 const textOf = (bytes: Uint8Array): string => {
   const decoded = decodeText(bytes);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const V3 = ["--discovery-token=t", "--discovery-endpoints=one:2379,http://two:2379"];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { encodingNamed } from "../../../conf/encodings.ts";
+import { encodingNamed } from "../../../conf/collect/encodings.ts";
 
 suite("encodingNamed()", () => {
   test("tells labels of UTF-16 that name an order from those that do not", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import type { FileEntry } from "../../../conf/collect-config.ts";
-import { excludedPaths } from "../../../conf/excluded-paths.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { followPaths } from "../../../logagent/inputs/file/follow-paths.ts";
 import { type Running, SourceFixture } from "../../support/source-fixture.ts";
 import { compress, kernelTick, openCase, rotate } from "../logagent/inputs/file/reported-bugs/tail-case.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
-import { UsageError } from "../../../conf/store-command-line.ts";
+import { UsageError } from "../../../conf/store/command-line.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 
 function gates(...argv: string[]) {
   const command = loadStoreConfig(argv, {});

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
-import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
+import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { readLists } from "../../../logagent/control/config/entry-checks.ts";
 
 const json = (value: unknown) => Buffer.from(JSON.stringify(value));

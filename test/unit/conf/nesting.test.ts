@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
+import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
-import { findJsonError } from "../../../conf/json-syntax.ts";
-import { parseAgentConfig } from "../../../conf/load.ts";
-import { NESTING_MAX, TOO_DEEP } from "../../../conf/nesting.ts";
-import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
-import { readYaml } from "../../../conf/yaml-text.ts";
+import { findJsonError } from "../../../conf/schema/json-syntax.ts";
+import { NESTING_MAX, TOO_DEEP } from "../../../conf/schema/nesting.ts";
+import { readYaml } from "../../../conf/schema/yaml.ts";
 import { readDraft } from "../../../console/server/change/draft.ts";
 import { parseFleetFile } from "../../../ctl/fleet/plan/fleet-file.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { parseAgentConfig } from "../../../conf/load.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
 
 suite("withAbsolutePaths()", () => {
   const text = `

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { loadAgentConfig } from "../../../conf/load.ts";
+import { loadAgentConfig } from "../../../conf/agent/load.ts";
 import { temporaryFolder } from "../../support/process.ts";
 
 const file = path.join(temporaryFolder("saved-files"), "agent.yaml");

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseAgentConfig } from "../../../conf/load.ts";
-import { loadStoreConfig } from "../../../conf/load-store-config.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
+import { loadStoreConfig } from "../../../conf/store/load.ts";
 
 function settings(argv: readonly string[], environment: Record<string, string> = {}) {
   const command = loadStoreConfig(argv, environment);

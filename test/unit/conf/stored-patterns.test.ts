@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
+import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 
 suite("parseCollectConfig() of a list that an earlier version took", () => {
   const fields = {

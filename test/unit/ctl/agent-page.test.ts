@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { StatusTask } from "../../../conf/agent-status.ts";
+import type { StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { agentPage } from "../../../ctl/fleet/agents/agent-page.ts";
 import { readAgent } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { ClientError } from "../../../store/client/client-error.ts";

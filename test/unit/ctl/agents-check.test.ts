@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { STATUS_AGE_MAX_MS } from "../../../conf/agent-status.ts";
+import { STATUS_AGE_MAX_MS } from "../../../conf/diagnostics/agent-status.ts";
 import { checkText, failingAgents } from "../../../ctl/fleet/agents/check.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import type { KeyValue } from "../../../store/client/types.ts";

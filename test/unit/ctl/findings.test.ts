@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { AgentStatus, StatusLoss, StatusTask } from "../../../conf/agent-status.ts";
+import type { AgentStatus, StatusLoss, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { agentRows } from "../../../ctl/fleet/agents/agent-format.ts";
 import { statusFindings } from "../../../ctl/fleet/agents/findings.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";

@@ -1,4 +1,4 @@
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 
 /** Five seconds after the figures of {@link statusOf}. */

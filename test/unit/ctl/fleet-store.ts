@@ -1,7 +1,7 @@
-import type { AgentStatus } from "../../../conf/agent-status.ts";
+import { LIST_FIELDS, parseLists } from "../../../conf/collect/parse-config.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { hostLists } from "../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { LIST_FIELDS, parseLists } from "../../../conf/parse-collect-config.ts";
 import { readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { appliedConfig } from "../../../logagent/control/config/applied-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";

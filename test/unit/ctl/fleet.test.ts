@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { AgentStatus } from "../../../conf/agent-status.ts";
-import { problem } from "../../../conf/problems.ts";
+import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { agentFields, agentJson, agentRows } from "../../../ctl/fleet/agents/agent-format.ts";
 import { finding } from "../../../ctl/fleet/agents/findings.ts";
 import { type AgentReport, fleetReport } from "../../../ctl/fleet/agents/report.ts";

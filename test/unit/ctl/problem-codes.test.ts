@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { agentStatusSchema, type StatusTask } from "../../../conf/agent-status.ts";
-import { definitionOf, type Problem, problem } from "../../../conf/problems.ts";
+import { agentStatusSchema, type StatusTask } from "../../../conf/diagnostics/agent-status.ts";
+import { definitionOf, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { agentJson } from "../../../ctl/fleet/agents/agent-format.ts";
 import { flagFinding, statusFindings, taskFindings } from "../../../ctl/fleet/agents/findings.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";

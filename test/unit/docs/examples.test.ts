@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { parseAgentConfig } from "../../../conf/load.ts";
-import { parseCollectConfig } from "../../../conf/parse-collect-config.ts";
+import { parseAgentConfig } from "../../../conf/agent/load.ts";
+import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { entryChecks } from "../../../logagent/control/config/entry-checks.ts";
 
 const document = path.resolve(import.meta.dirname, "../../../docs/collect-config.md");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import { entrySchema } from "../../../conf/collect-config.ts";
+import { entrySchema } from "../../../conf/collect/entry.ts";
 import { type Audit, audit } from "../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../logagent/cli/audit/audit-text.ts";
 import { findPlaces } from "../../../logagent/cli/audit/file-places.ts";

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { pino } from "pino";
-import type { Clock } from "../../../base/clock.ts";
-import type { Disk } from "../../../base/disk.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { runAtOnce } from "../../../base/async/steps.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { runAtOnce } from "../../../base/steps.ts";
 import { newAccount, newRemovedSums } from "../../../logagent/state/checkpoints/account.ts";
 import {
   decodeCheckpoints,

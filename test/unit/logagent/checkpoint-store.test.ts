@@ -15,8 +15,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pino } from "pino";
-import type { Disk } from "../../../base/disk.ts";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { readAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import {

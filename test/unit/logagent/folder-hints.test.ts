@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { pino } from "pino";
-import { systemClock as clock } from "../../../base/clock.ts";
+import { systemClock as clock } from "../../../base/async/clock.ts";
 import { FolderHints, type Hint } from "../../../logagent/inputs/file/disk/folder-hints.ts";
 
 const WAIT_MS = 10_000;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { nodeDisk } from "../../../base/node-disk.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import type { IdentityFacts } from "../../../logagent/control/identity/choose-identity.ts";
 import { chooseIdentity } from "../../../logagent/control/identity/choose-identity.ts";
 import { KeptIdentity } from "../../../logagent/control/identity/kept-identity.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { systemClock } from "../../../base/clock.ts";
+import { systemClock } from "../../../base/async/clock.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { LARGE_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { BatchedSink } from "../../../logagent/outputs/batched-sink.ts";

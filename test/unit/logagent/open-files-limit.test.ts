@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent-config.ts";
+import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { openFilesLimit, softLimitIn } from "../../../logagent/runtime/open-files-limit.ts";
 
 suite("openFilesLimit()", () => {

@@ -4,7 +4,7 @@ import { truncateSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import { type Entry, type FileEntry, syslogEntrySchema } from "../../../conf/collect-config.ts";
+import { type Entry, type FileEntry, syslogEntrySchema } from "../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import { CHUNK_QUOTA_BYTES } from "../../../logagent/inputs/file/reading/shipping.ts";
 import { ChunkPool } from "../../../logagent/inputs/file/shared/chunk-pool.ts";

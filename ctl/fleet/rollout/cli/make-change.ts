@@ -1,7 +1,8 @@
 /** Joins the engine to a command line. */
+
+import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { CodedError } from "../../../../base/errors.ts";
-import { printable } from "../../../../base/printable.ts";
-import { Wakeable } from "../../../../base/wakeable.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { ClientError, isDenied } from "../../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../../store/client/encode-operations.ts";
 import { CommandFailed } from "../../../errors.ts";

@@ -1,6 +1,6 @@
 /** What the verbs of `rollout` ask about the group or the host that a person has named. */
 
-import { printable } from "../../../../base/printable.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { CommandFailed } from "../../../errors.ts";
 import { groupHint } from "../../agents/group-findings.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";

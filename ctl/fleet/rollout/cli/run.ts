@@ -1,9 +1,9 @@
 /** What `plan`, `apply` and `rollout` do before and after their own work. */
 import { hostname, userInfo } from "node:os";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { printable } from "../../../../base/printable.ts";
 import { systemRandom } from "../../../../base/random.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { isDenied } from "../../../../store/client/client-error.ts";
 import type { Io } from "../../../cli/io.ts";

@@ -1,8 +1,8 @@
 /** Where the rollout stands, for any terminal. It only reads. */
 
-import { counted } from "../../../../base/counted.ts";
-import { printable } from "../../../../base/printable.ts";
 import { someOf } from "../../../../base/some-of.ts";
+import { counted } from "../../../../base/text/format.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 import { readFleetKeys } from "../../fleet-keys.ts";
 import { stepName } from "../driver.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../../../base/clock.ts";
-import { counted } from "../../../../base/counted.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { counted } from "../../../../base/text/format.ts";
 import type { Io } from "../../../cli/io.ts";
 import { canRedraw, Screen, type ScreenIo } from "../../../cli/screen.ts";
 import { formatDuration, formatSeconds } from "../../../format/go-text.ts";

@@ -1,9 +1,9 @@
 import { errorCode } from "../../../../base/errors.ts";
+import { readEntries } from "../../../../conf/collect/parse-config.ts";
 import type { HostLists, Snapshot } from "../../../../conf/fleet/host-lists.ts";
 import { switchKey } from "../../../../conf/fleet/keys.ts";
 import { mergeLists } from "../../../../conf/fleet/merge-lists.ts";
 import { digestOf, placeOf } from "../../../../conf/fleet/staging.ts";
-import { readEntries } from "../../../../conf/parse-collect-config.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../../hosts.ts";
 import { withEdits } from "../storage/edits.ts";

@@ -1,4 +1,4 @@
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { settingOfKey, switchKey } from "../../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { fleetHosts, outcomeOf } from "../../hosts.ts";

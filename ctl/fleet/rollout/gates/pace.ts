@@ -1,6 +1,6 @@
 /** The steps and the bake as a person writes them, in a terminal or in the console. */
-import { parseGoDuration } from "../../../../conf/go-duration.ts";
-import { FLEET_TTL_SECONDS_MAX } from "../../../../store/proto/fleet-lease.ts";
+import { parseGoDuration } from "../../../../conf/schema/go-parse.ts";
+import { FLEET_TTL_SECONDS_MAX } from "../../../../store/proto/extensions.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 
 export const BAKE_DEFAULT_MS = 120_000;

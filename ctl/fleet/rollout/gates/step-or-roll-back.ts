@@ -1,7 +1,7 @@
 /** What a rollout in steps does next. */
 
-import { counted } from "../../../../base/counted.ts";
 import { someOf } from "../../../../base/some-of.ts";
+import { counted } from "../../../../base/text/format.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 import type { Pace, RolloutState } from "../storage/schema.ts";
 import type { Effect } from "./change-impact.ts";

@@ -1,9 +1,9 @@
 /** The history and its differences, for people and for programs. */
 
-import { printable } from "../../../../base/printable.ts";
 import { someOf } from "../../../../base/some-of.ts";
+import { printable } from "../../../../base/text/printable.ts";
+import { readEntries } from "../../../../conf/collect/parse-config.ts";
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";
-import { readEntries } from "../../../../conf/parse-collect-config.ts";
 import { byName } from "../../../format/text.ts";
 import { diffEntries, type FieldDiff } from "../../lists/diff-entries.ts";
 import { orProblem } from "../../lists/entries.ts";

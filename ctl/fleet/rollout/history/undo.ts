@@ -1,7 +1,7 @@
 /** What takes a group or a host back to an earlier revision. */
 import { CodedError } from "../../../../base/errors.ts";
-import { printable } from "../../../../base/printable.ts";
 import { someOf } from "../../../../base/some-of.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { parseGroupNames } from "../../../../conf/fleet/group-names.ts";
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";
 import { CommandFailed } from "../../../errors.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";

@@ -1,6 +1,6 @@
-import type { HostPort } from "../../../../base/host-port.ts";
-import { hostPortText } from "../../../../base/host-port.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionMend } from "./connections.ts";
 import { type Finding, failed, type Mend, ok, type Trouble, warning } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";

@@ -1,4 +1,4 @@
-import { counted } from "../../../../base/counted.ts";
+import { counted } from "../../../../base/text/format.ts";
 import { hiddenBy, letReadFile, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, editConfig } from "./mends.ts";

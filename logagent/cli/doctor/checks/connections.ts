@@ -1,7 +1,7 @@
 /** What to do when a store or a broker cannot be reached, by the cause. */
 
-import type { HostPort } from "../../../../base/host-port.ts";
-import { hostPortText } from "../../../../base/host-port.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
 import type { Mend, Trouble } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";

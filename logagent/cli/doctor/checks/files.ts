@@ -1,6 +1,6 @@
-import { counted } from "../../../../base/counted.ts";
 import { someOf } from "../../../../base/some-of.ts";
-import { definitionOf, type Problem } from "../../../../conf/problems.ts";
+import { counted } from "../../../../base/text/format.ts";
+import { definitionOf, type Problem } from "../../../../conf/diagnostics/problems.ts";
 import { folderOf, hiddenBy, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";
 import { editConfig } from "./mends.ts";

@@ -1,6 +1,6 @@
 /** Descriptors and inotify, against what the list needs. */
 
-import { counted } from "../../../../base/counted.ts";
+import { counted } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig } from "./mends.ts";
 import { holderOf, type Subject } from "./subject.ts";

@@ -1,9 +1,9 @@
 /** The agent's list, and its place in the fleet. */
 
-import { counted } from "../../../../base/counted.ts";
 import { someOf } from "../../../../base/some-of.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import { counted } from "../../../../base/text/format.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
 import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
 import type { Subject } from "./subject.ts";

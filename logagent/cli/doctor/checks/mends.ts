@@ -1,5 +1,5 @@
 /** The commands that several checks print. */
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { Mend } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";

@@ -1,6 +1,6 @@
 /** Entries for the journal and for syslog. */
 
-import { counted } from "../../../../base/counted.ts";
+import { counted } from "../../../../base/text/format.ts";
 import type { SyslogAddress } from "../../../../conf/syslog-address.ts";
 import { type FileFacts, judgeFiles } from "./files.ts";
 import { type Finding, failed, ok, orOk, warning } from "./finding.ts";

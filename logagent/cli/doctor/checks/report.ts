@@ -1,5 +1,5 @@
-import { counted } from "../../../../base/counted.ts";
-import { printable } from "../../../../base/printable.ts";
+import { counted } from "../../../../base/text/format.ts";
+import { printable } from "../../../../base/text/printable.ts";
 import { CHECKS, type Check, type Finding, type Result, type Status } from "./finding.ts";
 
 const JSON_VERSION = 1;

@@ -1,5 +1,5 @@
 import { someOf } from "../../../../base/some-of.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionMend, type Peer } from "./connections.ts";
 import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";
 import { editConfig, editOption, logctl } from "./mends.ts";

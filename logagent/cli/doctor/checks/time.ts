@@ -1,5 +1,5 @@
 /** The clock, and the certificates that run out by it. */
-import { isRenewalLate } from "../../../../base/renewal.ts";
+import { isRenewalLate } from "../../../../base/net/certificate-renewal.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { install } from "./mends.ts";
 import type { Subject } from "./subject.ts";

@@ -1,6 +1,6 @@
-import { counted } from "../../../../base/counted.ts";
 import { someOf } from "../../../../base/some-of.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { counted } from "../../../../base/text/format.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
 

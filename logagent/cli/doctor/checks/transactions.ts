@@ -1,4 +1,4 @@
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { type Finding, failed, ok, skipped, type Trouble } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
 import { judgeTopic, type TopicFacts } from "./topics.ts";

@@ -1,6 +1,7 @@
 /** Users and groups by getent(1) and id(1), which also know those of LDAP and systemd. */
+
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { CodedError } from "../../../../base/errors.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
 import { type Account, CAPABILITY_BITS, type Capability, type Unit } from "../checks/subject.ts";
 import { outputOf } from "./programs.ts";
 

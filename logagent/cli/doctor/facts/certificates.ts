@@ -1,10 +1,10 @@
 import type { X509Certificate } from "node:crypto";
-import { chainOf, lifeOf } from "../../../../base/certificate-chain.ts";
-import { type HostPort, hostPortText } from "../../../../base/host-port.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { type HostPort, hostPortText } from "../../../../base/net/address.ts";
+import { chainOf, lifeOf } from "../../../../base/net/certificate-chain.ts";
 import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
-import type { TlsFiles } from "../../../../base/tls-files.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { TlsFiles } from "../../../../base/net/tls-files.ts";
 import type { Peer } from "../checks/connections.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { command } from "../checks/words.ts";

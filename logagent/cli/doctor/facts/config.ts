@@ -1,12 +1,12 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { CodedError, errorCode, errorMessage } from "../../../../base/errors.ts";
-import { readNamedTlsFiles } from "../../../../base/tls-files.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { fileProblem } from "../../../../conf/file-problem.ts";
-import { loadAgentConfig } from "../../../../conf/load.ts";
 import { allowIssues } from "../../../control/config/allow-issues.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";

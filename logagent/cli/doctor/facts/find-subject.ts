@@ -1,13 +1,13 @@
 import { globSync, readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { systemClock } from "../../../../base/clock.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode, unlessSystemError } from "../../../../base/errors.ts";
-import { folderOwner, isFolderLocked } from "../../../../base/folder-lock.ts";
+import { folderOwner, isFolderLocked } from "../../../../base/fs/folder-lock.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { fileProblem } from "../../../../conf/file-problem.ts";
-import { loadAgentConfig } from "../../../../conf/load.ts";
 import type { AgentFacts } from "../checks/agent.ts";
 import type { Account, AgentProcess, Subject, Unit } from "../checks/subject.ts";
 import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";

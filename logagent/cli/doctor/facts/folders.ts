@@ -9,8 +9,8 @@ import {
   statfsSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
 import { lastGoodFile } from "../../../control/config/last-good.ts";
 import { identityFile } from "../../../control/identity/kept-identity.ts";
 import { MountTable } from "../../../inputs/file/disk/mount-table.ts";

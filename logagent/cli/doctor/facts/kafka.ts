@@ -1,12 +1,12 @@
 /** Asks the brokers over the agent's own connections. No request here creates a topic, takes a producer id or writes. */
 
-import { systemClock } from "../../../../base/clock.ts";
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import { type HostPort, hostPortText, splitHostPort } from "../../../../base/host-port.ts";
+import { type HostPort, hostPortText, splitHostPort } from "../../../../base/net/address.ts";
 import { withoutTlsNoise } from "../../../../base/net/tls-errors.ts";
-import { readTlsFiles } from "../../../../base/tls-files.ts";
-import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { readTlsFiles } from "../../../../base/net/tls-files.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { variablesOf } from "../../../control/config/entry-checks.ts";
 import { pinFile, pinnedId } from "../../../outputs/kafka/cluster/cluster-pin.ts";
 import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";

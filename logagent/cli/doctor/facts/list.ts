@@ -1,15 +1,15 @@
 /** Who the agent is, and what it would run: by the functions that the agent itself decides with. */
 
 import { pino } from "pino";
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import { jsonOf } from "../../../../base/json-of.ts";
-import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
-import { agentStatusSchema } from "../../../../conf/agent-status.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
+import { jsonOf } from "../../../../base/text/json.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
+import { CollectConfigError } from "../../../../conf/collect/parse-config.ts";
+import { agentStatusSchema } from "../../../../conf/diagnostics/agent-status.ts";
 import { type HostLists, hostLists, type Source } from "../../../../conf/fleet/host-lists.ts";
 import { ALL, groupListKey, switchKey } from "../../../../conf/fleet/keys.ts";
-import { CollectConfigError } from "../../../../conf/parse-collect-config.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { isDenied } from "../../../../store/client/client-error.ts";
 import type { KeyValue, WatchedRange } from "../../../../store/client/types.ts";

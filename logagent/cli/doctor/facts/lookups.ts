@@ -1,6 +1,6 @@
-import { splitHostPort } from "../../../../base/host-port.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { splitHostPort } from "../../../../base/net/address.ts";
 import { lookupHost } from "../../../../base/net/lookup.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
 
 /**
  * Looks up each `host:port` ahead of a step that connects to it, so that slow DNS doesn't use up the step's timeout. The step reports

@@ -1,9 +1,9 @@
-import { systemClock as clock } from "../../../../base/clock.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { systemClock as clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import { splitHostPort } from "../../../../base/host-port.ts";
-import { readTlsFiles, withGrpcAuthorities } from "../../../../base/tls-files.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
-import type { AgentConfig } from "../../../../conf/agent-config.ts";
+import { splitHostPort } from "../../../../base/net/address.ts";
+import { readTlsFiles, withGrpcAuthorities } from "../../../../base/net/tls-files.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { groupsFolder, seenKey } from "../../../../conf/fleet/keys.ts";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../../store/client/client-error.ts";

@@ -1,6 +1,7 @@
 /** Asks what exactly-once entries need. It takes no epoch, because that would fence the agent. */
-import { systemClock } from "../../../../base/clock.ts";
-import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
+
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { DeliveryError } from "../../../outputs/destination.ts";
 import type { KafkaConnection } from "../../../outputs/kafka/connection/connection.ts";
 import { CODES } from "../../../outputs/kafka/outcomes.ts";

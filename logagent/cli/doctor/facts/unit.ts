@@ -1,4 +1,4 @@
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import type { Unit } from "../checks/subject.ts";
 import { CAPABILITIES, homeOf } from "./accounts.ts";
 import { assignments } from "./processes.ts";

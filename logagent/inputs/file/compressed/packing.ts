@@ -1,4 +1,4 @@
-import { isCompressedName } from "../../../../base/generation-name.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { bytesAt, descriptorOf, type FileBytes } from "../disk/glance.ts";
 import { presentPath } from "../disk/open-file.ts";
 

@@ -1,5 +1,5 @@
-import type { Logger } from "../../../../base/log.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 
 /** Problems shown in a status; more are only counted. */
 const SHOWN_MAX = 10;

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../../base/clock.ts";
-import type { Logger } from "../../../../base/log.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
-import { problem } from "../../../../conf/problems.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Rejection } from "../../../outputs/port.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";

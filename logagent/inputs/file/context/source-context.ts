@@ -1,5 +1,5 @@
-import type { Logger } from "../../../../base/log.ts";
-import type { FileEntry } from "../../../../conf/collect-config.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Loss } from "../../../state/checkpoints/loss.ts";
 import { lossesOfRest, lostBytes } from "../../../state/checkpoints/loss.ts";
 import type { BytesHash, CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";

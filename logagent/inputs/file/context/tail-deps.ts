@@ -1,5 +1,5 @@
-import type { Clock } from "../../../../base/clock.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { Sink } from "../../../outputs/port.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { AllowList } from "../disk/allow-list.ts";

@@ -1,4 +1,4 @@
-import { clearPathsBefore, isNamedAfter } from "../../../../base/generation-name.ts";
+import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { isDone, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/generation-name.ts";
-import type { Problem } from "../../../../conf/problems.ts";
+import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { knowsMoreThanHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";

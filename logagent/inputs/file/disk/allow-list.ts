@@ -1,4 +1,4 @@
-import { compileGlob, matchesAny } from "../../../../base/glob.ts";
+import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 
 /** The paths that may be opened. Pass the path that the kernel gives for an open descriptor, with links resolved. */
 export interface AllowList {

@@ -1,7 +1,7 @@
 import { errorCode } from "../../../../base/errors.ts";
-import { statFile } from "../../../../base/file-stats.ts";
-import type { Glob } from "../../../../base/glob.ts";
-import type { Problem } from "../../../../conf/problems.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
+import type { Glob } from "../../../../base/patterns/glob.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileIdentity } from "../../../state/checkpoints/record.ts";
 import { fileErrorProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { FileStamp } from "./file-stamp.ts";

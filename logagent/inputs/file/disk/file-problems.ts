@@ -2,7 +2,7 @@
 
 import type { BigIntStats } from "node:fs";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { MountRefusal } from "./mount-table.ts";
 
 /** For a system call on a file that failed. `action` completes "Cannot …". */

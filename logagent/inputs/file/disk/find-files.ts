@@ -1,14 +1,14 @@
 import { type Dirent, lstatSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
+import { runInSlices } from "../../../../base/async/steps.ts";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
-import type { Glob, Segment } from "../../../../base/glob.ts";
+import { readFolder } from "../../../../base/fs/read-folder.ts";
 import { systemLater } from "../../../../base/later.ts";
-import { readFolder } from "../../../../base/read-folder.ts";
+import type { Glob, Segment } from "../../../../base/patterns/glob.ts";
 import { sortInSteps } from "../../../../base/sort-in-steps.ts";
-import { runInSlices } from "../../../../base/steps.ts";
-import type { ExcludedPaths } from "../../../../conf/excluded-paths.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import type { ExcludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { folderErrorProblem, refusalProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";
 

@@ -1,8 +1,8 @@
 import { type FSWatcher, statSync, watch } from "node:fs";
 import { join } from "node:path";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import { keyOf } from "../../../state/checkpoints/record.ts";
 import { KERNEL_TICK_MS } from "./kernel-tick.ts";
 import { statOf } from "./stat-of.ts";

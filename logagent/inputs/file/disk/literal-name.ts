@@ -1,4 +1,4 @@
-import { compileGlob, escapeGlob, matchesAny } from "../../../../base/glob.ts";
+import { compileGlob, escapeGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import type { MountTable } from "./mount-table.ts";
 import { statOf } from "./stat-of.ts";
 

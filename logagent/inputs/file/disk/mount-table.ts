@@ -1,6 +1,6 @@
 import { lstatSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Clock, systemClock } from "../../../../base/clock.ts";
+import { type Clock, systemClock } from "../../../../base/async/clock.ts";
 import { realPathOf } from "./stat-of.ts";
 
 /** How old the list of mounts may be. */

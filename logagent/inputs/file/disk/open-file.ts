@@ -1,7 +1,7 @@
 import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { statOpenFile } from "../../../../base/file-stats.ts";
-import type { Problem } from "../../../../conf/problems.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileIdentity } from "../../../state/checkpoints/record.ts";
 import { lastingKeyOf } from "../../../state/checkpoints/record.ts";
 import type { AllowList } from "./allow-list.ts";

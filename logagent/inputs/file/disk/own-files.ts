@@ -1,4 +1,4 @@
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileIdentity } from "../../../state/checkpoints/record.ts";
 
 /** Tells the files that the agent writes itself. */

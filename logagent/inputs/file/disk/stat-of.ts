@@ -1,6 +1,6 @@
 import { type BigIntStats, realpathSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { statFile } from "../../../../base/file-stats.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../../../state/checkpoints/record.ts";
 
 /** Undefined: the path does not exist, or access is denied. */

@@ -6,7 +6,7 @@ import {
   isNamedAfter,
   isOnlyDate,
   uncompressedPath,
-} from "../../../../base/generation-name.ts";
+} from "../../../../base/patterns/rotated-names.ts";
 import { NEW } from "../copies/origins.ts";
 import { presentPath } from "../disk/open-file.ts";
 import { byAge } from "../lanes/age.ts";

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
-import { changingPartOf, FOLDER_DATE, formOf, isDate } from "../../../../base/generation-name.ts";
-import { compileGlob, escapeGlob } from "../../../../base/glob.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
+import { changingPartOf, FOLDER_DATE, formOf, isDate } from "../../../../base/patterns/rotated-names.ts";
 import { namesChangedAt } from "../../../state/checkpoints/inodes-in.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { msOf } from "../disk/kernel-tick.ts";

@@ -1,5 +1,6 @@
 import { basename, dirname, join } from "node:path";
-import type { GenerationName } from "../../../../base/generation-name.ts";
+import { Slice } from "../../../../base/async/slice.ts";
+import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import {
   changingPartOf,
   isCompressedName,
@@ -7,8 +8,7 @@ import {
   keysOfLog,
   namesBefore,
   unmarkedNamesBefore,
-} from "../../../../base/generation-name.ts";
-import { Slice } from "../../../../base/slice.ts";
+} from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { FolderInodes } from "../../../state/checkpoints/inodes-in.ts";
 import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";

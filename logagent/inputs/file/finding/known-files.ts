@@ -1,5 +1,5 @@
-import { isCompressedName, isNamedAfter } from "../../../../base/generation-name.ts";
-import { Slice } from "../../../../base/slice.ts";
+import { Slice } from "../../../../base/async/slice.ts";
+import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { isDone, isParted, lastingKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";

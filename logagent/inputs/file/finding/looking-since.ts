@@ -1,5 +1,5 @@
-import { type Glob, GlobError, matchesAny } from "../../../../base/glob.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
+import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import { RECORD_KEEP_MS } from "../../../state/checkpoints/long-gone.ts";
 import type { TailDeps } from "../context/tail-deps.ts";
 import type { FileClaims } from "../shared/file-claims.ts";

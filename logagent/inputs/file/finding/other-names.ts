@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { clearPathsBefore, uncompressedPath } from "../../../../base/generation-name.ts";
+import { clearPathsBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { namesChangedAt } from "../../../state/checkpoints/inodes-in.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";

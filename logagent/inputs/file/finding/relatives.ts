@@ -1,5 +1,5 @@
 import { dirname, join } from "node:path";
-import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/generation-name.ts";
+import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import {
   hasEndedInPlace,

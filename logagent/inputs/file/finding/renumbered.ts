@@ -1,7 +1,7 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { statOpenFile } from "../../../../base/file-stats.ts";
-import { Slice } from "../../../../base/slice.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { keyOf, lastingKeyOf } from "../../../state/checkpoints/record.ts";

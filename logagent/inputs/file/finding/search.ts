@@ -1,5 +1,5 @@
-import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/generation-name.ts";
-import { Slice } from "../../../../base/slice.ts";
+import { Slice } from "../../../../base/async/slice.ts";
+import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { isUnjudged } from "../../../state/checkpoints/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,6 +1,6 @@
 import { basename, dirname } from "node:path";
-import type { GenerationName } from "../../../../base/generation-name.ts";
-import { isCompressedName } from "../../../../base/generation-name.ts";
+import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";

@@ -1,4 +1,4 @@
-import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-question.ts";
+import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-query.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Slice } from "../../../../base/slice.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { FINAL_FLUSH, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../../base/clock.ts";
-import { Slice } from "../../../../base/slice.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import { nextLookMs } from "./look-times.ts";
 import type { TailedFile } from "./tailed-file.ts";
 

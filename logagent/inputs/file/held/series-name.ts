@@ -1,5 +1,5 @@
 import { basename, dirname } from "node:path";
-import { FOLDER_DATE } from "../../../../base/generation-name.ts";
+import { FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
 
 /** A date, with the time or the counter behind it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;

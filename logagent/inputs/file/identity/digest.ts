@@ -1,4 +1,4 @@
-import type { Abortable } from "../../../../base/until-aborted.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
 import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";

@@ -1,8 +1,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { statFile } from "../../../../base/file-stats.ts";
-import { isCompressedName, isNamedAfter } from "../../../../base/generation-name.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
+import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";

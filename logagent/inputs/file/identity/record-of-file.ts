@@ -1,6 +1,6 @@
 import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { clearPathsBefore, isCompressedName } from "../../../../base/generation-name.ts";
+import { clearPathsBefore, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { hasEndedInPlace, isDistinct, isDone } from "../../../state/checkpoints/record.ts";

@@ -1,4 +1,9 @@
-import { compareMarks, isCompressedName, isDate, namesBefore } from "../../../../base/generation-name.ts";
+import {
+  compareMarks,
+  isCompressedName,
+  isDate,
+  namesBefore,
+} from "../../../../base/patterns/rotated-names.ts";
 import { endedNs, keepsMtime } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { mayBePort } from "./evidence.ts";

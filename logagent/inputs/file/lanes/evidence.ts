@@ -1,4 +1,4 @@
-import type { GenerationName } from "../../../../base/generation-name.ts";
+import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import {
   compareMarks,
   formOf,
@@ -6,7 +6,7 @@ import {
   isNumberAndDate,
   isOnlyDate,
   namesBefore,
-} from "../../../../base/generation-name.ts";
+} from "../../../../base/patterns/rotated-names.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** Two events this close may belong to one rotation: a service may open its next log late. */

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignored-by-age.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { isDone } from "../../../state/checkpoints/record.ts";

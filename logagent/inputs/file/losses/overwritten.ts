@@ -1,5 +1,5 @@
 import { fstatSync } from "node:fs";
-import { clearPathsBefore, isNamedAfter } from "../../../../base/generation-name.ts";
+import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { hasEndedInPlace } from "../../../state/checkpoints/record.ts";
 import { presentPath } from "../disk/open-file.ts";
 import { IDLE_MS, ROTATE_QUIET_MS } from "../held/rotation-times.ts";

@@ -1,5 +1,5 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { problem } from "../../../../conf/problems.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ROTATE_WAIT_MAX_MS } from "../held/rotation-times.ts";
 import type { TailedFile } from "../held/tailed-file.ts";

@@ -1,4 +1,4 @@
-import { problem } from "../../../../conf/problems.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Problems } from "../context/problems.ts";
 import { statOf } from "../disk/stat-of.ts";
 

@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
-import { compileGlob, type Glob, matchesAny } from "../../../../base/glob.ts";
-import { Slice } from "../../../../base/slice.ts";
-import { type ExcludedPaths, excludedPaths } from "../../../../conf/excluded-paths.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { Slice } from "../../../../base/async/slice.ts";
+import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { type FileStats, fileAt } from "../disk/file-at.ts";
 import type { FoundFiles } from "../disk/find-files.ts";

@@ -1,6 +1,6 @@
-import type { FileEntry } from "../../../../conf/collect-config.ts";
-import { UTF_16 } from "../../../../conf/encodings.ts";
-import { problem } from "../../../../conf/problems.ts";
+import { UTF_16 } from "../../../../conf/collect/encodings.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import {
   encodingOfFile,
   HEAD_BYTES,

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";

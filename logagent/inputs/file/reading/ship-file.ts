@@ -1,5 +1,5 @@
+import { untilAborted } from "../../../../base/async/abort.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { untilAborted } from "../../../../base/until-aborted.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import { type FileTexts, textsOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";

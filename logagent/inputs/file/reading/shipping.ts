@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { ByteSemaphore } from "../../../../base/byte-semaphore.ts";
+import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { LARGE_CHUNK_BYTES } from "../shared/chunk-pool.ts";

@@ -1,5 +1,5 @@
-import type { ByteSemaphore } from "../../../../base/byte-semaphore.ts";
-import { problem } from "../../../../conf/problems.ts";
+import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { textsOfFile, topicOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { RecordKeys } from "../../../pipeline/rules/record-key.ts";
 import { keyOfAll, recordKeys } from "../../../pipeline/rules/record-key.ts";

@@ -1,5 +1,5 @@
-import { isCompressedName } from "../../../../base/generation-name.ts";
-import type { Problem } from "../../../../conf/problems.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { isDone, lastingKeyOf, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";

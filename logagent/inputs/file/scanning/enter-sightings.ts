@@ -1,4 +1,4 @@
-import { Slice } from "../../../../base/slice.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Findings } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { problem } from "../../../../conf/problems.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";

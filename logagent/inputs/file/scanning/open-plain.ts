@@ -1,8 +1,8 @@
 import { closeSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorCode } from "../../../../base/errors.ts";
-import { statOpenFile } from "../../../../base/file-stats.ts";
-import { problem } from "../../../../conf/problems.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import { isDone } from "../../../state/checkpoints/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";

@@ -1,6 +1,6 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { Slice } from "../../../../base/slice.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";

@@ -1,4 +1,4 @@
-import { Slice } from "../../../../base/slice.ts";
+import { Slice } from "../../../../base/async/slice.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/record.ts";
 import { SCAN_MS, SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";

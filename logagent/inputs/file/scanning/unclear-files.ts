@@ -1,6 +1,6 @@
-import { isCompressedName, uncompressedPath } from "../../../../base/generation-name.ts";
-import { escapeGlob } from "../../../../base/glob.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { escapeGlob } from "../../../../base/patterns/glob.ts";
+import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Findings, Relative } from "../finding/findings.ts";

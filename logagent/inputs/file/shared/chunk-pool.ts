@@ -1,4 +1,4 @@
-import { ByteSemaphore } from "../../../../base/byte-semaphore.ts";
+import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { returnSlot, takeSlot } from "../../../pipeline/encode/slots.ts";
 
 /** The read buffer size for a busy file. */

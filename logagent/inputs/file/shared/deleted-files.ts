@@ -1,4 +1,4 @@
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 
 /** A WARN is logged when deleted files use this much disk space, and again each time the amount doubles. */
 export const HELD_WARN_BYTES = 1024 ** 3;

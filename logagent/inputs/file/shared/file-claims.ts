@@ -1,8 +1,8 @@
-import { clearPathsBefore } from "../../../../base/generation-name.ts";
-import { compileGlob, type Glob, matchesAny } from "../../../../base/glob.ts";
-import type { FileEntry } from "../../../../conf/collect-config.ts";
-import { type ExcludedPaths, excludedPaths } from "../../../../conf/excluded-paths.ts";
-import { ENTRIES_MAX } from "../../../../conf/parse-collect-config.ts";
+import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { clearPathsBefore } from "../../../../base/patterns/rotated-names.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import {
   type CheckpointRecord,

@@ -1,6 +1,6 @@
 import { closeSync } from "node:fs";
-import type { Clock } from "../../../../base/clock.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import { newAccount } from "../../../state/checkpoints/account.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { lossesOfRest } from "../../../state/checkpoints/loss.ts";

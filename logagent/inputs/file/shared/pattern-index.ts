@@ -1,4 +1,4 @@
-import type { Glob } from "../../../../base/glob.ts";
+import type { Glob } from "../../../../base/patterns/glob.ts";
 
 /**
  * Indexes values by the folders of their patterns. A lookup returns the candidates for a path, instead of all ten thousand values.

@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { ByteSemaphore } from "../../../../base/byte-semaphore.ts";
-import type { Clock } from "../../../../base/clock.ts";
+import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { SLICE_MS } from "../../../../base/async/steps.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { SLICE_MS } from "../../../../base/steps.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
 import { EXPRESS_MS, type RuleWorkers } from "./rule-workers.ts";
 import { OVERRUN_MS_MAX, OverBudget, TimeBudget } from "./time-budget.ts";

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { deserialize, serialize } from "node:v8";
 import type { Worker } from "node:worker_threads";
-import { ByteSemaphore } from "../../../../base/byte-semaphore.ts";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
-import type { Abortable } from "../../../../base/until-aborted.ts";
 
 /** Each thread has its own heap. Further entries wait for the end of a job, in order of arrival. */
 export const WORKERS_MAX = 4;

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
 
 /** The clock is read after this many steps, which take well under a millisecond. */

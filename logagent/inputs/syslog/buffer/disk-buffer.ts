@@ -1,9 +1,9 @@
 import { dirname, join } from "node:path";
-import { type Clock, sleepUnlessAborted } from "../../../../base/clock.ts";
+import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
-import { Wakeable } from "../../../../base/wakeable.ts";
 import { mintFileId } from "../../../state/checkpoints/file-id.ts";
 import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";

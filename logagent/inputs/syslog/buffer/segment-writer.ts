@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { DiskFile } from "../../../../base/disk.ts";
+import type { DiskFile } from "../../../../base/fs/disk.ts";
 import { type FrameBatch, seedOf } from "./frame.ts";
 import { type BufferPlace, newSegment, type Segment } from "./segments.ts";
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Disk } from "../../../../base/disk.ts";
 import { errorCode } from "../../../../base/errors.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { frameAt, messagesOf, nextFrameFrom, type StoredMessage, seedOf, untornBytes } from "./frame.ts";
 
 const NAME = /^(\d{16})-([0-9a-z]+)\.seg$/;

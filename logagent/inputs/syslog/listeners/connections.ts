@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { invariant } from "../../../../base/invariant.ts";
-import { LogLimits } from "../../../../base/log-limits.ts";
-import { problem } from "../../../../conf/problems.ts";
+import { LogLimits } from "../../../../base/log/rate-limiter.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
 

@@ -1,10 +1,10 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
-import type { HostPort } from "../../../../base/host-port.ts";
-import { problem } from "../../../../conf/problems.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Peer } from "../buffer/frame.ts";
 import { withoutTrailer } from "../wire/stream-framer.ts";
 import { type Intake, type Listener, peerOf } from "./intake.ts";

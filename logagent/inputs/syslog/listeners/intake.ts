@@ -1,5 +1,5 @@
-import type { Clock } from "../../../../base/clock.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { Problems } from "../../file/context/problems.ts";
 import type { Arrival, Peer } from "../buffer/frame.ts";
 import type { SyslogLoss } from "../losses.ts";

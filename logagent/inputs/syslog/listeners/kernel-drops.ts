@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { isIPv6, SocketAddress } from "node:net";
-import type { HostPort } from "../../../../base/host-port.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
 import { SOCKET_TABLES, socketsAt } from "./socket-table.ts";
 
 /** The datagrams that Linux has dropped for the socket at this address. Undefined: the system does not say. */

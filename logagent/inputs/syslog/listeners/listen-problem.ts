@@ -1,6 +1,6 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { hostPortText } from "../../../../base/host-port.ts";
-import { type Problem, problem } from "../../../../conf/problems.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import type { SyslogAddress } from "../../../../conf/syslog-address.ts";
 
 /** A listener cannot open its port, for a reason other than a failed system call. */

@@ -1,10 +1,10 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import type { HostPort } from "../../../../base/host-port.ts";
-import { listenOn } from "../../../../base/listen.ts";
-import { problem } from "../../../../conf/problems.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
+import { listenOn } from "../../../../base/net/listen.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { Connections } from "./connections.ts";
 import { Handshakes, type SyslogTls } from "./handshakes.ts";
 import type { Intake, Listener } from "./intake.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { Instant } from "../../../pipeline/rules/time/instant.ts";
 import { LineTimes } from "../../../pipeline/rules/time/line-times.ts";
 import type { Message } from "../../shared/types.ts";

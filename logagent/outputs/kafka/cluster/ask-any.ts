@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
-import type { Clock } from "../../../../base/clock.ts";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { KafkaConnection } from "../connection/connection.ts";

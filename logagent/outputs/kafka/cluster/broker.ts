@@ -1,6 +1,6 @@
-import { backoffMs } from "../../../../base/backoff.ts";
-import type { HostPort } from "../../../../base/host-port.ts";
-import { hostPortText } from "../../../../base/host-port.ts";
+import { backoffMs } from "../../../../base/async/backoff.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
 import type { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { errorMessage } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../../base/versioned-file.ts";
 import { versionedFile } from "../../../../base/versioned-file.ts";
 import { DeliveryError } from "../../destination.ts";

@@ -1,5 +1,5 @@
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
-import { hostPortText, splitHostPort } from "../../../../base/host-port.ts";
+import { hostPortText, splitHostPort } from "../../../../base/net/address.ts";
 import type { ProducerIdentity, ProducerStamp, SendTarget } from "../../destination.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError, protocolError } from "../kafka-errors.ts";

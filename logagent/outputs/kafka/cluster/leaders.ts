@@ -1,4 +1,4 @@
-import { hostPortText } from "../../../../base/host-port.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
 import type { SendTarget } from "../../destination.ts";
 import { CODES } from "../outcomes.ts";
 import type { MetadataResponse } from "../protocol/metadata.ts";

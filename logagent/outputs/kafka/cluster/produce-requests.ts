@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { BATCH_HEADER_BYTES } from "../../../pipeline/encode/batch-header.ts";
 import type { ProducerStamp } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";

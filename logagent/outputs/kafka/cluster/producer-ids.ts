@@ -1,4 +1,4 @@
-import { SharedPromise } from "../../../../base/shared-promise.ts";
+import { SharedPromise } from "../../../../base/async/shared-promise.ts";
 import type { ProducerIdentity } from "../../destination.ts";
 
 /** The producer ids of a sink: one that its partitions share, and others for those that cannot go on with it. */

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import type { Clock } from "../../../../base/clock.ts";
-import { sleepUnlessAborted } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import { writeRequest } from "../../../pipeline/encode/write-request.ts";
 import { DeliveryError } from "../../destination.ts";

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { CodedError } from "../../../../base/errors.ts";
-import type { HostPort } from "../../../../base/host-port.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
 import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
-import { readTlsFiles } from "../../../../base/tls-files.ts";
+import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { SinkDeps } from "../../options.ts";
 import { isCutOff, tlsFileError } from "../kafka-errors.ts";
 import { METADATA } from "../protocol/metadata.ts";

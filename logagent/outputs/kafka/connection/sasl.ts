@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { DeliveryError } from "../../destination.ts";
 import { loginError } from "../kafka-errors.ts";
 import { CODES, outcomeOf } from "../outcomes.ts";

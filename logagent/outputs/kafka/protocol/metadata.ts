@@ -1,4 +1,4 @@
-import type { HostPort } from "../../../../base/host-port.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
 import type { Api } from "./api.ts";
 import { NO_UUID, type WireReader } from "./wire.ts";
 

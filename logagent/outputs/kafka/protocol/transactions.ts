@@ -1,4 +1,4 @@
-import type { HostPort } from "../../../../base/host-port.ts";
+import type { HostPort } from "../../../../base/net/address.ts";
 import type { ProducerIdentity, SendTarget } from "../../destination.ts";
 import type { Api } from "./api.ts";
 import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";

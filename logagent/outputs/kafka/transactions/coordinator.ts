@@ -1,4 +1,4 @@
-import { hostPortText } from "../../../../base/host-port.ts";
+import { hostPortText } from "../../../../base/net/address.ts";
 import type { ProducerIdentity } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { TransactionLogOptions } from "../../transaction-log.ts";

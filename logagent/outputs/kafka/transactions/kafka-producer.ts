@@ -1,6 +1,6 @@
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";

@@ -1,5 +1,5 @@
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
-import { type Abortable, untilAborted } from "../../../../base/until-aborted.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { Producer, TransactionLog, TransactionLogOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";

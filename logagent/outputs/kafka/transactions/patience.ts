@@ -1,4 +1,4 @@
-import { backoffMs } from "../../../../base/backoff.ts";
+import { backoffMs } from "../../../../base/async/backoff.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 

@@ -1,4 +1,4 @@
-import { PRIORITIES } from "../../../../conf/journal-field.ts";
+import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
 import { overlaps } from "../../../../conf/record-fields.ts";
 import { type Attributes, integerOf } from "./attributes.ts";
 

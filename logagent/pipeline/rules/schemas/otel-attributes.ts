@@ -1,4 +1,4 @@
-import { PRIORITIES } from "../../../../conf/journal-field.ts";
+import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
 import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 
 /** For the priorities 0 to 7: OpenTelemetry's Logs Data Model, Appendix B. */

@@ -1,6 +1,6 @@
 import type { GroupPattern } from "../../../../base/named-groups.ts";
 import { compileGroups } from "../../../../base/named-groups.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { JsonLine } from "../json-line.ts";
 import { fieldsOfCutJson } from "../json-line.ts";
 import type { Instant } from "./instant.ts";

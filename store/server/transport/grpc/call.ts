@@ -1,4 +1,4 @@
-import { TIMER_MS_MAX } from "../../../../base/clock.ts";
+import { TIMER_MS_MAX } from "../../../../base/async/clock.ts";
 import type { Client } from "../../../http2/client-socket.ts";
 import { ERROR, type Span } from "../../../http2/protocol.ts";
 import type { RequestHead } from "../../../http2/request-head.ts";

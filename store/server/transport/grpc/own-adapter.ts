@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import { HTTP2_LIMITS } from "../../../http2/http2-limits.ts";
 import { Http2Server } from "../../../http2/http2-server.ts";
 import { ConnectionError, ERROR } from "../../../http2/protocol.ts";

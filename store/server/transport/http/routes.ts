@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import { type AnswerHttp, NOT_FOUND, textAnswer } from "./exchange.ts";
 
 /** The first route whose prefix begins the request's path answers it. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { type AnswerHttp, NOT_FOUND } from "../http/exchange.ts";
 import type { Routes } from "../http/routes.ts";

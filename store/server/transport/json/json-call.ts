@@ -1,5 +1,5 @@
 import type { DescMethod } from "@bufbuild/protobuf";
-import { type Clock, TIMER_MS_MAX } from "../../../../base/clock.ts";
+import { type Clock, TIMER_MS_MAX } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { GRPC_CODE } from "../../../proto/errors.ts";
 import { answersOf, only } from "../../rpc/local-calls.ts";

@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../../base/errors.ts";
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import { LIST_FIELDS, parseLists } from "../../../../conf/collect/parse-config.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../../../conf/fleet/host-lists.ts";
-import { LIST_FIELDS, parseLists } from "../../../../conf/parse-collect-config.ts";
 import { listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
 import { appliedConfig } from "../../../../logagent/control/config/applied-config.ts";

@@ -1,5 +1,5 @@
+import { untilAborted } from "../../../../base/async/abort.ts";
 import type { Random } from "../../../../base/random.ts";
-import { untilAborted } from "../../../../base/until-aborted.ts";
 import type { TopicStatus } from "../../../../logagent/outputs/port.ts";
 import type { Position } from "../../../../logagent/outputs/transactional-port.ts";
 import { waitingTopic } from "../../../support/waiting-topic.ts";

@@ -1,4 +1,4 @@
-import { untilAborted } from "../../../../base/until-aborted.ts";
+import { untilAborted } from "../../../../base/async/abort.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../../../../logagent/outputs/port.ts";
 import type {
   PositionedFile,

@@ -1,6 +1,6 @@
-import type { Logger } from "../../../../base/log.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
-import { entrySchema, type FileEntry } from "../../../../conf/collect-config.ts";
+import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
 import { idleStatus } from "../../../../logagent/runtime/loaded-task.ts";
 import type { TailDeps, TailTask } from "../../../../logagent/runtime/types.ts";
 import { Sessions } from "../../../../logagent/state/positions/sessions.ts";

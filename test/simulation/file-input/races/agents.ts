@@ -1,5 +1,5 @@
 import { pino } from "pino";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import type { LossRecord } from "../../../../logagent/state/checkpoints/loss.ts";

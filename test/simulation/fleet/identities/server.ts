@@ -1,4 +1,4 @@
-import { writeFileAtomically } from "../../../../base/atomic-file.ts";
+import { writeFileAtomically } from "../../../../base/fs/atomic-file.ts";
 import type { Machine, MachineMarks } from "../../../../logagent/control/identity/machine.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 

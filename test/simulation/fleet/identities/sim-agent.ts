@@ -1,7 +1,7 @@
 import { pino } from "pino";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import { FleetMember } from "../../../../logagent/control/identity/fleet-member.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";

@@ -1,8 +1,8 @@
 import { pino } from "pino";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import type { MemberDeps } from "../../../../logagent/control/identity/member-deps.ts";
 import { Session } from "../../../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../conf/collect/entry.ts";
 import { Violation } from "../../../support/violation.ts";
 import type { Host, Surroundings } from "./host.ts";
 import { lineOf } from "./oracle.ts";

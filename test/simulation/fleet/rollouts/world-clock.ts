@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { EventHeap, type HeapEvent } from "../../raft/event-heap.ts";
 
 interface Sleeper extends HeapEvent {

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { Wakeable } from "../../../../base/async/wakeable.ts";
 import type { Random } from "../../../../base/random.ts";
-import { Wakeable } from "../../../../base/wakeable.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../../store/client/encode-operations.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { renameSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { parseEntry } from "../../../../conf/parse-entry.ts";
+import { parseEntry } from "../../../../conf/collect/parse-entry.ts";
 import { TestJournal } from "../../../support/journal.ts";
 import { journalFixture, soon } from "../../../unit/logagent/inputs/journal/journal-fixture.ts";
 

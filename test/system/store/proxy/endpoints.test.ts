@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createServer } from "node:tls";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import { parseEndpoint } from "../../../../store/client/endpoint.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { ENTRIES_MAX, parseCollectConfig, parseLists } from "../../../../conf/collect/parse-config.ts";
 import { mergeLists } from "../../../../conf/fleet/merge-lists.ts";
-import { ENTRIES_MAX, parseCollectConfig, parseLists } from "../../../../conf/parse-collect-config.ts";
 
 /** By group, in the order in which they count. `own` is the host's list. */
 type Lists = Readonly<Record<string, readonly unknown[]>>;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { applyDraft } from "../../../../console/server/change/apply-draft.ts";
 import { Breather } from "../../../../console/server/change/breather.ts";
 import type { Visit } from "../../../../console/server/http/part.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { Breather, WAITING_MAX } from "../../../../console/server/change/breather.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 

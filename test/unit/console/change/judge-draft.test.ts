@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LIST_FIELDS } from "../../../../conf/parse-collect-config.ts";
+import { LIST_FIELDS } from "../../../../conf/collect/parse-config.ts";
 import type { Target } from "../../../../console/protocol/change.ts";
 import { draftText } from "../../../../console/server/change/draft.ts";
 import { entryFields } from "../../../../console/server/change/entry-fields.ts";

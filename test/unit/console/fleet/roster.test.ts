@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { AgentStatus, StatusTask } from "../../../../conf/agent-status.ts";
+import type { AgentStatus, StatusTask } from "../../../../conf/diagnostics/agent-status.ts";
 import { hostRow } from "../../../../console/server/fleet/host-row.ts";
 import { Roster } from "../../../../console/server/fleet/roster.ts";
 import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import type { Topic, Visit } from "../../../../console/server/http/part.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";

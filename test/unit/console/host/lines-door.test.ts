@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { TAIL_ROW_BYTES_MAX } from "../../../../conf/fleet/tail-question.ts";
+import { TAIL_ROW_BYTES_MAX } from "../../../../conf/fleet/tail-query.ts";
 import { LinesDoor } from "../../../../console/server/host/lines-door.ts";
 import { serve } from "./fixture.ts";
 

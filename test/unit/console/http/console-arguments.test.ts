@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { socketAddressText } from "../../../../base/socket-address.ts";
-import { loadStoreConfig } from "../../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../../conf/store/load.ts";
 import { consoleArguments, nodeTlsFlags } from "../../../../store/server/console/console-arguments.ts";
 
 function commandOf(flags: string): string {

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { LIST_FIELDS } from "../../../../conf/parse-collect-config.ts";
+import { LIST_FIELDS } from "../../../../conf/collect/parse-config.ts";
 import { listedEntries } from "../../../../ctl/fleet/agents/agent-tasks.ts";
 import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
 import { checkKnownFields } from "../../../../ctl/fleet/lists/check-config.ts";

@@ -1,5 +1,5 @@
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
-import { LIST_FIELDS } from "../../../../conf/parse-collect-config.ts";
+import { LIST_FIELDS } from "../../../../conf/collect/parse-config.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { byKey, type FleetKeys } from "../../../../ctl/fleet/fleet-keys.ts";
 import { parseFleetFile } from "../../../../ctl/fleet/plan/fleet-file.ts";
 import { makePlan, type Plan } from "../../../../ctl/fleet/plan/make-plan.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { readFleetKeys, readFolder } from "../../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost, listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
 import type { ChangeRequest } from "../../../../ctl/fleet/rollout/engine.ts";

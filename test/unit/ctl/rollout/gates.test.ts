@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AgentStatus } from "../../../../conf/agent-status.ts";
+import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import {
   DEFAULT_GATES,
   failedGates,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import type { SinkDeps } from "../../../../logagent/outputs/options.ts";
 import type { Delivery, Rejection, ShippedFile } from "../../../../logagent/outputs/port.ts";

@@ -1,4 +1,4 @@
-import { agentConfigSchema } from "../../../../conf/agent-config.ts";
+import { agentConfigSchema } from "../../../../conf/agent/config.ts";
 import type { SinkOptions } from "../../../../logagent/outputs/options.ts";
 
 /** Those of an agent whose config says nothing of its sink, but for what the test says. */

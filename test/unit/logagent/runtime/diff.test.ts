@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { type Entry, entrySchema } from "../../../../conf/collect-config.ts";
+import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "../../../../logagent/runtime/diff.ts";
 
 const entry = (path: string, fields: Partial<Entry> = {}): Entry =>

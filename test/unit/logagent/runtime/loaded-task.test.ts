@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { type Entry, entrySchema } from "../../../../conf/collect-config.ts";
-import { messagesOf } from "../../../../conf/problems.ts";
+import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../../conf/diagnostics/problems.ts";
 import { idleStatus, startLoadedTask } from "../../../../logagent/runtime/loaded-task.ts";
 import type { TailTask } from "../../../../logagent/runtime/types.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";

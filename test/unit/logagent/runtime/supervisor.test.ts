@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { type Entry, entrySchema } from "../../../../conf/collect-config.ts";
+import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { TailTask, TaskStatus } from "../../../../logagent/runtime/types.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { errorCode } from "../../../../base/errors.ts";
-import { runAtOnce } from "../../../../base/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Applied } from "../../../../store/apply/types.ts";
 import { MemBackend } from "../../../../store/backend/mem-backend.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { type Caller, NOBODY, THE_MEMBER } from "../../../../store/auth/types.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../../store/proto/gen/rpc.ts";

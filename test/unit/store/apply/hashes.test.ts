@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { AlarmRequest } from "../../../../store/proto/gen/rpc.ts";
 import { hashOf, StateFixture } from "./state-fixture.ts";
 

@@ -1,6 +1,6 @@
+import type { RunSteps } from "../../../../base/async/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import type { Random } from "../../../../base/random.ts";
-import type { RunSteps } from "../../../../base/steps.ts";
-import { runAtOnce } from "../../../../base/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";
 import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";

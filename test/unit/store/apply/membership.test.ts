@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
 import { type Member, type MemberChange, unstarted } from "../../../../store/membership/types.ts";

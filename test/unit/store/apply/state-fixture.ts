@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { ApplyOutcome, Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";
 import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { MemBackend } from "../../../../store/backend/mem-backend.ts";

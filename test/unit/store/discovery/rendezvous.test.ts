@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import { unreachable } from "../../../../store/discovery/errors.ts";
 import { meet, WAIT_MS_MAX } from "../../../../store/discovery/rendezvous.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { splitHostPort } from "../../../../base/host-port.ts";
+import { splitHostPort } from "../../../../base/net/address.ts";
 import { membersBySrv } from "../../../../store/discovery/srv-members.ts";
 
 const PLAIN = "_etcd-server._tcp.example.test";

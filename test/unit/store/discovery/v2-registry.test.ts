@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import type { V2Discovery } from "../../../../conf/discovery-settings.ts";
+import type { V2Discovery } from "../../../../conf/store/discovery.ts";
 import { openV2Registry } from "../../../../store/discovery/v2-registry.ts";
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import fc from "fast-check";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import {
   EXPIRED_RETRY_MS,

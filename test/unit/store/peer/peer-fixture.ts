@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemLater } from "../../../../base/later.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import type { FrameChannel } from "../../../../store/peer/frame-channel.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
 import { LeaseKeepAliveRequest } from "../../../../store/proto/gen/rpc.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import type { Clock } from "../../../../base/clock.ts";
-import type { Disk } from "../../../../base/disk.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import type { PeerTransport } from "../../../../store/peer/transport.ts";
 import type { ConfChange } from "../../../../store/raft/conf-change.ts";

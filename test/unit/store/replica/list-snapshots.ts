@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Disk } from "../../../../base/disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import type { SnapshotMeta } from "../../../../store/raft/types.ts";
 import type { OutgoingSnapshot, SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
 import { readFileStream, writeFileStream } from "../../../../store/snap/file-stream.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { PeerHandler, PeerTransport, SnapshotContent } from "../../../../store/peer/transport.ts";
 import type { Message, SnapshotMessage } from "../../../../store/raft/message.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Disk } from "../../../../base/disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";
 import { EMPTY_LIST, type ListImage, ListState } from "../../../support/list-state.ts";

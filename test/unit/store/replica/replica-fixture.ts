@@ -1,5 +1,5 @@
 import { type Logger, pino } from "pino";
-import type { Disk, DiskFile } from "../../../../base/disk.ts";
+import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import { openReplica, type ReplicaOptions } from "../../../../store/replica/open-replica.ts";
 import type { ReadyLoop } from "../../../../store/replica/ready-loop.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { LoopDelay } from "../../../../store/replica/loop-delay.ts";
 import { Ticker } from "../../../../store/replica/ticker.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AutoCompaction } from "../../../../conf/store-settings.ts";
+import type { AutoCompaction } from "../../../../conf/store/settings.ts";
 import { autoCompactionPolicy } from "../../../../store/server/kv/auto-compaction.ts";
 
 const MINUTE_MS = 60_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import type { CallHandler } from "../../../../store/peer/call-server.ts";
 import { StoreError, type StoreErrorCode } from "../../../../store/proto/errors.ts";
 import type { SoftState } from "../../../../store/raft/types.ts";

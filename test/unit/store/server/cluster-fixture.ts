@@ -1,4 +1,4 @@
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import type { ApplyOutcome } from "../../../../store/apply/types.ts";
 import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { CodedError } from "../../../../base/errors.ts";
 import type { KvHash } from "../../../../store/apply/types.ts";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import type { KvHash } from "../../../../store/apply/types.ts";
 import { StoreError } from "../../../../store/proto/errors.ts";
 import { HashKVRequest, HashKVResponse } from "../../../../store/proto/gen/rpc.ts";

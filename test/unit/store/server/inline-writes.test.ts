@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Disk, DiskFile } from "../../../../base/disk.ts";
+import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
 import { withQuickWrites } from "../../../../store/server/bootstrap/inline-writes.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { loadStoreConfig } from "../../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../../conf/store/load.ts";
 import { warnIfOpenToAll } from "../../../../store/server/transport/insecure-warning.ts";
 
 function warnedOf(url: string, { flags = [] as readonly string[], hasLogins = false } = {}): unknown[] {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import {
   AlarmRequest,
   AlarmResponse,

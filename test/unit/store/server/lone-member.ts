@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { type BootstrapConfig, bootstrapPlan } from "../../../../store/membership/bootstrap-plan.ts";
 import { clusterId, memberId } from "../../../../store/membership/member-id.ts";

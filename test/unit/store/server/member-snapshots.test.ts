@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { systemLater } from "../../../../base/later.ts";
 import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
 import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";

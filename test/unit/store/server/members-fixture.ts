@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
-import { systemClock } from "../../../../base/clock.ts";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import { loadStoreConfig } from "../../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../../conf/store/load.ts";
 import {
   PutRequest,
   PutResponse,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/clock.ts";
+import { systemClock } from "../../../../base/async/clock.ts";
 import { HashKVRequest, HashKVResponse } from "../../../../store/proto/gen/rpc.ts";
 import { KvHashes } from "../../../../store/server/corruption/kv-hashes.ts";
 import {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { pino } from "pino";
-import type { Disk } from "../../../../base/disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { AppliedIndex } from "../../../../store/apply/applied-index.ts";
 import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { errorCode } from "../../../../base/errors.ts";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";

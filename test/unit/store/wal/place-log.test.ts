@@ -12,8 +12,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import type { Disk } from "../../../../base/disk.ts";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import { placeLog } from "../../../../store/wal/place-log.ts";
 import { temporaryFolder } from "../../../support/process.ts";

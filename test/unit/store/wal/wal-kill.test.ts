@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Disk } from "../../../../base/disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { wrappedDisk } from "../../../../store/server/bootstrap/wrapped-disk.ts";
 import { entry, hardState, texts, WalFixture } from "./wal-fixture.ts";
 

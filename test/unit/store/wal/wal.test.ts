@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { nodeDisk } from "../../../../base/node-disk.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { entry, FOLDER, hardState, texts, WalFixture } from "./wal-fixture.ts";
 
 const never = { next: () => 0.99, uint64: () => 0n };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import type { Change } from "../../../../store/mvcc/types.ts";
 import { Event, KeyValue } from "../../../../store/proto/gen/kv.ts";
 import { EncodedChange, TargetEvents } from "../../../../store/watch/event-encoding.ts";

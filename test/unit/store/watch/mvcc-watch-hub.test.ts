@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { InvariantError } from "../../../../base/invariant.ts";
-import { runAtOnce } from "../../../../base/steps.ts";
 import type { EventBatch, WatchOutput } from "../../../../store/watch/types.ts";
 import { specOf, WatchFixture, type Write } from "./watch-fixture.ts";
 

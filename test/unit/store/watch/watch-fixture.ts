@@ -1,4 +1,4 @@
-import { runAtOnce } from "../../../../base/steps.ts";
+import { runAtOnce } from "../../../../base/async/steps.ts";
 import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { MvccStore } from "../../../../store/mvcc/mvcc-store.ts";
 import { Event, Event_EventType, type KeyValue } from "../../../../store/proto/gen/kv.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
+import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { letReadFile } from "../../../../../logagent/cli/doctor/checks/access.ts";
 import { type AgentFacts, judgeAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
 import { connectionMend } from "../../../../../logagent/cli/doctor/checks/connections.ts";

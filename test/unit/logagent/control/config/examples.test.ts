@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
-import { exampleAgentConfig } from "../../../../../conf/example-config.ts";
-import { listChecks } from "../../../../../conf/list-checks.ts";
-import { parseAgentConfig } from "../../../../../conf/load.ts";
-import { ENTRY_FIELDS, parseCollectConfig } from "../../../../../conf/parse-collect-config.ts";
-import { leafFields } from "../../../../../conf/schema-fields.ts";
+import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
+import { parseAgentConfig } from "../../../../../conf/agent/load.ts";
+import { listChecks } from "../../../../../conf/collect/list-checks.ts";
+import { ENTRY_FIELDS, parseCollectConfig } from "../../../../../conf/collect/parse-config.ts";
+import { leafFields } from "../../../../../conf/schema/schema-fields.ts";
+import { exampleAgentConfig } from "../../../../../scripts/generate/example-config.ts";
 
 const folder = path.resolve(import.meta.dirname, "../../../../../conf/examples");
 const read = (name: string): string => readFileSync(path.join(folder, name), "utf8");

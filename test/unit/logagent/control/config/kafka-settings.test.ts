@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withAbsolutePaths } from "../../../../../conf/agent-paths.ts";
-import { parseAgentConfig } from "../../../../../conf/load.ts";
+import { parseAgentConfig } from "../../../../../conf/agent/load.ts";
+import { withAbsolutePaths } from "../../../../../conf/agent/paths.ts";
 
 const parse = (sink: object) =>
   parseAgentConfig({ path: "/etc/agent.yaml", text: JSON.stringify({ sink }) }, {}).config;

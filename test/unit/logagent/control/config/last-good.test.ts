@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import { parseLists } from "../../../../../conf/collect/parse-config.ts";
 import { hostLists } from "../../../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../../../conf/fleet/keys.ts";
-import { parseLists } from "../../../../../conf/parse-collect-config.ts";
 import { keptSources, lastGoodFile, lastGoodOf } from "../../../../../logagent/control/config/last-good.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
+import { parseLists } from "../../../../../conf/collect/parse-config.ts";
 import { hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
 import { digestOf } from "../../../../../conf/fleet/staging.ts";
-import { parseLists } from "../../../../../conf/parse-collect-config.ts";
 import type { LastGood } from "../../../../../logagent/control/config/last-good.ts";
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
 import { History } from "../../../../simulation/fleet/store/history.ts";

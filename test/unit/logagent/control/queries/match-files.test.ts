@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import type { Clock } from "../../../../../base/clock.ts";
-import { type AskedEntry, QUESTION_BYTES_MAX, readAnswer } from "../../../../../conf/fleet/question.ts";
+import type { Clock } from "../../../../../base/async/clock.ts";
+import { type AskedEntry, QUESTION_BYTES_MAX, readAnswer } from "../../../../../conf/fleet/query.ts";
 import { type MatchDeps, matchFiles } from "../../../../../logagent/control/queries/match-files.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 

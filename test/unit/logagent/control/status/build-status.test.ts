@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { LIST_FIELDS } from "../../../../../conf/collect/parse-config.ts";
 import {
   agentStatusSchema,
   STATUS_BYTES_MAX,
   STATUS_WORST_TASKS_MAX,
-} from "../../../../../conf/agent-status.ts";
-import { LIST_FIELDS } from "../../../../../conf/parse-collect-config.ts";
-import { problem } from "../../../../../conf/problems.ts";
+} from "../../../../../conf/diagnostics/agent-status.ts";
+import { problem } from "../../../../../conf/diagnostics/problems.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { unreadyReasons } from "../../../../../logagent/control/status/readiness.ts";
 import type { TopicStatus } from "../../../../../logagent/outputs/port.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
-import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../../../conf/fleet/figures-wish.ts";
+import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../../../conf/fleet/stats-request.ts";
 import { LineRate } from "../../../../../logagent/control/status/line-rate.ts";
 import { WishedTurns } from "../../../../../logagent/control/status/wished-turns.ts";
 

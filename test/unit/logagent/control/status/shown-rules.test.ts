@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { agentStatusSchema, STATUS_BYTES_MAX } from "../../../../../conf/agent-status.ts";
+import { agentStatusSchema, STATUS_BYTES_MAX } from "../../../../../conf/diagnostics/agent-status.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { APPLIED, agentView } from "./task-status.ts";

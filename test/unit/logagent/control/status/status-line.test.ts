@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { problem } from "../../../../../conf/problems.ts";
+import { problem } from "../../../../../conf/diagnostics/problems.ts";
 import { statusLine } from "../../../../../logagent/control/status/status-line.ts";
 import { waitingTopic } from "../../../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { OVERLAPS_LOOKED_AT_MAX } from "../../../../../logagent/inputs/file/matching/overlaps.ts";
 import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { SCAN_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 

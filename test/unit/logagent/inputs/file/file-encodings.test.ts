@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { MOUNTS_AGE_MAX_MS, MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
 import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../../../../logagent/state/checkpoints/long-gone.ts";
 import { NO_BYTES } from "../../../../../logagent/state/checkpoints/record.ts";

@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import {
   TOPIC_KEPT_MS,
   TOPICS_PER_ENTRY_MAX,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { compileGlob, matchesAny } from "../../../../../base/glob.ts";
+import { compileGlob, matchesAny } from "../../../../../base/patterns/glob.ts";
 import { seededRandom } from "../../../../../base/random.ts";
 import { PatternIndex } from "../../../../../logagent/inputs/file/shared/pattern-index.ts";
 

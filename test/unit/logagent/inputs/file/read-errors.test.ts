@@ -11,7 +11,7 @@ import {
 import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
 import { invariant } from "../../../../../base/invariant.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
 import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
 import { ROTATE_WAIT_MAX_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";

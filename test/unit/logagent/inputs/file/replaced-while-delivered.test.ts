@@ -3,8 +3,8 @@ import { appendFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
-import type { FileEntry } from "../../../../../conf/collect-config.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import type { FileEntry } from "../../../../../conf/collect/entry.ts";
 import {
   LARGE_CHUNK_BYTES,
   SMALL_CHUNK_BYTES,

@@ -3,7 +3,7 @@ import { appendFileSync, ftruncateSync, openSync, renameSync, utimesSync, writeF
 import { hostname } from "node:os";
 import { suite, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/context/source-context.ts";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
-import type { JournalEntry } from "../../../../../conf/collect-config.ts";
-import { parseEntry } from "../../../../../conf/parse-entry.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import type { JournalEntry } from "../../../../../conf/collect/entry.ts";
+import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { compileAllowList } from "../../../../../logagent/inputs/file/disk/allow-list.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { LOOK_EVERY_MS, startJournalTask } from "../../../../../logagent/inputs/journal/journal-task.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "../../../../../base/clock.ts";
-import { systemClock } from "../../../../../base/clock.ts";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
-import { messagesOf, problem } from "../../../../../conf/problems.ts";
+import type { Clock } from "../../../../../base/async/clock.ts";
+import { systemClock } from "../../../../../base/async/clock.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
+import { messagesOf, problem } from "../../../../../conf/diagnostics/problems.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { MessageShipper } from "../../../../../logagent/inputs/shared/message-shipper.ts";
 import type { Message } from "../../../../../logagent/inputs/shared/types.ts";

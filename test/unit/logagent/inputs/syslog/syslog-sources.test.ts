@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { eventually } from "../../../../support/process.ts";
 import { asLines, numbered, SLOW, SyslogFixture } from "./syslog-fixture.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
+import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { SinkFixture } from "./sink-fixture.ts";
 
 test("the client id is logagent by default", async () => {

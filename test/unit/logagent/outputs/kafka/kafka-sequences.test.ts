@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
-import { systemClock } from "../../../../../base/clock.ts";
+import { systemClock } from "../../../../../base/async/clock.ts";
 import { partitionFor } from "../../../../../logagent/outputs/partition-for.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { transactionsSection } from "../../../../../conf/transactions-section.ts";
+import { transactionsSection } from "../../../../../conf/agent/transactions.ts";
 import { logOptionsOf } from "../../../../../logagent/outputs/transactions/names.ts";
 
 describe("logOptionsOf()", () => {

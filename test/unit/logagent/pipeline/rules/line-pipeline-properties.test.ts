@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import type { Entry } from "../../../../../conf/collect-config.ts";
+import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { runtimeLog } from "../container/runtime-log.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Entry, entrySchema } from "../../../../../conf/collect-config.ts";
+import { type Entry, entrySchema } from "../../../../../conf/collect/entry.ts";
 import {
   type Flush,
   type LinePosition,

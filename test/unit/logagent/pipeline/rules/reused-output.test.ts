@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
 import { ORIGIN } from "./pipeline-fixture.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { entrySchema } from "../../../../../conf/collect-config.ts";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { jsonEnvelopes } from "../../../../../logagent/pipeline/rules/json-envelope.ts";
 import { entryOf, ORIGIN, ship, values } from "./pipeline-fixture.ts";
 

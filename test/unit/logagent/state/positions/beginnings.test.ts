@@ -11,11 +11,11 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
-import type { Disk } from "../../../../../base/disk.ts";
 import { CodedError } from "../../../../../base/errors.ts";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
-import type { FileEntry } from "../../../../../conf/collect-config.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import type { Disk } from "../../../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import type { FileEntry } from "../../../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { BEGINNINGS_FILE } from "../../../../../logagent/exactly-once-on-demand.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../../support/process.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
-import { LIST_FIELDS } from "../../../../../conf/parse-collect-config.ts";
+import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
+import { LIST_FIELDS } from "../../../../../conf/collect/parse-config.ts";
 import { checkConfig, checkKnownFields } from "../../../../../ctl/fleet/lists/check-config.ts";
 import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { judgeTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";

@@ -3,12 +3,12 @@ import { appendFileSync, cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
-import { type Clock, systemClock } from "../../../../../base/clock.ts";
-import type { Disk } from "../../../../../base/disk.ts";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { type Clock, systemClock } from "../../../../../base/async/clock.ts";
+import type { Disk } from "../../../../../base/fs/disk.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { systemRandom as random } from "../../../../../base/random.ts";
-import { agentConfigSchema } from "../../../../../conf/agent-config.ts";
-import { entrySchema, type FileEntry } from "../../../../../conf/collect-config.ts";
+import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
+import { entrySchema, type FileEntry } from "../../../../../conf/collect/entry.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";

@@ -10,8 +10,8 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { FileEntry } from "../../../../../conf/collect-config.ts";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import type { FileEntry } from "../../../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
 import { eventually } from "../../../../support/process.ts";
 import { compress } from "../../inputs/file/reported-bugs/tail-case.ts";

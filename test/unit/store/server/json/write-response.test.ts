@@ -11,7 +11,7 @@ import {
   toJson,
 } from "@bufbuild/protobuf";
 import fc from "fast-check";
-import { runAtOnce } from "../../../../../base/steps.ts";
+import { runAtOnce } from "../../../../../base/async/steps.ts";
 import { RangeResponse } from "../../../../../store/proto/gen/rpc.ts";
 import { ROUTES } from "../../../../../store/server/transport/json/routes.ts";
 import { writeAnswer } from "../../../../../store/server/transport/json/write-response.ts";

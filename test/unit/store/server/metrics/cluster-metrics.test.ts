@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { systemClock } from "../../../../../base/clock.ts";
-import { nodeDisk } from "../../../../../base/node-disk.ts";
+import { systemClock } from "../../../../../base/async/clock.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../../../base/random.ts";
-import { loadStoreConfig } from "../../../../../conf/load-store-config.ts";
+import { loadStoreConfig } from "../../../../../conf/store/load.ts";
 import { StoreClient } from "../../../../../store/client/client.ts";
 import { StoreServer } from "../../../../../store/server/store-server.ts";
 import { eventually, freePort, temporaryFolder } from "../../../../support/process.ts";

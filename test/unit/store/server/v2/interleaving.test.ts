@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../../base/clock.ts";
+import { systemClock } from "../../../../../base/async/clock.ts";
 import { LocalCalls } from "../../../../../store/server/rpc/local-calls.ts";
 import type { AsUser } from "../../../../../store/server/v2/basic-auth.ts";
 import { parseForm } from "../../../../../store/server/v2/core/form.ts";

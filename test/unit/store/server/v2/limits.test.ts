@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../../base/clock.ts";
+import { systemClock } from "../../../../../base/async/clock.ts";
 import { KeyValue } from "../../../../../store/proto/gen/kv.ts";
 import { type TxnRequest, TxnResponse } from "../../../../../store/proto/gen/rpc.ts";
 import type { Replica } from "../../../../../store/replica/replica.ts";

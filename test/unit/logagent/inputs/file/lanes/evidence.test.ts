@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { GenerationName } from "../../../../../../base/generation-name.ts";
-import { namesBefore, unmarkedNamesBefore } from "../../../../../../base/generation-name.ts";
+import type { GenerationName } from "../../../../../../base/patterns/rotated-names.ts";
+import { namesBefore, unmarkedNamesBefore } from "../../../../../../base/patterns/rotated-names.ts";
 import type { Verdict } from "../../../../../../logagent/inputs/file/lanes/evidence.ts";
 import { judgeSuspects } from "../../../../../../logagent/inputs/file/lanes/evidence.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { openCase, SETTLED_MS, whileDown } from "./tail-case.ts";
 
 suite("files that come later", () => {

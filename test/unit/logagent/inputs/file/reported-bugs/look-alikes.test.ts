@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { test } from "node:test";
-import { messagesOf } from "../../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { SEARCH_MS } from "../../../../../../logagent/inputs/file/context/scan-timing.ts";
 import { Origins } from "../../../../../../logagent/inputs/file/copies/origins.ts";
 import { Relatives } from "../../../../../../logagent/inputs/file/finding/relatives.ts";

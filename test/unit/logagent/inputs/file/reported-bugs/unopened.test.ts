@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { compress, kernelTick, losses, numbered, SETTLED_MS, text } from "./tail-case.ts";
 

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messagesOf } from "../../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { LINGER_MS } from "../../../../../../logagent/inputs/file/held/rotation-times.ts";
 import { UNPACKED_MAX } from "../../../../../../logagent/inputs/file/scanning/scanner.ts";
 import { real, watchFs } from "../../../../../simulation/file-input/watched-fs.ts";

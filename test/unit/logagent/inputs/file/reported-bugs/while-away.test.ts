@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../../conf/problems.ts";
+import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,

@@ -1,0 +1,33 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { errorMessage } from "../errors.ts";
+
+/** A service may be started without a PATH. */
+const SYSTEM_PATH = "/usr/bin:/bin";
+const TIMEOUT_MS = 10_000;
+
+export type FlockResult =
+  | { readonly kind: "locked" | "taken" }
+  | { readonly kind: "unavailable"; readonly reason: string };
+
+/**
+ * flock(2) without waiting. Node has no such call, so the program `flock` gets a copy of the descriptor. The lock belongs to the open
+ * file and not to that program: it lasts until `fd` is closed, and holds across containers.
+ */
+export async function tryFlock(fd: number, mode: "exclusive" | "shared"): Promise<FlockResult> {
+  try {
+    const child = spawn("flock", [mode === "shared" ? "-s" : "-x", "-n", "3"], {
+      stdio: ["ignore", "ignore", "pipe", fd],
+      env: { PATH: [SYSTEM_PATH, process.env.PATH ?? []].flat().join(":") },
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    const [[code], said] = await Promise.all([once(child, "exit"), child.stderr ? text(child.stderr) : ""]);
+    if (code === 0) return { kind: "locked" };
+    // BusyBox ends with 1 for every failure. It is silent only if the lock is taken.
+    if (code === 1 && said === "") return { kind: "taken" };
+    return { kind: "unavailable", reason: said.trim() || `flock ended with ${code}` };
+  } catch (error) {
+    return { kind: "unavailable", reason: errorMessage(error) };
+  }
+}

@@ -1,0 +1,57 @@
+import { styleText } from "node:util";
+import { printable } from "../text/printable.ts";
+
+type Style = Parameters<typeof styleText>[0];
+
+/** By pino's numbers. */
+const LEVELS: Readonly<Record<number, readonly [word: string, style: Style]>> = {
+  10: ["TRACE", "gray"],
+  20: ["DEBUG", "gray"],
+  30: ["INFO", "green"],
+  40: ["WARN", "yellow"],
+  50: ["ERROR", "red"],
+  60: ["FATAL", ["red", "bold"]],
+};
+const LEVEL_WIDTH = 5;
+/** Text that needs no quotes to be seen as one value. */
+const PLAIN = /^[^\s"'=\\\p{C}]+$/u;
+
+interface Entry {
+  readonly level: number;
+  readonly time: string;
+  readonly daemon?: string;
+  readonly msg?: string;
+  readonly stack?: string;
+  readonly [field: string]: unknown;
+}
+
+/**
+ * One JSON line of the log as a person reads it: `13:04:05.678 INFO  logstore stopping signal=SIGTERM`. The time is local. A
+ * stack follows on lines of its own. Text of others (a path, a broker's message) can't steer the terminal.
+ */
+export function readableLine(json: string, options: { readonly hasColors: boolean }): string {
+  const { level, time, daemon, msg = "", stack, ...fields } = JSON.parse(json) as Entry;
+  const paint = (style: Style, text: string) =>
+    options.hasColors ? styleText(style, text, { validateStream: false }) : text;
+  const [word, style] = LEVELS[level] ?? [String(level), "white"];
+  const parts = [
+    paint("gray", clockTime(new Date(time))),
+    paint(style, word.padEnd(LEVEL_WIDTH)),
+    ...(daemon === undefined ? [] : [paint("gray", daemon)]),
+    level >= 40 ? paint("bold", printable(msg)) : printable(msg),
+    ...Object.entries(fields).map(([name, value]) => `${paint("cyan", `${name}=`)}${shown(value)}`),
+  ];
+  const lines = stack === undefined ? [] : stack.split("\n");
+  return `${[parts.join(" "), ...lines.map((line) => `    ${printable(line.trim())}`)].join("\n")}\n`;
+}
+
+function clockTime(time: Date): string {
+  const two = (value: number) => String(value).padStart(2, "0");
+  const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(":");
+  return `${clock}.${String(time.getMilliseconds()).padStart(3, "0")}`;
+}
+
+function shown(value: unknown): string {
+  if (typeof value === "string" && PLAIN.test(value)) return value;
+  return printable(JSON.stringify(value));
+}

@@ -1,0 +1,52 @@
+import { once } from "node:events";
+import { lstat, unlink } from "node:fs/promises";
+import { connect, type Server } from "node:net";
+import { errorCode, errorMessage } from "../errors.ts";
+import type { SocketAddress } from "../socket-address.ts";
+
+/** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
+const BACKLOG_MAX = 65_535;
+
+/**
+ * Makes a server listen, and resolves with its port; a socket in the file system has port 0. The socket that a killed process has
+ * left is replaced. Any other file stays, and so does a socket that is in use. Rejects with Node's error (EADDRINUSE, EACCES, …).
+ */
+export async function listenOn(server: Server, address: SocketAddress): Promise<number> {
+  const place = "path" in address ? { path: address.path } : { host: address.host, port: address.port };
+  if (place.path !== undefined && (await isDeadSocket(place.path))) await unlink(place.path);
+  await once(server.listen({ ...place, backlog: BACKLOG_MAX }), "listening");
+  const bound = server.address();
+  return typeof bound === "object" && bound !== null ? bound.port : 0;
+}
+
+/** What an error of {@link listenOn} means, as a clause for a person. */
+export function whyNotListening(error: unknown, address: SocketAddress): string {
+  const reason = errorMessage(error);
+  const known = Object.entries("path" in address ? PATH_PROBLEMS : PORT_PROBLEMS);
+  return known.find(([code]) => reason.includes(code))?.[1] ?? reason;
+}
+
+const PORT_PROBLEMS = {
+  EADDRINUSE: "the port is in use by another process",
+  EACCES: "this user may not listen on that port",
+  EADDRNOTAVAIL: "this machine does not have that address",
+};
+const PATH_PROBLEMS = {
+  EADDRINUSE: "another process listens there, or a file that is no socket has that name",
+  // libuv reports a missing folder in this way too.
+  EACCES: "its folder is not there, or this user may not write to it",
+};
+
+async function isDeadSocket(path: string): Promise<boolean> {
+  const stats = await lstat(path).catch(() => undefined);
+  if (stats?.isSocket() !== true) return false;
+  const probe = connect({ path });
+  try {
+    await once(probe, "connect");
+    return false;
+  } catch (error) {
+    return errorCode(error) === "ECONNREFUSED";
+  } finally {
+    probe.destroy();
+  }
+}

@@ -1,0 +1,297 @@
+import { CodedError } from "../errors.ts";
+import { braceMarks, classEnd } from "../glob-marks.ts";
+
+/** A compiled path pattern. Matching takes time proportional to pattern × path, whatever the pattern: it may come from afar. */
+export interface Glob {
+  readonly pattern: string;
+  /** The folder below which every match lies; the whole path when the pattern has no wildcard. */
+  readonly literalPrefix: string;
+  readonly isLiteral: boolean;
+  readonly segments: readonly Segment[];
+  /** Does the whole absolute path match? */
+  matches(path: string): boolean;
+}
+
+/** One folder level of a pattern. */
+export type Segment =
+  | { readonly kind: "literal"; readonly name: string }
+  | { readonly kind: "wild"; matches(name: string): boolean }
+  /** `**`: any number of folders, also none. */
+  | { readonly kind: "any-depth" };
+
+/** What `{a,b}` may expand to, so that a pattern of 4 KiB cannot become millions. */
+const EXPANSIONS_MAX = 64;
+
+/**
+ * Compiles an absolute pattern: `*`, `?` and `[a-z]` (`[!a-z]`) within a folder name, `**` across folders, `{a,b}`, and `\`
+ * before a character that is meant literally. A name that starts with a dot matches only a segment that does so too,
+ * unless `dot`. Throws GlobError.
+ */
+export function compileGlob(pattern: string, options: { readonly dot?: boolean } = {}): readonly Glob[] {
+  if (!pattern.startsWith("/"))
+    throw new GlobError(pattern, "it does not start with /, expected an absolute path");
+  return expandBraces(pattern).map((plain) => compilePlain(pattern, plain, options.dot ?? false));
+}
+
+/** The text as a part of a pattern that matches it alone. */
+export function escapeGlob(text: string): string {
+  return text.replace(/[\\*?[\]{},]/g, "\\$&");
+}
+
+/** True when one of the patterns matches the path. */
+export function matchesAny(globs: readonly Glob[], path: string): boolean {
+  return globs.some((glob) => glob.matches(path));
+}
+
+/** A pattern that cannot be used; the message names it. */
+export class GlobError extends CodedError<"EGLOB"> {
+  /** The reason alone, for where the pattern is named already. */
+  readonly why: string;
+
+  constructor(pattern: string, why: string) {
+    super("EGLOB", `Cannot use path pattern ${JSON.stringify(pattern)}: ${why}`);
+    this.why = why;
+  }
+}
+
+function compilePlain(pattern: string, plain: string, dot: boolean): Glob {
+  const segments: Segment[] = [];
+  for (const part of plain.split("/").slice(1)) {
+    if (part === "" || part === ".") continue;
+    if (part === "..") throw new GlobError(pattern, 'it has a ".." segment, expected none');
+    if (part === "**") {
+      if (segments.at(-1)?.kind !== "any-depth") segments.push({ kind: "any-depth" });
+    } else segments.push(compileSegment(pattern, part, dot));
+  }
+  const firstWild = segments.findIndex((segment) => segment.kind !== "literal");
+  const literal = firstWild === -1 ? segments : segments.slice(0, firstWild);
+  const literalPrefix = `/${literal.map((segment) => (segment.kind === "literal" ? segment.name : "")).join("/")}`;
+  const isLiteral = firstWild === -1;
+  const wild = segments.slice(literal.length);
+  const folder = literal.length === 0 ? "/" : `${literalPrefix}/`;
+  return {
+    pattern,
+    literalPrefix,
+    isLiteral,
+    segments,
+    matches: (path) =>
+      path === literalPrefix
+        ? matchPath(wild, "", dot)
+        : !isLiteral && path.startsWith(folder) && matchPath(wild, path.slice(folder.length), dot),
+  };
+}
+
+/**
+ * Whether a name in this folder matches one of the patterns, all of which were compiled with `dot`: what a folder with many names asks
+ * of each, for their folder is looked at once. Undefined: none does.
+ */
+export function matcherIn(folder: string, globs: readonly Glob[]): ((name: string) => boolean) | undefined {
+  const last: Segment[] = [];
+  for (const { segments } of globs) {
+    let rest = segments;
+    if (rest.at(-1)?.kind === "any-depth") {
+      if (matchPath(rest, folder, true)) return () => true;
+      rest = rest.slice(0, -1);
+    }
+    const segment = rest.at(-1);
+    if (segment !== undefined && matchPath(rest.slice(0, -1), folder, true)) last.push(segment);
+  }
+  return last.length === 0 ? undefined : (name) => last.some((segment) => matchName(segment, name));
+}
+
+/** The classic star loop, with `**` as the star and names as the letters. */
+function matchPath(segments: readonly Segment[], path: string, dot: boolean): boolean {
+  const names = path === "" || path.includes("/") ? path.split("/").filter((name) => name !== "") : [path];
+  let at = 0;
+  let next = 0;
+  let starSegment = -1;
+  let starName = 0;
+  while (next < names.length) {
+    const segment = segments[at];
+    const name = names[next] as string;
+    if (segment?.kind === "any-depth") {
+      starSegment = at++;
+      starName = next;
+    } else if (segment !== undefined && matchName(segment, name)) {
+      at++;
+      next++;
+    } else if (starSegment !== -1 && (dot || !(names[starName] as string).startsWith("."))) {
+      at = starSegment + 1;
+      next = ++starName;
+    } else return false;
+  }
+  while (segments[at]?.kind === "any-depth") at++;
+  return at === segments.length;
+}
+
+function matchName(segment: Segment, name: string): boolean {
+  switch (segment.kind) {
+    case "literal":
+      return segment.name === name;
+    case "wild":
+      return segment.matches(name);
+    case "any-depth":
+      return true;
+    default:
+      return segment satisfies never;
+  }
+}
+
+/** A letter test, or `undefined` for `*`. */
+type Token = ((char: string) => boolean) | undefined;
+
+function compileSegment(pattern: string, part: string, dot: boolean): Segment {
+  const tokens: Token[] = [];
+  let literal = "";
+  let wild = false;
+  const chars = [...part];
+  for (let i = 0; i < chars.length; i++) {
+    const char = chars[i] as string;
+    if (char === "*") {
+      wild = true;
+      if (tokens.length === 0 || tokens.at(-1) !== undefined) tokens.push(undefined);
+    } else if (char === "?") {
+      wild = true;
+      tokens.push(() => true);
+    } else if (char === "[") {
+      const end = classEnd(chars, i);
+      if (end === -1) throw loneBracket(pattern);
+      wild = true;
+      tokens.push(compileClass(chars.slice(i + 1, end)));
+      i = end;
+    } else {
+      const plain = char === "\\" && i + 1 < chars.length ? (chars[++i] as string) : char;
+      literal += plain;
+      tokens.push((other) => other === plain);
+    }
+  }
+  if (!wild) return { kind: "literal", name: literal };
+  const showsDot = dot || part.startsWith(".") || part.startsWith("\\.");
+  const matches = aroundOneStar(part) ?? ((name: string) => matchTokens(tokens, [...name]));
+  return { kind: "wild", matches: (name) => (showsDot || !name.startsWith(".")) && matches(name) };
+}
+
+/** Nearly all patterns are like `*.log` or `app-*`, and need no letter tests. Undefined: this one is not. */
+function aroundOneStar(part: string): ((name: string) => boolean) | undefined {
+  const [, before, after] = /^([^*?[\\]*)\*([^*?[\\]*)$/.exec(part) ?? [];
+  if (before === undefined || after === undefined) return undefined;
+  return (name) =>
+    name.length >= before.length + after.length && name.startsWith(before) && name.endsWith(after);
+}
+
+function compileClass(chars: readonly string[]): (char: string) => boolean {
+  const negated = chars[0] === "!" || chars[0] === "^";
+  const ranges: [string, string][] = [];
+  for (let i = negated ? 1 : 0; i < chars.length; i++) {
+    const low = chars[i] as string;
+    const isRange = chars[i + 1] === "-" && i + 2 < chars.length;
+    if (isRange) i += 2;
+    ranges.push([low, chars[i] as string]);
+  }
+  return (char) => ranges.some(([low, high]) => low <= char && char <= high) !== negated;
+}
+
+function matchTokens(tokens: readonly Token[], chars: readonly string[]): boolean {
+  let at = 0;
+  let next = 0;
+  let star = -1;
+  let starChar = 0;
+  while (next < chars.length) {
+    const token = tokens[at];
+    if (at < tokens.length && token === undefined) {
+      star = at++;
+      starChar = next;
+    } else if (token?.(chars[next] as string)) {
+      at++;
+      next++;
+    } else if (star !== -1) {
+      at = star + 1;
+      next = ++starChar;
+    } else return false;
+  }
+  while (at < tokens.length && tokens[at] === undefined) at++;
+  return at === tokens.length;
+}
+
+/** `{a,b}` written out, innermost first; a pair of braces without a comma stands for itself. */
+function expandBraces(pattern: string): readonly string[] {
+  refuseLoneBraces(pattern);
+  const done: string[] = [];
+  const rest = [pattern];
+  for (let one = rest.pop(); one !== undefined; one = rest.pop()) {
+    const group = innermostGroup(one);
+    if (group === undefined) {
+      done.push(one);
+      continue;
+    }
+    const { open, commas, close } = group;
+    const before = one.slice(0, open);
+    const after = one.slice(close + 1);
+    const ends = [...commas, close];
+    if (done.length + rest.length + ends.length > EXPANSIONS_MAX) {
+      throw new GlobError(pattern, `its braces stand for more than ${EXPANSIONS_MAX} patterns`);
+    }
+    const options = ends.map((end, index) => one.slice((ends[index - 1] ?? open) + 1, end));
+    for (const option of options.reverse()) rest.push(before + option + after);
+  }
+  return done;
+}
+
+interface BraceGroup {
+  readonly open: number;
+  readonly commas: number[];
+  readonly close: number;
+}
+
+/** The first `{`…`}` with a comma of its own that is closed. */
+function innermostGroup(pattern: string): BraceGroup | undefined {
+  const groups: Omit<BraceGroup, "close">[] = [];
+  for (const { char, at } of braceMarks(pattern)) {
+    if (char === "{") groups.push({ open: at, commas: [] });
+    else if (char === ",") groups.at(-1)?.commas.push(at);
+    else {
+      const group = groups.pop();
+      if (group !== undefined && group.commas.length > 0) return { ...group, close: at };
+    }
+  }
+  return undefined;
+}
+
+function refuseLoneBraces(pattern: string): void {
+  const open: number[] = [];
+  for (const { char, at } of braceMarks(pattern)) {
+    if (char === "{") open.push(at);
+    else if (char === "}" && open.pop() === undefined) throw loneBrace(pattern, at, "}", "{");
+  }
+  const [lone] = open;
+  if (lone !== undefined) throw loneBrace(pattern, lone, "{", "}");
+}
+
+function loneBrace(pattern: string, at: number, brace: string, partner: string): GlobError {
+  const expected = `expected "{a,b}", or "\\${brace}" for a name with that character`;
+  return new GlobError(
+    pattern,
+    `it has a "${brace}" without "${partner}" at character ${at + 1}, ${expected}`,
+  );
+}
+
+/** Of a pattern with a class that does not end in its folder level. */
+function loneBracket(pattern: string): GlobError {
+  let from = 0;
+  for (const part of pattern.split("/")) {
+    for (let at = 0; at < part.length; at++) {
+      if (part[at] === "\\") at += 1;
+      else if (part[at] === "[") {
+        const end = classEnd(part, at);
+        if (end === -1) {
+          const why = `it has a "[" without "]" at character ${from + at + 1}, expected "[a-z]", or "\\[" for a name with it`;
+          return new GlobError(pattern, why);
+        }
+        at = end;
+      }
+    }
+    from += part.length + 1;
+  }
+  // What braces make of it has one.
+  return new GlobError(pattern, 'it has a "[" without "]"');
+}

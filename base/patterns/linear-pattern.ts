@@ -1,0 +1,184 @@
+import type { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
+import { CodedError } from "../errors.ts";
+import { re2 } from "./re2.ts";
+
+/** Characters of a pattern. */
+export const PATTERN_CHARACTERS_MAX = 1024;
+/** Steps of a compiled pattern: a byte of a line costs at most so many. */
+export const PATTERN_STEPS_MAX = 500;
+/** Patterns kept for whoever asks for the same text again: entries of a config mostly share theirs, and their mistakes. */
+const KNOWN_MAX = 256;
+
+/** In a longer pattern nobody counts to a place: what stands there is shown. */
+const COUNTED_CHARACTERS_MAX = 40;
+const EXCERPT_CHARACTERS = 20;
+
+const known = new Map<string, LinearPattern | PatternError>();
+
+/** A pattern that cannot be used. */
+export class PatternError extends CodedError<"EBADPATTERN"> {
+  readonly problem: string;
+
+  constructor(problem: string, cause?: unknown) {
+    super("EBADPATTERN", `Cannot compile pattern: ${problem}`, { cause });
+    this.problem = problem;
+  }
+}
+
+/**
+ * A regular expression in RE2's syntax, matched in time linear in the bytes: no back-references, no look-around. It works on
+ * UTF-8 as it is; a byte that is not UTF-8 counts as one character that only `.` and negated classes match.
+ */
+export class LinearPattern {
+  readonly text: string;
+  /** The size of the compiled pattern. One search costs at most this many steps per byte. */
+  readonly steps: number;
+  readonly #engine: RE2JS;
+
+  /** Use {@link compilePattern}. */
+  constructor(text: string, engine: RE2JS) {
+    this.text = text;
+    this.steps = engine.programSize();
+    this.#engine = engine;
+  }
+
+  /** Is there a match anywhere in `bytes`? */
+  test(bytes: Uint8Array): boolean {
+    return this.#engine.test(bytes);
+  }
+
+  /** Calls `found` with the range of each match, leftmost first, at most `matchesMax` times. */
+  forEachMatch(bytes: Uint8Array, matchesMax: number, found: (from: number, to: number) => void): void {
+    const matcher = this.#engine.matcher(bytes);
+    for (let matches = 0; matches < matchesMax && matcher.find(); matches++) {
+      found(matcher.start(), matcher.end());
+    }
+  }
+}
+
+/** What is wrong with a pattern, and at which character, from 1; undefined when it compiles. */
+export function patternProblem(text: string): string | undefined {
+  try {
+    compilePattern(text);
+    return undefined;
+  } catch (error) {
+    if (error instanceof PatternError) return error.problem;
+    throw error;
+  }
+}
+
+/** Throws {@link PatternError}. */
+export function compilePattern(text: string): LinearPattern {
+  if (text.length > PATTERN_CHARACTERS_MAX) {
+    throw new PatternError(`it has ${text.length} characters, expected ${PATTERN_CHARACTERS_MAX} or less`);
+  }
+  const pattern = known.get(text) ?? compile(text);
+  if (!known.has(text)) keep(text, pattern);
+  if (pattern instanceof PatternError) throw pattern;
+  return pattern;
+}
+
+function keep(text: string, pattern: LinearPattern | PatternError): void {
+  for (const oldest of known.keys()) {
+    if (known.size < KNOWN_MAX) break;
+    known.delete(oldest);
+  }
+  known.set(text, pattern);
+}
+
+function compile(text: string): LinearPattern | PatternError {
+  let engine: RE2JS;
+  try {
+    engine = re2().RE2JS.compile(text);
+  } catch (error) {
+    if (!(error instanceof re2().RE2JSException)) throw error;
+    return new PatternError(problemOf(text, error), error);
+  }
+  const steps = engine.programSize();
+  return steps > PATTERN_STEPS_MAX
+    ? new PatternError(`it compiles to ${steps} steps, expected ${PATTERN_STEPS_MAX} or less`)
+    : new LinearPattern(text, engine);
+}
+
+function problemOf(text: string, error: RE2JSException): string {
+  if (!(error instanceof re2().RE2JSSyntaxException)) return error.message;
+  const description = error.getDescription();
+  const isOpen = description === "missing closing )" || description === "missing closing ]";
+  const at = isOpen ? openBracket(text) : startOf(text, error);
+  const bracket = isOpen ? ` for the ${text[at] ?? ""}` : "";
+  const character = [...text.slice(0, at)].length + 1;
+  return `${description}${bracket} at character ${character}${excerpt(text, at)}`;
+}
+
+/** What stands at the place, where a person would have to count to it. */
+function excerpt(text: string, at: number): string {
+  if (text.length <= COUNTED_CHARACTERS_MAX) return "";
+  const rest = text.slice(at, at + EXCERPT_CHARACTERS);
+  return `: ${rest}${at + rest.length < text.length ? "…" : ""}`;
+}
+
+/**
+ * The engine tells a fragment at most, not where it stands. Mostly it is there once. Otherwise, as the engine reads from left to
+ * right, it is the first one up to which the pattern fails in the same way: those before it are well, those behind it not read.
+ */
+function startOf(text: string, error: RE2JSSyntaxException): number {
+  const fragment = error.getPattern();
+  // Nothing but the end is wrong: its last character is a backslash.
+  if (fragment === null) return text.length - 1;
+  const isWhole = fragment === text;
+  const starts = isWhole ? Array.from({ length: text.length }, (_, at) => at) : startsOf(fragment, text);
+  const fragmentLength = isWhole ? 1 : fragment.length;
+  let [first, last] = [0, starts.length - 1];
+  while (first < last) {
+    const middle = Math.floor((first + last) / 2);
+    // One character less than the next one needs.
+    const beginning = text.slice(0, (starts[middle + 1] ?? 0) + fragmentLength - 1);
+    const failure = failureOf(beginning);
+    const isSame =
+      failure?.getDescription() === error.getDescription() &&
+      failure.getPattern() === (isWhole ? beginning : fragment);
+    if (isSame) last = middle;
+    else first = middle + 1;
+  }
+  return starts[first] ?? 0;
+}
+
+function startsOf(part: string, text: string): number[] {
+  const starts: number[] = [];
+  for (let at = text.indexOf(part); at !== -1; at = text.indexOf(part, at + 1)) starts.push(at);
+  return starts;
+}
+
+/** The innermost bracket that is still open at the end. */
+function openBracket(text: string): number {
+  const open: number[] = [];
+  for (let at = 0; at < text.length; at++) {
+    const char = text[at];
+    if (char === "\\") at += 1;
+    else if (char === "(") open.push(at);
+    else if (char === ")") open.pop();
+    else if (char === "[") {
+      const end = classEnd(text, at);
+      if (end === -1) return at;
+      at = end;
+    }
+  }
+  return open.at(-1) ?? 0;
+}
+
+/** Where the class ends that begins at `open`; -1: nowhere. A "]" that comes first, and one of `[:digit:]`, do not end it. */
+function classEnd(text: string, open: number): number {
+  const end = /\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]/sy;
+  end.lastIndex = open + 1;
+  return end.test(text) ? end.lastIndex - 1 : -1;
+}
+
+function failureOf(text: string): RE2JSSyntaxException | undefined {
+  try {
+    re2().RE2JS.compile(text);
+    return undefined;
+  } catch (error) {
+    if (error instanceof re2().RE2JSSyntaxException) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,71 @@
+import { redactName } from "../../base/text/redact.ts";
+import { readSpelled, splitList } from "../schema/coerce.ts";
+import { isQuoted, variableText, withoutLineEnd } from "../schema/env-values.ts";
+import { isSecretField } from "../schema/field-issues.ts";
+import { folderAsWritten } from "../schema/legacy-data-dir.ts";
+import { type LeafField, leafFields } from "../schema/schema-fields.ts";
+import { agentConfigSchema } from "./config.ts";
+
+const PREFIX = "LOGAGENT_";
+/** Variables with the prefix that are not options of the file. */
+const OTHER_VARIABLES: ReadonlySet<string> = new Set(["LOGAGENT_CONFIG"]);
+
+export interface Override {
+  readonly variable: string;
+  readonly path: readonly string[];
+  readonly value: unknown;
+}
+
+/** `["sink", "createTopics"]` → `LOGAGENT_SINK_CREATE_TOPICS`: the rule behind every variable's name. */
+export function variableName(path: readonly string[]): string {
+  return (
+    PREFIX + path.map((name) => name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()).join("_")
+  );
+}
+
+/**
+ * The options set by `LOGAGENT_*` variables, lists separated by commas; a value that its option cannot have is left for the schema
+ * to refuse. `unknown` are variables with the prefix that no option has (a container platform makes some up: worth a warning,
+ * not a refusal), `quoted` are passwords with quotes around them, which may be part of them.
+ */
+export function readOverrides(env: Readonly<Record<string, string | undefined>>): {
+  readonly overrides: readonly Override[];
+  readonly unknown: readonly string[];
+  readonly quoted: readonly string[];
+} {
+  const fields = new Map(leafFields(agentConfigSchema).map((field) => [variableName(field.path), field]));
+  const overrides: Override[] = [];
+  const unknown: string[] = [];
+  const quoted: string[] = [];
+  for (const [variable, text] of Object.entries(env)) {
+    if (text === undefined || !variable.startsWith(PREFIX) || OTHER_VARIABLES.has(variable)) continue;
+    const field = fields.get(variable);
+    if (field === undefined) {
+      unknown.push(redactName(variable));
+      continue;
+    }
+    if (isSecretField(field.path) && isQuoted(text)) quoted.push(variable);
+    overrides.push({ variable, path: field.path, value: meantBy(field, text) });
+  }
+  return { overrides, unknown, quoted };
+}
+
+function meantBy(field: LeafField, text: string): unknown {
+  if (isSecretField(field.path)) return withoutLineEnd(text);
+  const meant = variableText(text);
+  if (field.path[0] === "dataDir") return folderAsWritten(text, meant);
+  return field.kind === "list" ? listOf(meant) : readSpelled(field, meant);
+}
+
+/** `a,b`, or as JSON and YAML write it: `["a","b"]`, `[a, b]`. */
+function listOf(text: string): unknown {
+  if (/^\[\s*".*"\s*\]$/s.test(text)) {
+    try {
+      return JSON.parse(text);
+    } catch {
+      // No JSON: what it is will be refused by its own name.
+    }
+  }
+  const [, inner = text] = /^\[([^[\]]*[,/:][^[\]]*)\]$/s.exec(text) ?? [];
+  return splitList(inner).map((item) => variableText(item.replace(/^-\s+/, "")));
+}

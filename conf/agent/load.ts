@@ -1,0 +1,169 @@
+import { readFile } from "node:fs/promises";
+import { CodedError } from "../../base/errors.ts";
+import { allowSlips } from "../collect/warnings.ts";
+import { controlCharacters } from "../control-characters.ts";
+import { fileProblem } from "../file-problem.ts";
+import { prefixOfTemplate, reservedIdentity } from "../fleet/keys.ts";
+import { readSpelled } from "../schema/coerce.ts";
+import { decodeText } from "../schema/decode-text.ts";
+import { type FieldIssue, parseFields } from "../schema/field-issues.ts";
+import { fieldNamesAt, leafFields } from "../schema/schema-fields.ts";
+import { missingBlank } from "../schema/syntax-hints.ts";
+import { readYaml, type YamlText } from "../schema/yaml.ts";
+import { sharedIdentity } from "../shared-identity.ts";
+import { misplacedCredentials } from "./checks.ts";
+import { type AgentConfig, agentConfigSchema } from "./config.ts";
+import { type Override, readOverrides } from "./env-overrides.ts";
+import { ownPathSlips, withAbsolutePaths } from "./paths.ts";
+import { mergedVariables } from "./variables.ts";
+
+/** A further test of a config that fits the schema. */
+export type AgentConfigCheck = (config: AgentConfig) => readonly FieldIssue[];
+
+export interface LoadedAgentConfig {
+  readonly config: AgentConfig;
+  /** Sentences for the log: what was ignored. */
+  readonly warnings: readonly string[];
+  /** Those of `warnings` that are about variables. */
+  readonly variableWarnings: readonly string[];
+}
+
+/** Largest config file that is read, in bytes. */
+const FILE_BYTES_MAX = 1024 * 1024;
+/** By its names from the root, with dots. */
+const OPTIONS = new Map(leafFields(agentConfigSchema).map((field) => [field.path.join("."), field]));
+
+/**
+ * Reads the agent's YAML file with its `LOGAGENT_*` overrides. Throws CodedError "EBADCONFIG" whose message names the
+ * file, line, column and field of every mistake, or the variable that made it.
+ */
+export async function loadAgentConfig(
+  path: string,
+  env: Readonly<Record<string, string | undefined>>,
+  check?: AgentConfigCheck,
+): Promise<LoadedAgentConfig> {
+  return parseAgentConfig({ path, text: await readText(path) }, env, check);
+}
+
+/** As {@link loadAgentConfig}, from the text of the file. */
+export function parseAgentConfig(
+  file: { readonly path: string; readonly text: string },
+  env: Readonly<Record<string, string | undefined>>,
+  check: AgentConfigCheck = () => [],
+): LoadedAgentConfig {
+  const yaml = readYaml(file.text, { keepsSpelling: true });
+  if ("problem" in yaml) throw badFile(file.path, [yaml.problem]);
+  const { overrides, unknown, quoted } = readOverrides(env);
+  const written = asMeant(toObject(file.path, yaml));
+  const input = withOverrides(written, overrides);
+  const parsed = parseFields(agentConfigSchema, input, { hasSecrets: true });
+  const badFields = (issues: readonly FieldIssue[]) =>
+    badFile(
+      file.path,
+      issues.map((issue) => `${placeOf(issue, yaml, overrides)}: ${issue.sentence}`),
+      issues.map((issue) => variableOf(issue, overrides)).find((variable) => variable !== undefined),
+    );
+  const misplaced = misplacedCredentials(input);
+  if (misplaced.length > 0) throw badFields(misplaced);
+  if (parsed.kind === "invalid") throw badFields(parsed.issues);
+  const config = withAbsolutePaths(parsed.value, file.path);
+  const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
+  if (issues.length > 0) throw badFields(issues);
+  const reserved = reservedIdentity(config.ip);
+  const variableWarnings = [
+    ...unknown.map((name) => `Variable ${name} is ignored: no option has it`),
+    ...quoted.map((name) => `Variable ${name} has quotes around its value, and they are part of it`),
+    ...mergedVariables(config),
+  ];
+  return {
+    config,
+    variableWarnings,
+    warnings: [
+      ...variableWarnings,
+      ...sharedIdentity(config),
+      ...(reserved === undefined ? [] : [`Choose another ip: ${reserved}`]),
+      ...allowSlips(config),
+      ...ownPathSlips(config),
+    ],
+  };
+}
+
+function groupsWithoutPlace({ groups, store }: AgentConfig): readonly FieldIssue[] {
+  if (groups.length === 0 || prefixOfTemplate(store.key) !== undefined) return [];
+  const sentence = `field "groups" needs a store.key with "/%s/" in it, because groups lie beside the folders of the agents`;
+  return [{ path: ["groups"], sentence }];
+}
+
+async function readText(path: string): Promise<string> {
+  let bytes: Uint8Array;
+  try {
+    bytes = await readFile(path);
+  } catch (error) {
+    throw new CodedError("EBADCONFIG", `Cannot read config file ${path}: ${fileProblem(error)}`, {
+      cause: error,
+    });
+  }
+  if (bytes.byteLength > FILE_BYTES_MAX) {
+    throw badFile(path, [`it has ${bytes.byteLength} bytes, expected at most ${FILE_BYTES_MAX}`]);
+  }
+  const decoded = decodeText(bytes);
+  if ("problem" in decoded) throw badFile(path, [decoded.problem]);
+  return decoded.text;
+}
+
+function toObject(path: string, { value, placeOf: place }: YamlText): Record<string, unknown> {
+  const object = value ?? {};
+  if (typeof object === "object" && !Array.isArray(object)) return object as Record<string, unknown>;
+  const slip = typeof value === "string" ? missingBlank(value) : undefined;
+  if (slip !== undefined) throw badFile(path, [`${place([])}: ${slip}`]);
+  // It may be the wrong file, such as one that holds only a password.
+  const found = Array.isArray(value) ? "a list" : "a single value";
+  throw badFile(path, [`the file holds ${found}, expected fields such as "store:" and "sink:"`]);
+}
+
+/**
+ * What was written, as each option wants it. A heading whose options are all commented out is null in YAML; it means the section
+ * with its defaults.
+ */
+function asMeant(object: Record<string, unknown>, path: readonly string[] = []): Record<string, unknown> {
+  const options = Object.entries(object).map(([name, value]): [string, unknown] => {
+    const at = [...path, name];
+    if (fieldNamesAt(agentConfigSchema, at).length === 0) {
+      const field = OPTIONS.get(at.join("."));
+      return [name, field === undefined ? value : readSpelled(field, value)];
+    }
+    if (value === null) return [name, {}];
+    const isObject = typeof value === "object" && !Array.isArray(value);
+    return [name, isObject ? asMeant(value as Record<string, unknown>, at) : value];
+  });
+  return Object.fromEntries(options);
+}
+
+function withOverrides(
+  input: Record<string, unknown>,
+  overrides: readonly Override[],
+): Record<string, unknown> {
+  return overrides.reduce((object, { path, value }) => withValueAt(object, path, value), input);
+}
+
+function withValueAt(object: unknown, path: readonly string[], value: unknown): Record<string, unknown> {
+  const isObject = typeof object === "object" && object !== null && !Array.isArray(object);
+  const fields = (isObject ? object : {}) as Record<string, unknown>;
+  const [name = "", ...rest] = path;
+  return { ...fields, [name]: rest.length === 0 ? value : withValueAt(fields[name], rest, value) };
+}
+
+function placeOf(issue: FieldIssue, yaml: YamlText, overrides: readonly Override[]): string {
+  const variable = variableOf(issue, overrides);
+  return variable === undefined ? (yaml.placeOf(issue.path) ?? "the file") : `variable ${variable}`;
+}
+
+function variableOf(issue: FieldIssue, overrides: readonly Override[]): string | undefined {
+  return overrides.find(({ path }) => path.every((name, depth) => issue.path[depth] === name))?.variable;
+}
+
+function badFile(path: string, problems: readonly string[], variable?: string): CodedError<"EBADCONFIG"> {
+  return new CodedError("EBADCONFIG", `Cannot use config file ${path}: ${problems.join("; ")}`, {
+    option: variable,
+  });
+}

@@ -1,0 +1,59 @@
+import { z } from "zod";
+import { BUILT_IN_VARIABLES } from "../collect/variables.ts";
+
+const VARIABLES_MAX = 256;
+const VALUE_CHARACTERS_MAX = 1024;
+const NAME = /^[A-Za-z_]\w{0,63}$/;
+const NAME_EXPECTED = "a name of 1 to 64 characters of a-z A-Z 0-9 _, no digit first";
+/** `env=prod,region=eu`: how a list of pairs looks where there is only text. */
+const PAIR = /^\s*(\w+)\s*=(.*)$/s;
+
+const value = z
+  .custom<string>((given) => typeof given === "string", "text")
+  .refine((text) => text.length <= VALUE_CHARACTERS_MAX, `${VALUE_CHARACTERS_MAX} characters or less`)
+  .refine((text) => !/\p{Cc}/u.test(text), "text without line ends and other control characters");
+
+const variables = z.record(z.string(), value).superRefine((given, context) => {
+  const names = Object.keys(given);
+  if (names.length > VARIABLES_MAX) {
+    context.addIssue({ code: "custom", message: `${VARIABLES_MAX} variables or less` });
+  }
+  const seen = new Map<string, string>();
+  for (const name of names) {
+    const refuse = (message: string) => context.addIssue({ code: "custom", path: [name], message });
+    const other = seen.get(name.toLowerCase());
+    if (!NAME.test(name)) refuse(NAME_EXPECTED);
+    else if (BUILT_IN_VARIABLES.includes(name.toLowerCase())) {
+      refuse(`a name other than ${BUILT_IN_VARIABLES.join(" and ")}, which every agent has`);
+    } else if (other !== undefined) refuse(`another name than "${other}", for case does not count`);
+    seen.set(name.toLowerCase(), name);
+  }
+});
+
+/** Texts that look like several variables, of which a separator other than the comma made one; sentences. */
+export function mergedVariables(config: {
+  readonly variables: Readonly<Record<string, string>>;
+}): readonly string[] {
+  return Object.entries(config.variables)
+    .filter(([, text]) => /[;\s]\s*[A-Za-z_]\w*=/.test(text))
+    .map(([name]) => `Variable ${name} has another name=value in its value: several are separated by commas`);
+}
+
+/** A map of names to texts, or, as an environment variable has it, `name=text,name=text`. */
+export const variablesField = z.preprocess((given, context) => {
+  const found = typeof given === "string" ? fromPairs(given) : (given ?? {});
+  if (typeof found === "object" && !Array.isArray(found)) return found;
+  context.addIssue({
+    code: "custom",
+    message: "names with their texts ({env: prod}, or env=prod,region=eu)",
+  });
+  return z.NEVER;
+}, variables);
+
+/** Undefined: it is no list of pairs. */
+function fromPairs(text: string): object | undefined {
+  if (text.trim() === "") return {};
+  const pairs = text.split(",").map((part) => PAIR.exec(part));
+  if (pairs.includes(null)) return undefined;
+  return Object.fromEntries(pairs.map((pair) => [pair?.[1], pair?.[2]?.trim()]));
+}

@@ -1,0 +1,151 @@
+import { compileGroups } from "../../base/named-groups.ts";
+import { escapeGlob } from "../../base/patterns/glob.ts";
+import { fillSource } from "../fill-source.ts";
+import { shownValue } from "../schema/field-issues.ts";
+import { expectedOfTopic } from "../topic-field.ts";
+import { type Entry, isFileEntry, type MessageEntry } from "./entry.ts";
+import type { EntryFinding } from "./parse-config.ts";
+import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodStandIns } from "./pod-variables.ts";
+import {
+  asWritten,
+  BUILT_IN_VARIABLES,
+  fillIn,
+  TEXT_KEY,
+  type Variables,
+  variablesIn,
+  withoutVariables,
+} from "./variables.ts";
+
+/** `[a-z]` of a path pattern; what is escaped begins none. */
+const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
+const POD_HINT = ` (the names of a pod are known in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
+
+/** An entry as its agent runs it: with a refusal, as it was written. */
+export interface FilledEntry extends EntryFinding {
+  readonly entry: Entry;
+}
+
+/**
+ * The entry with the values of its variables. They are text, also in a path, where a `*` of a value is no pattern. In `fields` an unknown
+ * one stays as it is written: such text was valid before there were variables. So do the groups of `pathPattern`, for each file has its
+ * own. `isLastGood`: the entry ran before, perhaps with a version that had no variables: its path then stays as it is written, too.
+ * An entry that names its pods' namespace, pod or container gets the `pathPattern` that finds them.
+ */
+export function fillEntry(entry: Entry, variables: Variables, { isLastGood = false } = {}): FilledEntry {
+  const ofAgent = withoutPodStandIns(variables);
+  if (!isFileEntry(entry)) return fillMessageEntry(entry, ofAgent);
+  const names = entry.pathPattern === undefined ? podVariablesIn(entry, ofAgent) : [];
+  const pathPattern = names.length === 0 ? undefined : podPattern(fillIn(entry.path, ofAgent), names);
+  if (pathPattern === undefined) return fillTexts(entry, ofAgent, isLastGood);
+  if (!names.every((name) => variables.has(name))) {
+    const refusal = `the agent is too old to find ${asWritten(names)} in the path of a pod's log: update it, or write a "pathPattern"`;
+    return { entry, refusal };
+  }
+  const filled = fillTexts({ ...entry, pathPattern }, ofAgent, isLastGood);
+  return filled.refusal === undefined ? filled : { ...filled, entry };
+}
+
+/** Its path is no pattern: it is derived again, from the field with its values. */
+function fillMessageEntry(entry: MessageEntry, variables: Variables): FilledEntry {
+  const source = fillSource(entry, variables);
+  if ("refusal" in source) return { entry, ...source };
+  const filled = fillTexts({ ...source.entry, path: "" }, variables, false);
+  return {
+    ...filled,
+    entry: filled.refusal === undefined ? { ...filled.entry, path: source.entry.path } : entry,
+  };
+}
+
+/** A variable of the agent with such a name counts first: it did before there were those of pods. */
+function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): readonly string[] {
+  const texts = [topic, ...(isText(key) ? [key] : []), ...Object.values(fields)];
+  const used = texts.flatMap(variablesIn).map((name) => name.toLowerCase());
+  return POD_VARIABLES.filter((name) => used.includes(name) && !ofAgent.has(name));
+}
+
+function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): FilledEntry {
+  const groups = entry.pathPattern === undefined ? [] : compileGroups(entry.pathPattern).names;
+  const ofFile = new Set(groups.map((name) => name.toLowerCase()));
+  const known = new Set([...variables.keys(), ...ofFile]);
+  const inPath = pathRefusal(entry, variables);
+  const refusal = (isLastGood ? undefined : inPath) ?? textRefusal(entry, known);
+  if (refusal !== undefined) return { entry, refusal };
+  // Of two of one name that of the entry counts.
+  const own = new Map([...variables].filter(([name]) => !ofFile.has(name)));
+  const fill = (text: string) => fillIn(text, own, { isPartial: ofFile.size > 0 });
+  const topic = fill(entry.topic);
+  const expected = expectedOfTopic(ofFile.size > 0 ? `${withoutVariables(topic)}x` : topic);
+  if (expected !== undefined) {
+    return { entry, refusal: `with its variables the topic is ${shownValue(topic)}, expected ${expected}` };
+  }
+  const names = new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
+  const fields = Object.entries(entry.fields).map(([name, text]) => [name, fill(text)]);
+  return {
+    entry: {
+      ...entry,
+      path: fillIn(entry.path, names),
+      excludePaths: entry.excludePaths.map((path) => fillIn(path, names)),
+      topic,
+      key: isText(entry.key) ? TEXT_KEY + fill(entry.key) : entry.key,
+      fields: Object.fromEntries(fields),
+    },
+    warnings: [
+      ...(inPath === undefined ? [] : [inPath]),
+      ...likeEnvironment(entry, own),
+      ...unknownInFields(entry, known),
+    ],
+  };
+}
+
+function pathRefusal({ path, excludePaths }: Entry, variables: Variables): string | undefined {
+  const known = new Set(variables.keys());
+  const texts = [path, ...excludePaths];
+  for (const [index, text] of texts.entries()) {
+    const name = index === 0 ? "path" : `excludePaths[${index - 1}]`;
+    const unknown = unknownIn(text, known);
+    if (unknown !== undefined) return `field "${name}" has ${unknown}`;
+    const inClass = [...text.matchAll(CLASS)].flatMap(([part]) => variablesIn(part));
+    if (inClass.length === 0) continue;
+    return `field "${name}" has ${asWritten(inClass)} in brackets, which stand for one character; for brackets of a name write "\\[" and "\\]"`;
+  }
+  return undefined;
+}
+
+function textRefusal({ topic, key }: Entry, known: ReadonlySet<string>): string | undefined {
+  const inTopic = unknownIn(topic, known);
+  if (inTopic !== undefined) return `field "topic" has ${inTopic}`;
+  const inKey = isText(key) ? unknownIn(key, known) : undefined;
+  return inKey && `field "key" has ${inKey}`;
+}
+
+function unknownInFields({ fields }: Entry, known: ReadonlySet<string>): readonly string[] {
+  return Object.entries(fields).flatMap(([name, text]) => {
+    const unknown = unknownIn(text, known);
+    return unknown === undefined ? [] : [`field "fields.${name}" has ${unknown}; it stays as it is written`];
+  });
+}
+
+/** `${HOSTNAME}` works, and may have been meant for what a shell knows by that name. */
+function likeEnvironment({ path, topic, key }: Entry, variables: Variables): readonly string[] {
+  const names = new Set([path, topic, key].flatMap(variablesIn));
+  return [...names].flatMap((name) => {
+    const own = name.toLowerCase();
+    if (name === own || !BUILT_IN_VARIABLES.includes(own) || !variables.has(own)) return [];
+    const value = shownValue(variables.get(own));
+    return [`the variable ${asWritten([name])} is ${asWritten([own])}, ${value} here`];
+  });
+}
+
+/** `none`, `path` and `field:<name>` have no variables. */
+function isText(key: string): boolean {
+  return !key.startsWith("field:") && variablesIn(key).length > 0;
+}
+
+/** A clause that names those that nobody knows, and all that are known. */
+function unknownIn(text: string, known: ReadonlySet<string>): string | undefined {
+  const unknown = variablesIn(text).filter((name) => !known.has(name.toLowerCase()));
+  if (unknown.length === 0) return undefined;
+  const what = unknown.length === 1 ? "the unknown variable" : "the unknown variables";
+  const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase())) ? POD_HINT : "";
+  return `${what} ${asWritten(unknown)}, known are ${asWritten(known)}${hint}`;
+}

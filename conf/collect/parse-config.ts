@@ -1,0 +1,248 @@
+import { CodedError } from "../../base/errors.ts";
+import {
+  idleOffEntries,
+  type MergedList,
+  mergeLists,
+  type PlacedEntry,
+  type WrittenList,
+} from "../fleet/merge-lists.ts";
+import { filterSlips, ruleSlips } from "../rule-slips.ts";
+import { decodeText } from "../schema/decode-text.ts";
+import { shownValue } from "../schema/field-issues.ts";
+import { findJsonError } from "../schema/json-syntax.ts";
+import { withWordEdges } from "../stored-patterns.ts";
+import { TakenPorts } from "../taken-ports.ts";
+import { type Entry, entrySchema, isFileEntry } from "./entry.ts";
+import { parseEntry } from "./parse-entry.ts";
+import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
+import type { Variables } from "./variables.ts";
+import { journalFiles, pathSlips, pathsAmongPatterns } from "./warnings.ts";
+
+/** Entries in one collect config. */
+export const ENTRIES_MAX = 10_000;
+/** Mistakes that one message names; the rest is counted. */
+const SHOWN_ISSUES_MAX = 10;
+
+/** Names of the fields that an entry may have. */
+export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape), ...MESSAGE_SOURCES];
+/** The same, and what says that an entry does not run. */
+export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
+
+/** What a further test says of one entry, in clauses. */
+export interface EntryFinding {
+  /** The entry cannot be used. */
+  readonly refusal?: string | undefined;
+  /** The refusal is about the agent's `allow`. */
+  readonly isOutsideAllow?: boolean | undefined;
+  /** It can, and most likely does something else than was meant. */
+  readonly warnings?: readonly string[];
+}
+
+export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
+
+/** One reason to refuse a config. */
+export interface Mistake {
+  readonly message: string;
+  /** Identifies the mistake without the numbers of entries, which change when other entries come or go. */
+  readonly key: string;
+  readonly isOutsideAllow?: boolean | undefined;
+}
+
+/** A collect config that cannot be used. The message names the first ten mistakes. */
+export class CollectConfigError extends CodedError<"EBADCONFIG"> {
+  readonly mistakes: readonly Mistake[];
+
+  constructor(mistakes: readonly Mistake[]) {
+    const shown = mistakes.slice(0, SHOWN_ISSUES_MAX).map(({ message }) => message);
+    const more = mistakes.length - shown.length;
+    super(
+      "EBADCONFIG",
+      `Cannot use collect config: ${shown.join("; ")}${more > 0 ? `; and ${more} more mistakes` : ""}`,
+    );
+    this.mistakes = mistakes;
+  }
+}
+
+export interface CollectConfig {
+  readonly entries: readonly Entry[];
+  /** Sentences that name the entry. */
+  readonly warnings: readonly string[];
+}
+
+export interface MergedConfig extends CollectConfig {
+  /** Its `entries` are the same ones, as they were written. */
+  readonly merged: MergedList;
+}
+
+export interface ParseOptions {
+  readonly checks?: readonly EntryCheck[];
+  /** The list is in the store, and not on its way there: what earlier versions took is read as it was meant, with a warning. */
+  readonly isStored?: boolean;
+}
+
+/**
+ * Reads a collect config whole, or throws CodedError "EBADCONFIG" whose message names every mistake (up to
+ * 10) by entry and field. Nothing of a list with a mistake is used.
+ */
+export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}): CollectConfig {
+  return checkList(mergeLists([{ group: undefined, entries: readEntries(value) }]), options);
+}
+
+/** The same of a host's own list and those of its groups, in the order in which they count. A mistake is named with its group. */
+export function parseLists(
+  lists: readonly { readonly group: string | undefined; readonly value: Uint8Array }[],
+  options: ParseOptions & { readonly variables?: Variables } = {},
+): MergedConfig {
+  const written = lists.map(
+    ({ group, value }): WrittenList => ({ group, entries: readEntries(value, group) }),
+  );
+  const merged = mergeLists(written, options.variables);
+  const { entries, warnings } = checkList(merged, options);
+  return { entries, warnings: [...warnings, ...offForNothing(merged)], merged };
+}
+
+function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
+  if (merged.entries.length > ENTRIES_MAX) {
+    throw badList(`the list has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
+  }
+  const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
+  const ports = new TakenPorts();
+  const read = merged.entries.map((placed) => {
+    const rivalOf = (entry: Entry) => {
+      const first = numbers.get(entry.path);
+      if (first !== undefined) return pathTwice(entry, first);
+      numbers.set(entry.path, placed.number);
+      return entry.syslog && ports.take(entry, nameOf(placed));
+    };
+    const allChecks = [controlCharacterInPath, slipsIn, ...checks];
+    const { entry, refusals, warnings } = readEntry(placed.written, { rivalOf, checks: allChecks, isStored });
+    const named = (clause: string) => `${nameOf(placed)}: ${clause}`;
+    const mistakes = refusals.map((one) => ({
+      ...one,
+      message: named(one.message),
+      key: JSON.stringify([placed.group, placed.path, one.key]),
+    }));
+    return { entry, refusals: mistakes, warnings: warnings.map(named) };
+  });
+  const refusals = read.flatMap((one) => one.refusals);
+  if (refusals.length > 0) throw new CollectConfigError(refusals);
+  return {
+    entries: read.flatMap(({ entry }) => entry ?? []),
+    warnings: read.flatMap((one) => one.warnings),
+  };
+}
+
+function offForNothing(merged: MergedList): readonly string[] {
+  return idleOffEntries(merged).map(
+    (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
+  );
+}
+
+function pathTwice({ journal }: Entry, first: number): string {
+  const hint = journal === undefined ? "" : ': give each its own "journal.name"';
+  return `the same path is in entry ${first}, expected each path once${hint}`;
+}
+
+/** Where `off` is true or false, and the entry has a path, the merging has taken it away. Clauses on why it has not. */
+function offMistakes({ off, ...fields }: Record<string, unknown>): readonly string[] {
+  const source = messageSourceOf(fields);
+  const parsed = parseEntry(fields);
+  const ofSource = parsed.kind === "invalid" ? parsed.issues.filter(({ path }) => path[0] === source) : [];
+  if (ofSource.length > 0) return ofSource.map(({ sentence }) => sentence);
+  return [`field "off" has to be true or false, beside a "${source ?? "path"}"`];
+}
+
+/** One entry, if its fields are valid, and what is to be said of it, in clauses. */
+function readEntry(
+  written: unknown,
+  {
+    rivalOf,
+    checks,
+    isStored,
+  }: Required<ParseOptions> & { readonly rivalOf: (entry: Entry) => string | undefined },
+): {
+  readonly entry: Entry | undefined;
+  readonly refusals: readonly Mistake[];
+  readonly warnings: readonly string[];
+} {
+  if (isSection(written) && "off" in written)
+    return { entry: undefined, refusals: offMistakes(written).map(mistake), warnings: [] };
+  const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
+  const parsed = parseEntry(raw);
+  if (parsed.kind === "invalid") {
+    return { entry: undefined, refusals: parsed.issues.map((issue) => mistake(issue.sentence)), warnings };
+  }
+  const entry = parsed.value;
+  const rival = rivalOf(entry);
+  if (rival !== undefined) return { entry, refusals: [{ message: rival, key: "duplicate" }], warnings };
+  const findings = checks.map((check) => check(entry));
+  return {
+    entry,
+    refusals: findings.flatMap(({ refusal, isOutsideAllow }) =>
+      refusal === undefined ? [] : { ...mistake(refusal), isOutsideAllow },
+    ),
+    warnings: [...warnings, ...findings.flatMap((finding) => finding.warnings ?? [])],
+  };
+}
+
+function slipsIn(entry: Entry): EntryFinding {
+  if (!isFileEntry(entry)) return { warnings: [...filterSlips(entry), ...ruleSlips(entry)] };
+  const excluded = entry.excludePaths.flatMap((pattern, index) =>
+    pathSlips(pattern).map((slip) => `excludePaths[${index}] is ${shownValue(pattern)}: ${slip}`),
+  );
+  return {
+    warnings: [
+      ...pathSlips(entry.path),
+      ...excluded,
+      ...journalFiles(entry),
+      ...pathsAmongPatterns(entry),
+      ...ruleSlips(entry),
+    ],
+  };
+}
+
+/** A name may have one; mostly JSON has made it of `"/logs\new"`, and the entry waits for a file for ever. */
+function controlCharacterInPath({ path }: Entry): EntryFinding {
+  if (!/\p{Cc}/u.test(path)) return {};
+  return {
+    warnings: [
+      'field "path" has a control character in it: JSON reads \\n and the like as one, write \\\\ for a backslash',
+    ],
+  };
+}
+
+/** The entries as they were written, of a value that is a JSON list; throws as {@link parseCollectConfig}. */
+export function readEntries(value: Uint8Array, group?: string): readonly unknown[] {
+  const refused = (problem: string) => badList(group === undefined ? problem : `group ${group}: ${problem}`);
+  const decoded = decodeText(value);
+  if ("problem" in decoded) throw refused(decoded.problem);
+  const { text, encoding } = decoded;
+  // Other readers of the store, older agents among them, know UTF-8 alone.
+  if (encoding !== "utf-8") throw refused(`it is ${encoding.toUpperCase()}: save it as UTF-8`);
+  if (text.trim() === "") throw refused("the value is empty, expected a JSON list ([] for no entries)");
+  const error = findJsonError(text);
+  if (error !== undefined) {
+    throw refused(`not JSON at line ${error.line}, column ${error.column}: ${error.reason}`);
+  }
+  const parsed: unknown = JSON.parse(text);
+  if (!Array.isArray(parsed)) {
+    throw refused(
+      `the value is ${shownValue(parsed)}, expected a list of entries ([{"path": …, "topic": …}])`,
+    );
+  }
+  return parsed;
+}
+
+/** `entry 2 ("/var/log/a.log")`, or `group web, entry 2 (…)` */
+function nameOf({ group, number, path }: PlacedEntry): string {
+  const name = `${group === undefined ? "" : `group ${group}, `}entry ${number}`;
+  return path === undefined ? name : `${name} (${shownValue(path)})`;
+}
+
+function mistake(message: string): Mistake {
+  return { message, key: message };
+}
+
+function badList(message: string): CollectConfigError {
+  return new CollectConfigError([mistake(message)]);
+}

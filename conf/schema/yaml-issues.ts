@@ -1,0 +1,204 @@
+import {
+  type Document,
+  isAlias,
+  isCollection,
+  isScalar,
+  type Node,
+  Scalar,
+  visit,
+  type YAMLParseError,
+} from "yaml";
+import { codePointName } from "../code-point.ts";
+import { readingsOfGrouped } from "../spelled-number.ts";
+import { missingBlank } from "./syntax-hints.ts";
+
+/** A mistake in YAML: where (in characters), and a clause with what to write instead. It repeats no values: one may be a password. */
+export interface YamlMistake {
+  readonly offset: number;
+  readonly sentence: string;
+}
+
+const OPENING_QUOTES = /^[“”„‟«»‘’‚‛]/;
+const CLOSING_QUOTES = /[“”„‟«»‘’‚‛]$/;
+/** Characters without width at an end of a value or a name; within a word some languages need them. */
+const INVISIBLE =
+  /^[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]|[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]$/;
+
+const ALIAS =
+  '* at the beginning of a value is YAML\'s sign for an alias: put the value in quotes, as in "*.log"';
+
+const TAG = "! at the beginning of a value is YAML's sign for a tag: put the value in quotes";
+const TAB = "a tab does not count as indentation: type blanks instead";
+/** What the parser says when a line does not begin where it seems to. */
+const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
+  "UNEXPECTED_TOKEN",
+  "BAD_INDENT",
+  "MISSING_CHAR",
+  "MULTILINE_IMPLICIT_KEY",
+  "BLOCK_AS_IMPLICIT_KEY",
+];
+
+/** `password: !abc`, of which YAML makes an empty text: `!abc` would be the kind of the value. */
+export function unknownTag(document: Document.Parsed, text: string): YamlMistake | undefined {
+  const warning = document.warnings.find(
+    ({ code, pos: [offset] }) =>
+      code === "TAG_RESOLVE_FAILED" && /^!(?!!)/.test(text.slice(offset, offset + 2)),
+  );
+  if (warning === undefined) return undefined;
+  return { offset: warning.pos[0], sentence: TAG };
+}
+
+/** The first name that its section has already. */
+export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
+  let first: YamlMistake | undefined;
+  visit(document, {
+    Map: (_, { items }) => {
+      const names = new Set<unknown>();
+      for (const { key } of items) {
+        if (!isScalar(key)) continue;
+        const [offset = 0] = key.range ?? [];
+        if (names.has(key.value) && (first === undefined || offset < first.offset)) {
+          const [name] = /^[\w.-]{0,100}/.exec(String(key.value)) ?? [];
+          first = { offset, sentence: `the field "${name}" is there twice in one section: keep one` };
+        }
+        names.add(key.value);
+      }
+    },
+  });
+  return first;
+}
+
+/** What is wrong with a value or a name that YAML itself takes. */
+export function valueMistake(node: Node, document: Document): string | undefined {
+  if (isAlias(node)) {
+    if (node.resolve(document) !== undefined) return undefined;
+    return ALIAS;
+  }
+  if (!isScalar(node)) return undefined;
+  const { source = "" } = node;
+  if (node.type !== Scalar.PLAIN) return undefined;
+  if (OPENING_QUOTES.test(source) && CLOSING_QUOTES.test(source))
+    return `the quotes ${source.at(0)} and ${source.at(-1)} are letters in YAML: type " instead`;
+  const [invisible] = INVISIBLE.exec(source) ?? [];
+  return invisible === undefined ? undefined : invisibleSentence(invisible);
+}
+
+function invisibleSentence(char: string): string {
+  return `an invisible character (${codePointName(char)}) is here: delete it`;
+}
+
+/** `10.000`, which is 10 in YAML. */
+export function groupedNumber(node: Node): string | undefined {
+  if (!isScalar(node) || typeof node.value !== "number" || node.source === undefined) return undefined;
+  const readings = readingsOfGrouped(node.source);
+  return readings === undefined ? undefined : `${node.source} may be two numbers: write ${readings}`;
+}
+
+/** An error of the parser in words that say what to write. */
+export function yamlMistake(error: YAMLParseError, text: string, document: Document.Parsed): YamlMistake {
+  const directive = document.warnings.find(({ code }) => code === "BAD_DIRECTIVE");
+  if (directive !== undefined) {
+    const sentence = "% at the beginning of a line is YAML's sign for a directive: put the text in quotes";
+    return { offset: directive.pos[0], sentence };
+  }
+  const unseen = unseenIndentation(error, text, document);
+  if (unseen !== undefined) return unseen;
+  const [offset] = error.pos;
+  const at = (sentence: string): YamlMistake => ({ offset, sentence });
+  const char = text[offset] ?? "";
+  switch (error.code) {
+    case "BAD_SCALAR_START":
+      return at(`a value cannot begin with ${char}: put it in quotes`);
+    case "BAD_ALIAS":
+      return at(ALIAS);
+    case "TAB_AS_INDENT":
+      return at(TAB);
+    case "BAD_DQ_ESCAPE":
+      return at(`in double quotes a backslash is written twice (\\\\), in single quotes once`);
+    case "BAD_INDENT":
+      return at(
+        error.message.startsWith("Flow")
+          ? "a [ or { before this line is not closed"
+          : "the line is indented otherwise than the fields beside it",
+      );
+    case "UNEXPECTED_TOKEN":
+      return at("text stands behind the end of a value: put the whole value in one pair of quotes");
+    case "MULTIPLE_DOCS":
+      return at("a second document begins here (---): keep one in a file");
+    case "NON_STRING_KEY":
+      return at(
+        "{ at the beginning of a value is a list of fields: put the value in quotes, or fill in the template",
+      );
+    case "MISSING_CHAR":
+    case "MULTILINE_IMPLICIT_KEY":
+    case "BLOCK_AS_IMPLICIT_KEY":
+      return lineMistake(error, text, document);
+    case "TAG_RESOLVE_FAILED":
+      return at(TAG);
+    default:
+      // The parser's own message may quote the text.
+      return at(`syntax error (${error.code}): put values with special characters in quotes`);
+  }
+}
+
+/** A tab, or the byte order mark of a file that was joined to another, in front of a line of the error. Nobody sees either. */
+function unseenIndentation(
+  { code, pos: [start, end] }: YAMLParseError,
+  text: string,
+  document: Document,
+): YamlMistake | undefined {
+  if (!LAYOUT_ERRORS.includes(code)) return undefined;
+  const lineStart = text.slice(0, start).lastIndexOf("\n") + 1;
+  const lineEnd = `${text}\n`.indexOf("\n", end);
+  const found = /^( *)([\t\ufeff])(?=[^\S\n]*[^\s#])/m.exec(text.slice(lineStart, lineEnd));
+  if (found === null) return undefined;
+  const [, blanks = "", char = ""] = found;
+  const offset = lineStart + found.index + blanks.length;
+  if (char !== "\t") return { offset, sentence: invisibleSentence(char) };
+  return allowsTabAt(document, offset) ? undefined : { offset, sentence: TAB };
+}
+
+/** Between brackets, as in JSON, between quotes, and in a block of text. */
+function allowsTabAt(document: Document, offset: number): boolean {
+  let isAllowed = false;
+  visit(document, {
+    Node: (_, node) => {
+      const [start = 0, end = 0] = node.range ?? [];
+      const isEnclosed = isCollection(node) ? node.flow : isScalar(node) && node.type !== Scalar.PLAIN;
+      if (isEnclosed && start < offset && offset < end) isAllowed = true;
+    },
+  });
+  return isAllowed;
+}
+
+/** The parser is lost here for many reasons; the line shows which. */
+function lineMistake(error: YAMLParseError, text: string, document: Document): YamlMistake {
+  const [offset] = error.pos;
+  const quote = openQuote(document, text);
+  if (quote !== undefined) {
+    return { offset: quote, sentence: `the quote ${text[quote]} that opens here is never closed` };
+  }
+  const lineStart = text.lastIndexOf("\n", offset - 1) + 1;
+  const [line = ""] = text.slice(lineStart).split("\n", 1);
+  const slip = missingBlank(line);
+  if (slip !== undefined) return { offset: lineStart + line.search(/\S/), sentence: slip };
+  if (error.code !== "BLOCK_AS_IMPLICIT_KEY")
+    return { offset, sentence: 'a line here has no colon, expected "name: value"' };
+  const sentence = /:\s/.test(text.slice(offset, lineStart + line.length))
+    ? 'a value with ": " in it needs quotes'
+    : "this line and the one after it are indented otherwise than their neighbours";
+  return { offset, sentence };
+}
+
+/** Where the quoted text begins that goes on to the end of the file. */
+function openQuote(document: Document, text: string): number | undefined {
+  let found: number | undefined;
+  visit(document, {
+    Scalar: (_, { type, range }) => {
+      if (!range || (type !== Scalar.QUOTE_DOUBLE && type !== Scalar.QUOTE_SINGLE)) return;
+      const [start, end] = range;
+      if (end >= text.trimEnd().length && (end === start + 1 || text[end - 1] !== text[start])) found = start;
+    },
+  });
+  return found;
+}

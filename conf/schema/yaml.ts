@@ -1,0 +1,150 @@
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  LineCounter,
+  type Node,
+  type ParsedNode,
+  type Scalar,
+  visit,
+} from "yaml";
+import { errorMessage } from "../../base/errors.ts";
+import { parseYamlDocument } from "../yaml-document.ts";
+import { expandedValue } from "../yaml-value.ts";
+import { isTooDeep, TOO_DEEP } from "./nesting.ts";
+import {
+  groupedNumber,
+  nameTwice,
+  unknownTag,
+  valueMistake,
+  type YamlMistake,
+  yamlMistake,
+} from "./yaml-issues.ts";
+
+/** What a YAML text holds, and where its parts stand. */
+export interface YamlText {
+  readonly value: unknown;
+  /** `line 3, column 5`: the deepest part of `path` that is in the text, a field's name or a list's item; no path is the whole. */
+  placeOf(path: readonly PropertyKey[]): string | undefined;
+  /** Those of a section, in the order of the text. An object has names such as `10` first. */
+  namesAt(path: readonly PropertyKey[]): readonly string[];
+}
+
+/** The parser takes one for a column, and then misreads a list. */
+const BYTE_ORDER_MARKS = /^\ufeff+/;
+/** Blanks of typesetting: YAML takes them for letters, people see indentation. */
+const WIDE_BLANKS = /[\u00a0\u2000-\u200a\u202f\u205f\u3000]/g;
+/** A line's indentation, the dashes of a list, a field's name and the blanks before its value; or the blanks that end a line. */
+const LAYOUT = /^[^\S\n]*(?:-[^\S\n]+)*(?:[\w.-]+:[^\S\n]+)?|(?<![^\S\n])[^\S\n]+$/gm;
+
+/**
+ * Reads a YAML text that a person wrote; `problem` is a clause that says where the first mistake is and what to write instead.
+ * With `keepsSpelling` a number or boolean that JavaScript writes in another way is its text, for whoever knows what it is for:
+ * `010` is no 10 in a password, and `10.000` may be ten thousand. With `valuesMax` the text may have any number of aliases, and `<<`.
+ */
+export function readYaml(
+  written: string,
+  { keepsSpelling, valuesMax }: { readonly keepsSpelling: boolean; readonly valuesMax?: number },
+): YamlText | { readonly problem: string } {
+  // Of the same length as in an editor, so that places stay true.
+  const text = written
+    .replace(BYTE_ORDER_MARKS, "")
+    .replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
+  const lines = new LineCounter();
+  const placed = (offset: number, sentence: string) => {
+    const { line, col } = lines.linePos(offset);
+    return { problem: `line ${line}, column ${col}: ${sentence}` };
+  };
+  const document = parseYamlDocument(text, lines);
+  if ("sentence" in document) return placed(document.offset, document.sentence);
+  const [error] = document.errors;
+  const twice = nameTwice(document);
+  if (twice !== undefined && (error === undefined || twice.offset < error.pos[0]))
+    return placed(twice.offset, `not YAML: ${twice.sentence}`);
+  if (error !== undefined) {
+    const { offset, sentence } = yamlMistake(error, text, document);
+    return placed(offset, `not YAML: ${sentence}`);
+  }
+  const mistake = unknownTag(document, text) ?? firstValueMistake(document);
+  if (mistake !== undefined) return placed(mistake.offset, mistake.sentence);
+  if (keepsSpelling) visit(document, { Scalar: (_, scalar) => keepSpelling(scalar) });
+  else {
+    const grouped = firstValueMistake(document, groupedNumber);
+    if (grouped !== undefined) return placed(grouped.offset, grouped.sentence);
+  }
+  try {
+    const read =
+      valuesMax === undefined
+        ? { value: document.toJS({ maxAliasCount: 100 }) }
+        : expandedValue(document.contents, { valuesMax });
+    if ("sentence" in read) return placed(read.offset, read.sentence);
+    // Aliases can nest deeper than the text does.
+    if (isTooDeep(read.value)) return { problem: TOO_DEEP };
+    return {
+      value: read.value,
+      placeOf: (path) => placeOf(document, lines, path),
+      namesAt: (path) => namesOf(document.getIn(path, true)),
+    };
+  } catch (cause) {
+    return { problem: `not YAML: ${errorMessage(cause)}` };
+  }
+}
+
+function firstValueMistake(
+  document: Document.Parsed,
+  mistakeOf: (node: Node, document: Document) => string | undefined = valueMistake,
+): YamlMistake | undefined {
+  let found: YamlMistake | undefined;
+  const anchors = new Set<string>();
+  visit(document, {
+    Node: (_, node) => {
+      if (node.anchor !== undefined) anchors.add(node.anchor);
+      if (isAlias(node) && anchors.has(node.source)) return undefined;
+      const sentence = mistakeOf(node, document);
+      if (sentence === undefined) return undefined;
+      found = { offset: (node as ParsedNode).range[0], sentence };
+      return visit.BREAK;
+    },
+  });
+  return found;
+}
+
+function namesOf(section: unknown): readonly string[] {
+  return isMap(section) ? section.items.flatMap(({ key }) => (isScalar(key) ? String(key.value) : [])) : [];
+}
+
+function keepSpelling(scalar: Scalar): void {
+  const { value, source } = scalar;
+  const isSpelled = typeof value === "number" || typeof value === "boolean";
+  if (isSpelled && source !== undefined && String(value) !== source) scalar.value = source;
+}
+
+function placeOf(document: Document, lines: LineCounter, path: readonly PropertyKey[]): string | undefined {
+  let offset = path.length === 0 && document.contents ? startOf(document.contents) : undefined;
+  for (let depth = path.length; depth > 0 && offset === undefined; depth -= 1) {
+    offset = offsetOf(document, path.slice(0, depth - 1), path[depth - 1]);
+  }
+  if (offset === undefined) return undefined;
+  const { line, col } = lines.linePos(offset);
+  return `line ${line}, column ${col}`;
+}
+
+function offsetOf(
+  document: Document,
+  parents: readonly PropertyKey[],
+  step: PropertyKey | undefined,
+): number | undefined {
+  const parent = parents.length === 0 ? document.contents : document.getIn(parents, true);
+  if (isMap(parent)) {
+    const pair = parent.items.find(({ key }) => isScalar(key) && String(key.value) === step);
+    if (isNode(pair?.key)) return startOf(pair.key);
+  }
+  const node = document.getIn([...parents, step], true);
+  return isNode(node) ? startOf(node) : undefined;
+}
+
+function startOf(node: Node): number | undefined {
+  return node.range?.[0];
+}

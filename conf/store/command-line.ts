@@ -1,0 +1,168 @@
+import { CodedError } from "../../base/errors.ts";
+import { redactName, redactValue } from "../../base/text/redact.ts";
+import { DISCOVERY_SECTION, discoverySectionValues } from "../discovery-flags.ts";
+import { variableText, withoutLineEnd } from "../schema/env-values.ts";
+import { shownKey } from "../schema/field-issues.ts";
+import { folderAsWritten } from "../schema/legacy-data-dir.ts";
+import { nearestHint } from "../schema/suggestions.ts";
+import { missingBlank } from "../schema/syntax-hints.ts";
+import { TLS_SECTIONS } from "../tls-flags.ts";
+import { BOOLEAN_FLAGS, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
+import { COMMAND_FLAGS, storeFlagsSchema } from "./flags.ts";
+
+/** A value as it was given, and where, for messages ("--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`). */
+export interface GivenValue {
+  readonly value: unknown;
+  readonly origin: string;
+}
+
+/** By flag name. */
+export type GivenValues = ReadonlyMap<string, GivenValue>;
+
+/** Wrong usage: the command ends with exit code 2 and this message. */
+export class UsageError extends CodedError<"EUSAGE"> {
+  override readonly name = "UsageError";
+
+  constructor(message: string, options?: { readonly cause?: unknown }) {
+    super("EUSAGE", message, options);
+  }
+}
+
+/** Every name that is understood, in order. */
+export const KNOWN_FLAGS: readonly string[] = [
+  ...Object.keys(storeFlagsSchema.shape),
+  ...Object.keys(COMMAND_FLAGS),
+  ...FLAGS_WITHOUT_EFFECT,
+].sort();
+
+const known: ReadonlySet<string> = new Set(KNOWN_FLAGS);
+
+/** The flags of one command. */
+export interface FlagNames {
+  readonly known: ReadonlySet<string>;
+  readonly booleans: ReadonlySet<string>;
+  /** If such a flag is given again, its values are joined with commas. */
+  readonly lists?: ReadonlySet<string>;
+}
+
+/**
+ * Reads flags as Go's `flag` package does, which etcd uses: one or two dashes, `--flag=value` or `--flag value`, booleans
+ * without a value, the last of several counts. (Parsers for Node read `-name` as five letters.) Throws UsageError.
+ */
+export function readFlags(
+  argv: readonly string[],
+  names: FlagNames = { known, booleans: BOOLEAN_FLAGS },
+): GivenValues {
+  const given = new Map<string, GivenValue>();
+  const rest = [...argv];
+  let previous = "";
+  for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
+    const match = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(argument);
+    if (match === null) {
+      // An unquoted password with a space in it arrives as two arguments.
+      const shown = /password|user|token/.test(previous)
+        ? `the argument after the value of --${previous}`
+        : `"${redactValue(argument)}"`;
+      throw new UsageError(`Cannot read command line: ${shown} is not a valid flag`);
+    }
+    const name = match[1] === "h" ? "help" : (match[1] ?? "");
+    if (!names.known.has(name)) {
+      throw new UsageError(
+        `Cannot read command line: unknown flag --${redactName(name)}${hint(name, [...names.known])}`,
+      );
+    }
+    let value = match[2];
+    if (value === undefined && names.booleans.has(name)) value = "true";
+    value ??= rest.shift();
+    if (value === undefined) throw new UsageError(`Cannot read command line: flag --${name} needs a value`);
+    if (names.lists?.has(name) && given.has(name)) value = `${given.get(name)?.value},${value}`;
+    given.set(name, { value: meantBy(name, value, withoutLineEnd(value)), origin: `--${name}` });
+    previous = name;
+  }
+  return given;
+}
+
+/** Reads `ETCD_*` variables; an empty one counts as not set, as in etcd. */
+export function readEnvironment(environment: Readonly<Record<string, string | undefined>>): {
+  readonly given: GivenValues;
+  /** Variables that look like settings and are none. */
+  readonly unknown: readonly string[];
+} {
+  const given = new Map<string, GivenValue>();
+  const unknown: string[] = [];
+  for (const [variable, written = ""] of Object.entries(environment)) {
+    const value = variableText(written);
+    if (!variable.startsWith("ETCD_") || value === "") continue;
+    const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
+    if (known.has(name) && name !== "version" && name !== "help")
+      given.set(name, { value: meantBy(name, written, value), origin: variable });
+    else unknown.push(redactName(variable));
+  }
+  return { given, unknown };
+}
+
+function meantBy(name: string, written: string, meant: string): string {
+  return name === "data-dir" ? folderAsWritten(written, meant) : meant;
+}
+
+/** Reads the document of a config file (etcd's keys are its flags' names). Throws UsageError for an unknown key. */
+export function readConfigDocument(document: unknown, path: string): GivenValues {
+  const given = new Map<string, GivenValue>();
+  if (document === null || document === undefined) return given;
+  if (typeof document !== "object" || Array.isArray(document)) {
+    const slip = typeof document === "string" ? missingBlank(document) : undefined;
+    throw new UsageError(
+      `Cannot use config file ${path}: ${slip ?? "it is not a mapping of keys to values"}`,
+    );
+  }
+  for (const [key, value] of Object.entries(document)) {
+    const isSection = Object.hasOwn(TLS_SECTIONS, key) || key === DISCOVERY_SECTION;
+    if (!(known.has(key) || isSection || Object.hasOwn(OLD_CONFIG_KEYS, key)) || key in COMMAND_FLAGS) {
+      const shown = shownKey(key, { value, known: KNOWN_FLAGS });
+      throw new UsageError(`Cannot use config file ${path}: unknown key "${shown}"${hint(key)}`);
+    }
+    if (isSection) for (const [name, one] of readSection(value, { section: key, path })) given.set(name, one);
+    else if (value !== null) given.set(key, givenInFile(value, `key "${key}" of ${path}`));
+  }
+  return given;
+}
+
+/** Gives the keys of a section under the names of their flags. */
+function readSection(
+  content: unknown,
+  { section, path }: { readonly section: string; readonly path: string },
+): GivenValues {
+  const given = new Map<string, GivenValue>();
+  const flags = TLS_SECTIONS[section] ?? {};
+  if (content === null || content === "") return given;
+  if (typeof content !== "object" || Array.isArray(content))
+    throw new UsageError(`Cannot use config file ${path}: "${section}" is not a mapping of keys to values`);
+  if (section === DISCOVERY_SECTION) {
+    for (const { path: key, flag, value } of discoverySectionValues(content)) {
+      if (flag === undefined)
+        throw new UsageError(
+          `Cannot use config file ${path}: unknown key "${shownKey(key, { value, known: [] })}" in "${section}"`,
+        );
+      given.set(flag, givenInFile(value, `key "${section}.${key}" of ${path}`));
+    }
+    return given;
+  }
+  for (const [key, value] of Object.entries(content)) {
+    if (!Object.hasOwn(flags, key))
+      throw new UsageError(
+        `Cannot use config file ${path}: unknown key "${shownKey(key, { value, known: Object.keys(flags) })}" in "${section}"${nearestHint(key, Object.keys(flags))}`,
+      );
+    const flag = flags[key];
+    if (flag !== undefined && value !== null)
+      given.set(flag, givenInFile(value, `key "${section}.${key}" of ${path}`));
+  }
+  return given;
+}
+
+function givenInFile(value: unknown, origin: string): GivenValue {
+  return { value: Array.isArray(value) ? value.join(",") : value, origin };
+}
+
+function hint(name: string, names = KNOWN_FLAGS): string {
+  return nearestHint(name, names, "; --help lists the known ones");
+}

@@ -1,0 +1,100 @@
+import type { z } from "zod";
+import { redactValue } from "../../base/text/redact.ts";
+import { type GivenValues, readFlags, UsageError } from "./command-line.ts";
+import type { ConfigWarning } from "./load.ts";
+import { GRPC_PROXY_FLAGS_WITHOUT_EFFECT, gatewayFlagsSchema, grpcProxyFlagsSchema } from "./proxy-flags.ts";
+import {
+  type GatewaySettings,
+  type GrpcProxySettings,
+  gatewaySettings,
+  grpcProxySettings,
+} from "./proxy-settings.ts";
+
+export type ProxyKind = "gateway" | "grpc-proxy";
+
+/** What the command line of a proxy asks for. */
+export type ProxyCommand =
+  | { readonly kind: "help"; readonly text: string }
+  | {
+      readonly kind: "run";
+      readonly settings: GatewaySettings | GrpcProxySettings;
+      readonly warnings: readonly ConfigWarning[];
+    };
+
+type Shape = Readonly<Record<string, z.ZodPrefault>>;
+
+const LISTS: ReadonlySet<string> = new Set(["endpoints", "listen-cipher-suites"]);
+/** These do nothing without the flag that the key names. */
+const SERVANTS: Readonly<Record<ProxyKind, Readonly<Record<string, readonly string[]>>>> = {
+  gateway: { "discovery-srv": ["discovery-srv-name", "insecure-discovery", "trusted-ca-file"] },
+  "grpc-proxy": {
+    "discovery-srv": ["discovery-srv-name", "insecure-discovery"],
+    "auto-tls": ["self-signed-cert-validity"],
+  },
+};
+
+/**
+ * Reads the words after `logstore gateway` or `logstore grpc-proxy`. As in etcd, no variable counts: those of a member on the same
+ * machine would mean something else here. Throws UsageError.
+ */
+export function loadProxyConfig(
+  kind: ProxyKind,
+  [verb, ...argv]: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): ProxyCommand {
+  const shape: Shape = (kind === "gateway" ? gatewayFlagsSchema : grpcProxyFlagsSchema).shape;
+  const help = { kind: "help", text: helpText(kind, shape) } as const;
+  if (verb === undefined || ["help", "--help", "-h"].includes(verb)) return help;
+  if (verb !== "start")
+    throw new UsageError(`Cannot read command line: "${verb}" is unknown, expected logstore ${kind} start`);
+  const names = Object.keys(shape);
+  const given = readFlags(argv, {
+    known: new Set([...names, "help"]),
+    booleans: new Set([...names.filter((name) => shape[name]?.def.defaultValue === false), "help"]),
+    lists: LISTS,
+  });
+  if (given.has("help")) return help;
+  const settings =
+    kind === "gateway"
+      ? gatewaySettings(parse(gatewayFlagsSchema, given))
+      : grpcProxySettings(parse(grpcProxyFlagsSchema, given));
+  const variables = names.map((name) => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`);
+  const warnings = [
+    { message: "settings of etcd that have no effect here", names: idleFlags(settings, given) },
+    {
+      message: "ignored variables, because a proxy reads only its flags",
+      names: variables.filter((variable) => environment[variable]),
+    },
+  ];
+  return { kind: "run", settings, warnings: warnings.filter((warning) => warning.names.length > 0) };
+}
+
+function parse<Flags>(schema: z.ZodType<Flags>, given: GivenValues): Flags {
+  const result = schema.safeParse(Object.fromEntries([...given].map(([name, { value }]) => [name, value])));
+  if (result.success) return result.data;
+  const problems = result.error.issues.map(({ path, message }) => {
+    const name = String(path[0]);
+    return `Cannot use --${name} "${redactValue(String(given.get(name)?.value))}": expected ${message}`;
+  });
+  throw new UsageError(problems.join("\n"));
+}
+
+function idleFlags(settings: GatewaySettings | GrpcProxySettings, given: GivenValues): readonly string[] {
+  const idle = Object.entries(SERVANTS[settings.kind]).flatMap(([master, servants]) =>
+    given.has(master) ? [] : servants,
+  );
+  if (settings.kind === "grpc-proxy") {
+    idle.push(...GRPC_PROXY_FLAGS_WITHOUT_EFFECT);
+    if (settings.clientTls === undefined)
+      idle.push("listen-cipher-suites", "tls-min-version", "tls-max-version");
+  }
+  return idle.filter((name) => given.has(name)).map((name) => `--${name}`);
+}
+
+function helpText(kind: ProxyKind, shape: Shape): string {
+  const flags = Object.entries(shape).flatMap(([name, { def, description }]) => [
+    `  --${name} '${String(def.defaultValue)}'`,
+    `      ${description}`,
+  ]);
+  return `${[`Usage: logstore ${kind} start [flags]`, "", "Flags:", "", ...flags].join("\n")}\n`;
+}

@@ -1,0 +1,201 @@
+import { join } from "node:path";
+import { withoutBrackets } from "../../base/net/address.ts";
+import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
+import { tlsProtocol } from "../tls-protocol.ts";
+import { UsageError } from "./command-line.ts";
+import { listOf } from "./flag-types.ts";
+import { storeFlagsSchema } from "./flags.ts";
+import type { GatewayFlags, GrpcProxyFlags } from "./proxy-flags.ts";
+
+/** Where a proxy listens, and the flag that says so. */
+export interface ProxyAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly isSecure: boolean;
+  readonly url: string;
+  readonly flag: string;
+}
+
+/** How a proxy finds the members. */
+export interface MemberSearch {
+  readonly endpoints: readonly string[];
+  readonly srv:
+    | { readonly domain: string; readonly serviceName: string; readonly takesPlain: boolean }
+    | undefined;
+}
+
+export interface GatewaySettings extends MemberSearch {
+  readonly kind: "gateway";
+  readonly address: ProxyAddress;
+  readonly retryDelayMs: number;
+  /** To check the members that DNS names. Undefined: they are not checked. */
+  readonly memberTls: TlsSettings | undefined;
+}
+
+export interface GrpcProxySettings extends MemberSearch {
+  readonly kind: "grpc-proxy";
+  readonly flags: GrpcProxyFlags;
+  readonly address: ProxyAddress;
+  readonly metricsAddress: ProxyAddress | undefined;
+  /** Undefined: clients are served without TLS. */
+  readonly clientTls: TlsSettings | undefined;
+  /** For endpoints with TLS. */
+  readonly memberTls: TlsSettings;
+  /** An endpoint without a scheme has TLS. */
+  readonly prefersTls: boolean;
+}
+
+const NO_FILES: TlsSettings = {
+  own: undefined,
+  dialing: undefined,
+  authorities: undefined,
+  revoked: undefined,
+  requiresCertificate: false,
+  allowedNames: [],
+  allowedHosts: [],
+  checksAddress: false,
+  namesUser: false,
+  selfSigned: undefined,
+  minVersion: "TLSv1.2",
+  maxVersion: "TLSv1.3",
+  ciphers: undefined,
+};
+
+/** Throws UsageError. */
+export function gatewaySettings(flags: GatewayFlags): GatewaySettings {
+  const authorities = pathOf(flags, "trusted-ca-file");
+  return {
+    kind: "gateway",
+    ...memberSearch(flags),
+    address: listenAddress(flags["listen-addr"], false),
+    retryDelayMs: flags["retry-delay"],
+    memberTls: authorities && { ...NO_FILES, authorities },
+  };
+}
+
+/** Throws UsageError. */
+export function grpcProxySettings(flags: GrpcProxyFlags): GrpcProxySettings {
+  if (flags["experimental-leasing-prefix"] !== "")
+    throw new UsageError(
+      "Cannot use --experimental-leasing-prefix: the proxy keeps no cache of keys, so it cannot answer reads without a member",
+    );
+  checkRegistration(flags);
+  const address = listenAddress(flags["listen-addr"], flags["cert-file"] !== "" || flags["auto-tls"]);
+  const clientTls = clientTlsOf(flags, address);
+  const [dialing, authorities] = [pairOf(flags, ["cert", "key"]), pathOf(flags, "cacert")];
+  return {
+    kind: "grpc-proxy",
+    ...memberSearch(flags),
+    flags,
+    address,
+    metricsAddress: metricsAddress(flags["metrics-addr"], clientTls !== undefined),
+    clientTls,
+    memberTls: { ...NO_FILES, dialing, authorities },
+    prefersTls: dialing !== undefined || authorities !== undefined || flags["insecure-skip-tls-verify"],
+  };
+}
+
+function memberSearch(flags: GatewayFlags | GrpcProxyFlags): MemberSearch {
+  const endpoints = listOf(flags.endpoints);
+  const domain = flags["discovery-srv"];
+  if (endpoints.length === 0 && domain === "")
+    throw new UsageError('Cannot use --endpoints "": expected the address of a member, or --discovery-srv');
+  const srv = { domain, serviceName: flags["discovery-srv-name"], takesPlain: flags["insecure-discovery"] };
+  return { endpoints, srv: domain === "" ? undefined : srv };
+}
+
+function checkRegistration(flags: GrpcProxyFlags): void {
+  const hasPrefix = flags["resolver-prefix"] !== "";
+  if (hasPrefix && flags["resolver-ttl"] === 0)
+    throw new UsageError("Cannot use --resolver-prefix alone: expected --resolver-ttl of 1 or more too");
+  if (!hasPrefix && flags["resolver-ttl"] > 0)
+    throw new UsageError("Cannot use --resolver-ttl alone: expected --resolver-prefix too");
+  if (hasPrefix && flags["advertise-client-url"] === "")
+    throw new UsageError("Cannot use --resolver-prefix: expected an address in --advertise-client-url");
+}
+
+function listenAddress(url: string, isSecure: boolean): ProxyAddress {
+  const place = hostPortOf(url);
+  if (place === undefined)
+    throw new UsageError(
+      `Cannot use --listen-addr "${url}": expected host and port, such as 127.0.0.1:23790`,
+    );
+  return { ...place, isSecure, url, flag: "listen-addr" };
+}
+
+function metricsAddress(url: string, hasTls: boolean): ProxyAddress | undefined {
+  if (url === "") return undefined;
+  const [, scheme, rest = ""] = /^(https?):\/\/([^/]*)\/?$/.exec(url) ?? [];
+  const place = hostPortOf(rest);
+  if (place === undefined)
+    throw new UsageError(`Cannot use --metrics-addr "${url}": expected a URL such as http://127.0.0.1:23791`);
+  if (scheme === "https" && !hasTls)
+    throw new UsageError(`Cannot listen on ${url}: expected --cert-file and --key-file, or --auto-tls`);
+  return { ...place, isSecure: scheme === "https", url, flag: "metrics-addr" };
+}
+
+/** An empty host stands for all addresses of the machine. */
+function hostPortOf(text: string): { readonly host: string; readonly port: number } | undefined {
+  const [, host, port] = /^(\[[^\]]+\]|[^:/[\]\s]*):(\d{1,5})$/.exec(text) ?? [];
+  if (host === undefined || Number(port) > 65_535) return undefined;
+  return { host: withoutBrackets(host), port: Number(port) };
+}
+
+function clientTlsOf(flags: GrpcProxyFlags, address: ProxyAddress): TlsSettings | undefined {
+  const given = pairOf(flags, ["cert-file", "key-file"]);
+  const [authorities, revoked] = [pathOf(flags, "trusted-ca-file"), pathOf(flags, "client-crl-file")];
+  const protocol = protocolOf(flags);
+  if (revoked !== undefined && authorities === undefined)
+    throw new UsageError(
+      "Cannot use --client-crl-file: nobody is asked for a certificate, expected --trusted-ca-file too",
+    );
+  if (!address.isSecure && authorities !== undefined)
+    throw new UsageError("Cannot use --trusted-ca-file: expected --cert-file and --key-file, or --auto-tls");
+  if (!address.isSecure) return undefined;
+  const settings = { ...NO_FILES, ...protocol, authorities, revoked, requiresCertificate: !!authorities };
+  if (given !== undefined) return { ...settings, own: given };
+  const years = flags["self-signed-cert-validity"];
+  if (years === 0) throw new UsageError('Cannot use --self-signed-cert-validity "0": expected 1 or more');
+  const file = (name: string) => ({
+    path: join(flags["data-dir"], "fixtures/proxy", name),
+    flag: "auto-tls",
+  });
+  return {
+    ...settings,
+    own: { cert: file("cert.pem"), key: file("key.pem") },
+    selfSigned: { hosts: address.host === "" ? [] : [address.host], years },
+  };
+}
+
+/** A member has the same rules, and another name for one of the flags. */
+function protocolOf(flags: GrpcProxyFlags): ReturnType<typeof tlsProtocol> {
+  try {
+    return tlsProtocol({
+      ...storeFlagsSchema.parse({}),
+      "tls-min-version": flags["tls-min-version"],
+      "tls-max-version": flags["tls-max-version"],
+      "cipher-suites": flags["listen-cipher-suites"],
+    });
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(error.message.replace("--cipher-suites", "--listen-cipher-suites"));
+  }
+}
+
+function pathOf<Flag extends string>(
+  flags: Readonly<Record<Flag, string>>,
+  flag: Flag,
+): NamedPath | undefined {
+  return flags[flag] === "" ? undefined : { path: flags[flag], flag };
+}
+
+function pairOf(
+  flags: GrpcProxyFlags,
+  [certFlag, keyFlag]: readonly ["cert" | "cert-file", "key" | "key-file"],
+): KeyPairPaths | undefined {
+  const [cert, key] = [pathOf(flags, certFlag), pathOf(flags, keyFlag)];
+  if (cert !== undefined && key !== undefined) return { cert, key };
+  if (cert === undefined && key === undefined) return undefined;
+  const [has, lacks] = cert === undefined ? [keyFlag, certFlag] : [certFlag, keyFlag];
+  throw new UsageError(`Cannot use --${has} alone: expected --${lacks} too`);
+}

@@ -1,0 +1,42 @@
+import { type ChannelOptions, experimental } from "@grpc/grpc-js";
+import type { HostPort } from "../../base/net/address.ts";
+
+const SCHEME = "resolved";
+const ADDRESSES_OPTION = "logagent.addresses";
+
+/**
+ * The target and options of a channel to `authority` whose addresses are already known, so that grpc-js does no DNS lookups of its
+ * own. It still races the addresses up to the HTTP/2 handshake, and checks the certificate against `authority`.
+ */
+export function resolvedTarget(
+  authority: string,
+  addresses: readonly HostPort[],
+): { readonly target: string; readonly options: ChannelOptions } {
+  return { target: `${SCHEME}:${authority}`, options: { [ADDRESSES_OPTION]: addresses } };
+}
+
+class StaticResolver implements experimental.Resolver {
+  #report: (() => void) | undefined;
+
+  constructor(_: experimental.GrpcUri, listener: experimental.ResolverListener, options: ChannelOptions) {
+    const addresses: readonly HostPort[] = options[ADDRESSES_OPTION];
+    const endpoints = addresses.map((address) => ({ addresses: [address] }));
+    this.#report = () => listener(experimental.statusOrFromValue(endpoints), {}, null, "");
+  }
+
+  static getDefaultAuthority({ path }: experimental.GrpcUri): string {
+    return path;
+  }
+
+  updateResolution(): void {
+    // grpc-js forbids a synchronous result.
+    if (this.#report !== undefined) process.nextTick(this.#report);
+    this.#report = undefined;
+  }
+
+  destroy(): void {
+    this.#report = undefined;
+  }
+}
+
+experimental.registerResolver(SCHEME, StaticResolver);

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { allowSlips, pathSlips, pathsAmongPatterns } from "../../../conf/collect/warnings.ts";
+
+test("pathsAmongPatterns() finds files in what is about lines", () => {
+  const entry = {
+    path: "/var/log/*.log",
+    include: ["/var/log/app.log", "GET /var"],
+    exclude: ["/var/log/debug.log"],
+  };
+  assert.deepEqual(pathsAmongPatterns(entry), [
+    'field "exclude" is about the text of records, and "/var/log/debug.log" looks like a file: files are left out by "excludePaths"',
+    'field "include" is about the text of records, and "/var/log/app.log" looks like a file: files are named by "path"',
+  ]);
+});
+
+suite("pathSlips()", () => {
+  for (const [path, ...slips] of [
+    ["/log/a.log "],
+    ["/log/a.log\t"],
+    ["/log/[shop][sql server].log"],
+    ["/log/[order]/*.log"],
+    ["/log/App [1]/*.log"],
+  ] as const) {
+    test(`finds what is wrong with ${JSON.stringify(path)}`, () => {
+      assert.equal(pathSlips(path).length, 1, slips.join());
+    });
+  }
+
+  test("says how a name with brackets is written in JSON", () => {
+    assert.deepEqual(pathSlips("/log/[shop][sql server].log"), [
+      '"[shop]" in the path stands for one of these characters; for a name with brackets in it write ' +
+        '"/log/\\\\[shop]\\\\[sql server].log"',
+    ]);
+  });
+
+  test("leaves brackets as they are that are written right", () => {
+    assert.match(pathSlips("/\\[a]/[shop].log").join(), /write "\/\\\\\[a\]\/\\\\\[shop\]\.log"$/);
+  });
+
+  for (const path of [
+    "/log/a b.log",
+    "/log/[Ee]rror.log",
+    "/log/app-[0-9][0-9].log",
+    "/log/[a-z]*.log",
+    "/log/[abc].log",
+    "/log/[!drop].log",
+    "/log/\\[shop].log",
+  ]) {
+    test(`finds nothing wrong with ${path}`, () => assert.deepEqual(pathSlips(path), []));
+  }
+});
+
+suite("allowSlips()", () => {
+  test("says how a folder with brackets in its name is allowed", () => {
+    assert.deepEqual(allowSlips({ allow: ["/var/log/**", "/srv/App [1]/**", "/srv/App \\[2]/**"] }), [
+      'Option allow has "/srv/App [1]/**": "[1]" in the path stands for one of these characters; ' +
+        'for a name with brackets in it write "/srv/App \\\\[1]/**"',
+    ]);
+  });
+});

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../../base/random.ts";
+import { untilBeatMs } from "../../../../store/client/align.ts";
+import { LeaseKeeper } from "../../../../store/client/lease-keeper.ts";
+import { SettlingClock } from "../../../support/settling-clock.ts";
+
+test("untilBeatMs() ends at the first whole second that is not too early", () => {
+  const clock = { wallMs: () => 5_300 };
+  assert.deepEqual(
+    [0, 700, 701].map((ms) => untilBeatMs(clock, ms)),
+    [700, 700, 1_700],
+  );
+});
+
+test("LeaseKeeper of a fleet renews at whole seconds, with a third of the TTL left at least", async () => {
+  const clock = new SettlingClock();
+  await clock.advance(300);
+  const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
+  const timesMs: number[] = [];
+  const answer = async () => {
+    timesMs.push(clock.monotonicMs());
+    await clock.sleep(5, {});
+    return { header, id: 1n, ttlSeconds: 30 };
+  };
+  await using _keeper = LeaseKeeper.start({
+    client: { leaseGrant: answer, leaseKeepAlive: answer, leaseRevoke: async () => ({ header }) },
+    ttlSeconds: 30,
+    isOfFleet: true,
+    clock,
+    random: seededRandom(1),
+  });
+  await clock.advance(300_000);
+  const renewalsMs = timesMs.slice(1);
+  const gapsMs = renewalsMs.slice(1).map((atMs, i) => atMs - (renewalsMs[i] ?? 0));
+  assert.ok(renewalsMs.every((atMs) => atMs % 1_000 === 0));
+  assert.deepEqual(new Set(gapsMs), new Set([20_000]));
+});
