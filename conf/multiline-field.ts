@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { patternField } from "./pattern-field.ts";
+import { patternField } from "./collect/common-fields.ts";
 
 /** One of the ways to say which lines belong together, and when they are shipped although more may come. */
 export const multilineField = z

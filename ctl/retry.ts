@@ -1,6 +1,6 @@
 import { systemClock } from "../base/async/clock.ts";
 import { ClientError } from "../store/client/client-error.ts";
-import type { CallOptions } from "../store/client/operations.ts";
+import type { CallOptions } from "../store/client/types.ts";
 
 /** Between two calls, each of which has tried for its own time. */
 const PAUSE_MS = 500;

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import type { Compare, Operation } from "../store/client/operations.ts";
+import type { Compare, Operation } from "../store/client/types.ts";
 import { arrangeArguments } from "./cli/arguments.ts";
 import { delRequest, describeDel } from "./commands/del.ts";
 import { describeGet, getRequest } from "./commands/get.ts";

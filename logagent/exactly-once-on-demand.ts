@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { errorMessage } from "../base/errors.ts";
 import type { Disk } from "../base/fs/disk.ts";
 import type { Entry, FileEntry } from "../conf/collect/entry.ts";
-import { isExactlyOnce } from "../conf/delivery-field.ts";
+import { isExactlyOnce } from "../conf/collect/inputs/file.ts";
 import type { Condition } from "./control/status/agent-view.ts";
 import type { TransactionalSink } from "./outputs/transactional-port.ts";
 import type { Sender, TailDeps, TailTask } from "./runtime/types.ts";

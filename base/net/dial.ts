@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Abortable } from "../async/abort.ts";
 import { CodedError, errorCode } from "../errors.ts";
-import type { SocketAddress } from "../socket-address.ts";
+import type { SocketAddress } from "./address.ts";
 import { demoteAddress, inDialOrder, lookupHost } from "./lookup.ts";
 import { startTls, type TlsClientOptions } from "./tls-client.ts";
 

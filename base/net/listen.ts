@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { lstat, unlink } from "node:fs/promises";
 import { connect, type Server } from "node:net";
 import { errorCode, errorMessage } from "../errors.ts";
-import type { SocketAddress } from "../socket-address.ts";
+import type { SocketAddress } from "./address.ts";
 
 /** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
 const BACKLOG_MAX = 65_535;

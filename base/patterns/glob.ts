@@ -1,5 +1,4 @@
 import { CodedError } from "../errors.ts";
-import { braceMarks, classEnd } from "../glob-marks.ts";
 
 /** A compiled path pattern. Matching takes time proportional to pattern × path, whatever the pattern: it may come from afar. */
 export interface Glob {
@@ -294,4 +293,23 @@ function loneBracket(pattern: string): GlobError {
   }
   // What braces make of it has one.
   return new GlobError(pattern, 'it has a "[" without "]"');
+}
+
+/** Braces and commas that are neither escaped nor in a class. */
+export function* braceMarks(
+  pattern: string,
+): Generator<{ readonly char: "{" | "}" | ","; readonly at: number }> {
+  for (let at = 0; at < pattern.length; at++) {
+    const char = pattern[at];
+    if (char === "\\") at += 1;
+    else if (char === "[") at = Math.max(at, classEnd(pattern, at));
+    else if (char === "{" || char === "}" || char === ",") yield { char, at };
+  }
+}
+
+/** Where the class ends that begins at `open`; -1: nowhere. */
+export function classEnd(chars: string | readonly string[], open: number): number {
+  const isNegated = chars[open + 1] === "!" || chars[open + 1] === "^";
+  // A "]" that comes first is meant as it is.
+  return chars.indexOf("]", open + (isNegated ? 3 : 2));
 }

@@ -2,12 +2,53 @@ import { z } from "zod";
 import { LOG_LEVELS } from "../../base/log/logger.ts";
 import { asWritten, BUILT_IN_VARIABLES, fillIn, variablesIn } from "../collect/variables.ts";
 import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
-import { liveTailSection } from "../live-tail-section.ts";
-import { ownPath } from "../own-path.ts";
 import { readWord } from "../schema/coerce.ts";
-import { syslogSection } from "../syslog-section.ts";
 import { transactionsSection } from "./transactions.ts";
 import { variablesField } from "./variables.ts";
+
+/** A path in the agent's own config: of a file, a folder, or a pattern of them. */
+export const ownPath = z
+  .string()
+  .min(1, "a path")
+  .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which only a shell knows")
+  .refine((value) => !value.includes("\0"), "a path without NUL, which no file name has");
+
+/** The section `syslog` of the agent's own file. Entries name the ports; certificates never stand in the store. */
+export const syslogSection = z.strictObject({
+  tls: z
+    .strictObject({
+      cert: ownPath
+        .optional()
+        .describe("PEM file of the certificate of tls:// ports. A renewed file is taken up by itself."),
+      key: ownPath.optional().describe("PEM file of its key."),
+      ca: ownPath
+        .optional()
+        .describe(
+          "PEM file of authorities: each sender must show a certificate that one has signed. Absent: anybody may send.",
+        ),
+    })
+    .prefault({}),
+});
+
+/** The section `liveTail` of the agent's own file. It stands here and not in the store, so that nobody can send a host's lines elsewhere by a key. */
+export const liveTailSection = z.strictObject({
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe("Send the lines of a task to the console while somebody looks at them there."),
+  hosts: z
+    .array(
+      z
+        .string()
+        .regex(
+          /^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,252}|\[[0-9a-fA-F:.]+\])$/,
+          "a name or an address, without a port",
+        ),
+    )
+    .max(64)
+    .default([])
+    .describe("Hosts on which a console may run, beside those of store.endpoints."),
+});
 
 /** `host:port`; an IPv6 address stands in brackets. */
 const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/;

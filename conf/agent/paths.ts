@@ -1,5 +1,5 @@
 import path from "node:path";
-import { needlessVariable } from "../path-notations.ts";
+import { needlessVariable } from "../collect/warnings.ts";
 import type { AgentConfig } from "./config.ts";
 
 /**

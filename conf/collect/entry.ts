@@ -1,11 +1,12 @@
 import { z } from "zod";
-import { containerFields } from "../container-field.ts";
-import { deliveryField } from "../delivery-field.ts";
-import { pathPatternField } from "../path-pattern-field.ts";
-import { checkRecordFields, recordFields, withFormat } from "../record-fields.ts";
-import { topicField } from "../topic-field.ts";
-import { lineRuleFields } from "./common-fields.ts";
-import { excludePathsField, pathField } from "./inputs/file.ts";
+import { checkRecordFields, lineRuleFields, recordFields, topicField, withFormat } from "./common-fields.ts";
+import {
+  containerFields,
+  deliveryField,
+  excludePathsField,
+  pathField,
+  pathPatternField,
+} from "./inputs/file.ts";
 import { type Journal, journalField } from "./inputs/journal.ts";
 import { type Syslog, syslogField } from "./inputs/syslog.ts";
 

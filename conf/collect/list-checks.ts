@@ -1,10 +1,11 @@
+import { compileGlob, type Glob, GlobError } from "../../base/patterns/glob.ts";
 import { positionsTopicRefusal } from "../agent/transactions.ts";
-import { deliveryRefusal } from "../delivery-field.ts";
-import { excludedPatterns } from "../excluded-patterns.ts";
 import { shownValue } from "../schema/field-issues.ts";
-import { TakenPorts } from "../taken-ports.ts";
 import { insideAllow, journalInsideAllow } from "./allow.ts";
-import { type Entry, isFileEntry } from "./entry.ts";
+import { type Entry, type FileEntry, isFileEntry } from "./entry.ts";
+import { compileExcluded, excludedPaths } from "./excluded-paths.ts";
+import { deliveryRefusal } from "./inputs/file.ts";
+import { TakenPorts } from "./inputs/syslog.ts";
 import { fillEntry } from "./interpolate.ts";
 import type { EntryCheck, EntryFinding } from "./parse-config.ts";
 import type { Variables } from "./variables.ts";
@@ -70,4 +71,36 @@ function uniquePaths(): EntryCheck {
     seen.add(path);
     return {};
   };
+}
+
+/** Refuses what is no pattern in `excludePaths`, and warns of one that does not do what it is there for. */
+export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {
+  const warnings: string[] = [];
+  for (const [index, pattern] of entry.excludePaths.entries()) {
+    const name = `excludePaths[${index}] is ${shownValue(pattern)}`;
+    const compiled = compiledOr(() => compileExcluded(pattern));
+    if (compiled instanceof GlobError) return { refusal: `${name}: ${compiled.why}` };
+    const paths = compiledOr(() => compileGlob(entry.path));
+    // Somebody else says what is wrong with the path.
+    if (paths instanceof GlobError) return {};
+    if (!paths.some((path) => compiled.some((excluded) => mayOverlap(path, excluded)))) {
+      warnings.push(`${name} and leaves out nothing, for the path leads elsewhere`);
+    } else if (paths.every((path) => path.isLiteral && excludedPaths(entry)?.has(path.literalPrefix))) {
+      warnings.push(`${name} and leaves out the path itself: nothing is shipped`);
+    }
+  }
+  return { warnings };
+};
+
+function compiledOr(compile: () => readonly Glob[]): readonly Glob[] | GlobError {
+  try {
+    return compile();
+  } catch (error) {
+    if (error instanceof GlobError) return error;
+    throw error;
+  }
+}
+
+function mayOverlap({ literalPrefix: a }: Glob, { literalPrefix: b }: Glob): boolean {
+  return a.startsWith(b) || b.startsWith(a);
 }

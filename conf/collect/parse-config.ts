@@ -6,17 +6,15 @@ import {
   type PlacedEntry,
   type WrittenList,
 } from "../fleet/merge-lists.ts";
-import { filterSlips, ruleSlips } from "../rule-slips.ts";
 import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { findJsonError } from "../schema/json-syntax.ts";
-import { withWordEdges } from "../stored-patterns.ts";
-import { TakenPorts } from "../taken-ports.ts";
 import { type Entry, entrySchema, isFileEntry } from "./entry.ts";
+import { TakenPorts } from "./inputs/syslog.ts";
 import { parseEntry } from "./parse-entry.ts";
 import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
 import type { Variables } from "./variables.ts";
-import { journalFiles, pathSlips, pathsAmongPatterns } from "./warnings.ts";
+import { filterSlips, journalFiles, pathSlips, pathsAmongPatterns, ruleSlips } from "./warnings.ts";
 
 /** Entries in one collect config. */
 export const ENTRIES_MAX = 10_000;
@@ -245,4 +243,33 @@ function mistake(message: string): Mistake {
 
 function badList(message: string): CollectConfigError {
   return new CollectConfigError([mistake(message)]);
+}
+
+/** Fields of an entry that hold patterns, alone, in a list or in objects. */
+const PATTERN_FIELDS = ["include", "exclude", "redact", "multiline"];
+
+/**
+ * An entry of a list that is in the store already, where agents of an earlier version took a backspace in a pattern: JSON makes one of
+ * `\b`, and the pattern matched nothing. It is read as the edge of a word, which was meant: to refuse the list would stop all of it.
+ */
+export function withWordEdges(entry: unknown): {
+  readonly entry: unknown;
+  readonly warnings: readonly string[];
+} {
+  const warnings: string[] = [];
+  if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return { entry, warnings };
+  const fields = Object.entries(entry).map(([name, value]) => {
+    if (!PATTERN_FIELDS.includes(name)) return [name, value];
+    const mended: unknown = JSON.parse(JSON.stringify(value), (key, part: unknown) => {
+      const isText = typeof part === "string" && key !== "replacement";
+      return isText ? part.replaceAll("\b", "\\b") : part;
+    });
+    if (JSON.stringify(mended) !== JSON.stringify(value)) {
+      warnings.push(
+        `field "${name}" has a backspace in a pattern, read as \\b, the edge of a word: write "\\\\b"`,
+      );
+    }
+    return [name, mended];
+  });
+  return { entry: warnings.length === 0 ? entry : Object.fromEntries(fields), warnings };
 }

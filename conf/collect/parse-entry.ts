@@ -1,10 +1,12 @@
-import { type Parsed, parseFields } from "../schema/field-issues.ts";
-import { mistakenSource, sourceIssue } from "../source-mistakes.ts";
+/** What people write for the fields `journal` and `syslog`, and what they should write. */
+
+import { type FieldIssue, type Parsed, parseFields, shownValue } from "../schema/field-issues.ts";
+import { isOneSlipAway, ourNameOf } from "../schema/suggestions.ts";
 import { UTF_8 } from "./encodings.ts";
 import { type Entry, entrySchema, journalEntrySchema, syslogEntrySchema } from "./entry.ts";
-import { journalPath } from "./inputs/journal.ts";
-import { syslogPath } from "./inputs/syslog.ts";
-import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
+import { journalField, journalPath, PRIORITIES } from "./inputs/journal.ts";
+import { listenField, syslogField, syslogPath } from "./inputs/syslog.ts";
+import { isSection, MESSAGE_SOURCES, type MessageSource, messageSourceOf } from "./raw-entry.ts";
 
 const SCHEMAS = { path: entrySchema, journal: journalEntrySchema, syslog: syslogEntrySchema };
 /** What an entry that ships messages has for the fields that it may not name. */
@@ -39,4 +41,139 @@ function parseKind(written: unknown): Parsed<Entry> {
 function withPath<Fields>(parsed: Parsed<Fields>, pathOf: (fields: Fields) => string) {
   if (parsed.kind === "invalid") return parsed;
   return { kind: "valid" as const, value: { ...UNUSED, ...parsed.value, path: pathOf(parsed.value) } };
+}
+
+type Written = Readonly<Record<string, unknown>>;
+
+const SOURCE_FIELDS = { journal: Object.keys(journalField.shape), syslog: Object.keys(syslogField.shape) };
+const EXAMPLES = {
+  journal: '"journal": {} for the whole journal, or "journal": {"units": ["nginx.service"]}',
+  syslog: '"syslog": {"listen": "udp://0.0.0.0:5514"}',
+};
+/** A protocol, a host and a port, of which any may be missing. */
+const LOOSE_ADDRESS = /^(?:([a-z]+):\/*)?(.*?)(?:(?:^|:)(\d+))?\/?$/i;
+/** What other programs have beside the address. */
+const CERTIFICATE_FIELD = /^(?:tls|ssl|cert|key|ca)/i;
+
+/** Of an entry that does not name one source, in the right way. What else is wrong with it depends on the one that was meant. */
+export function mistakenSource(written: Written): FieldIssue | undefined {
+  const [first, second] = ["path", ...MESSAGE_SOURCES].filter((name) => name in written);
+  if (second !== undefined) {
+    const sentence = `it has "${first}" and "${second}", expected one of "path", "journal" and "syslog"`;
+    const isFolder = first === "path" && second === "journal";
+    const hint = isFolder ? 'the folder of a journal is "journal.directory"' : "make an entry for each";
+    return { path: [second], sentence: `${sentence}: ${hint}` };
+  }
+  if (first === undefined) return Object.entries(written).flatMap(misnamedSource)[0];
+  const meant = first === "path" ? sourceInText(written.path) : undefined;
+  if (meant === undefined) return undefined;
+  const sentence = `field "path" is ${shownValue(written.path)}, expected an absolute path: in place of it write ${EXAMPLES[meant]}`;
+  return { path: ["path"], sentence };
+}
+
+/** The issue that the schema has found, with what to write if that is plain. */
+export function sourceIssue(issue: FieldIssue, written: Written): FieldIssue {
+  const source = messageSourceOf(written);
+  if (source === undefined) return issue;
+  const [outer = "", inner, ...deeper] = issue.path.map(String);
+  const value = written[source];
+  if (outer !== source) return { ...issue, sentence: misplacedField(outer, { source, issue }) };
+  if (!isSection(value)) {
+    const sentence = `field "${source}" is ${shownValue(value)}, expected an object: write ${objectFor(source, value)}`;
+    return { ...issue, sentence };
+  }
+  if (inner === undefined || deeper.length > 0) return issue;
+  if (!SOURCE_FIELDS[source].includes(inner))
+    return { ...issue, sentence: misplacedInside(inner, { source, issue }) };
+  const meant = meantValue(inner, value[inner]);
+  return meant === undefined ? issue : { ...issue, sentence: `${issue.sentence}: write ${meant}` };
+}
+
+/** `"journald": {…}`, `"type": "syslog"`, or `"units": […]` without the object around it. */
+function misnamedSource([name, value]: readonly [string, unknown]): readonly FieldIssue[] {
+  if (name in entrySchema.shape) return [];
+  const unknown = (hint: string) => [
+    { path: [name], sentence: `unknown field ${JSON.stringify(name)}${hint}` },
+  ];
+  const named = sourceNamed(name);
+  if (named !== undefined) return unknown(`, did you mean "${named}"?`);
+  const meant = { units: "journal" as const, listen: "syslog" as const }[name] ?? sourceInText(value);
+  return typeof meant === "string" ? unknown(`: write ${EXAMPLES[meant]}`) : [];
+}
+
+function sourceNamed(name: string): MessageSource | undefined {
+  const other = ourNameOf(name, MESSAGE_SOURCES);
+  return MESSAGE_SOURCES.find((source) => source === other || isOneSlipAway(source, name.toLowerCase()));
+}
+
+/** `journald`, `journal:nginx.service`, `udp://0.0.0.0:514` */
+function sourceInText(text: unknown): MessageSource | undefined {
+  const [, word] = (typeof text === "string" && /^([a-z]+)(?::|$)/i.exec(text)) || [];
+  if (word === undefined) return undefined;
+  return /^(?:tcp|udp|tls)$/i.test(word) ? "syslog" : sourceNamed(word);
+}
+
+interface Found {
+  readonly source: MessageSource;
+  readonly issue: FieldIssue;
+}
+
+function misplacedField(name: string, { source, issue }: Found): string {
+  if (SOURCE_FIELDS[source].includes(name)) return `field "${name}" belongs inside "${source}"`;
+  if (!isUnknown(issue) || issue.path.length > 1 || !(name in entrySchema.shape)) return issue.sentence;
+  const what = name === "from" ? "files and the journal" : "files";
+  return `field "${name}" is only for ${what}, expected none beside "${source}"`;
+}
+
+function misplacedInside(name: string, { source, issue }: Found): string {
+  const unknown = `unknown field ${JSON.stringify(`${source}.${name}`)}`;
+  if (source === "syslog" && CERTIFICATE_FIELD.test(name))
+    return `${unknown}: certificates stand under syslog.tls in the agent's own file, and "listen" begins with tls://`;
+  const isOuter = name !== "path" && name in entrySchema.shape;
+  return isOuter ? `${unknown}: "${name}" belongs beside "${source}"` : issue.sentence;
+}
+
+function isUnknown({ isUnknownField }: FieldIssue): boolean {
+  return isUnknownField === true;
+}
+
+function objectFor(source: MessageSource, value: unknown): string {
+  if (value === false) return `"off": true beside "${source}": {…} to turn an entry off`;
+  const name = source === "journal" ? "units" : "listen";
+  const isUnit = typeof value === "string" && value.includes(".") && !value.includes("/");
+  const meant = source === "syslog" ? listensFor(value)[0] : [isUnit ? [value] : value].find(Array.isArray);
+  return meant === undefined ? EXAMPLES[source] : `"${source}": ${JSON.stringify({ [name]: meant })}`;
+}
+
+/** As JSON. */
+function meantValue(name: string, value: unknown): string | undefined {
+  switch (name) {
+    case "units":
+    case "identifiers":
+      if (Array.isArray(value) && value.length === 0) return `no "${name}" to ship those of all`;
+      return typeof value === "string" ? JSON.stringify(value.split(/[\s,]+/).filter(Boolean)) : undefined;
+    case "priority":
+      return /^[0-7]$/.test(String(value)) ? JSON.stringify(PRIORITIES[Number(value)]) : undefined;
+    case "listen":
+      return (
+        listensFor(value)
+          .map((listen) => JSON.stringify(listen))
+          .join(" or ") || undefined
+      );
+    default:
+      return undefined;
+  }
+}
+
+/** What `514`, `:514`, `udp://*:514`, `tcp://::1:514` and `tls://0.0.0.0` may stand for. */
+function listensFor(value: unknown): readonly string[] {
+  if (typeof value !== "string" && typeof value !== "number") return [];
+  const text = String(value)
+    .trim()
+    .replace(/^localhost:/i, "127.0.0.1:");
+  const [, scheme, written = "", port = scheme === "tls" ? "6514" : "514"] = LOOSE_ADDRESS.exec(text) ?? [];
+  const isBareIpv6 = written.includes(":") && !written.startsWith("[");
+  const host = written === "" || written === "*" ? "0.0.0.0" : isBareIpv6 ? `[${written}]` : written;
+  const protocols = scheme === undefined ? ["udp", "tcp"] : [scheme];
+  return protocols.flatMap((protocol) => listenField.safeParse(`${protocol}://${host}:${port}`).data ?? []);
 }

@@ -1,10 +1,8 @@
 import type { z } from "zod";
 import { redactName, redactValue } from "../../base/text/redact.ts";
-import { ourWordFor } from "../other-names.ts";
-import { numberHint, unitOfField } from "../spelled-number.ts";
-import { readBoolean, readWord } from "./coerce.ts";
+import { numberHint, readBoolean, readWord, unitOfField } from "./coerce.ts";
 import { fieldNamesAt } from "./schema-fields.ts";
-import { isOneSlipAway, nearestHint } from "./suggestions.ts";
+import { isOneSlipAway, nearestHint, ourWordFor } from "./suggestions.ts";
 import { missingBlank } from "./syntax-hints.ts";
 
 /** What is wrong with one field, as a clause that names it and gives the expected and the actual value. */

@@ -8,3 +8,8 @@ export function missingBlank(line: string): string | undefined {
   }
   return /^\s*-[^\s-]/.test(line) ? 'the "-" of a list needs a blank behind it' : undefined;
 }
+
+/** `U+200B`: the name of a character that a person would not see. */
+export function codePointName(char: string): string {
+  return `U+${(char.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`;
+}

@@ -8,9 +8,8 @@ import {
   visit,
   type YAMLParseError,
 } from "yaml";
-import { codePointName } from "../code-point.ts";
-import { readingsOfGrouped } from "../spelled-number.ts";
-import { missingBlank } from "./syntax-hints.ts";
+import { readingsOfGrouped } from "./coerce.ts";
+import { codePointName, missingBlank } from "./syntax-hints.ts";
 
 /** A mistake in YAML: where (in characters), and a clause with what to write instead. It repeats no values: one may be a password. */
 export interface YamlMistake {

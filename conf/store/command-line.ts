@@ -1,14 +1,18 @@
 import { CodedError } from "../../base/errors.ts";
 import { redactName, redactValue } from "../../base/text/redact.ts";
-import { DISCOVERY_SECTION, discoverySectionValues } from "../discovery-flags.ts";
 import { variableText, withoutLineEnd } from "../schema/env-values.ts";
 import { shownKey } from "../schema/field-issues.ts";
 import { folderAsWritten } from "../schema/legacy-data-dir.ts";
 import { nearestHint } from "../schema/suggestions.ts";
 import { missingBlank } from "../schema/syntax-hints.ts";
-import { TLS_SECTIONS } from "../tls-flags.ts";
 import { BOOLEAN_FLAGS, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
-import { COMMAND_FLAGS, storeFlagsSchema } from "./flags.ts";
+import {
+  COMMAND_FLAGS,
+  DISCOVERY_SECTION,
+  discoverySectionValues,
+  storeFlagsSchema,
+  TLS_SECTIONS,
+} from "./flags.ts";
 
 /** A value as it was given, and where, for messages ("--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`). */
 export interface GivenValue {

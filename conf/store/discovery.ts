@@ -1,6 +1,6 @@
-import { DISCOVERY_FLAGS, type DiscoveryFlag, type DiscoveryFlags } from "../discovery-flags.ts";
 import { UsageError } from "./command-line.ts";
 import { listOf } from "./flag-types.ts";
+import { DISCOVERY_FLAGS, type DiscoveryFlag, type DiscoveryFlags } from "./flags.ts";
 
 /** Where a member without data asks for the others. */
 export type Discovery = V3Discovery | V2Discovery | SrvDiscovery;

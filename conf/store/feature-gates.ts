@@ -1,4 +1,4 @@
-import { parseGoBoolean } from "../go-boolean.ts";
+import { parseGoBoolean } from "../schema/go-parse.ts";
 import { UsageError } from "./command-line.ts";
 
 /** Gates of etcd 3.7 (features/etcd_features.go) that change something here, with etcd's defaults. */

@@ -1,8 +1,7 @@
 import { z } from "zod";
 import { redactValue } from "../../base/text/redact.ts";
-import { readBoolean } from "../schema/coerce.ts";
+import { numberHint, readBoolean, readNumber, type Unit } from "../schema/coerce.ts";
 import { parseGoDuration } from "../schema/go-parse.ts";
-import { numberHint, readNumber, type Unit } from "../spelled-number.ts";
 
 /**
  * Values as etcd's flags and config file write them: text from a flag or a variable, and also YAML's own numbers and

@@ -1,12 +1,194 @@
 import { z } from "zod";
-import { CONSOLE_FLAGS } from "../console-flags.ts";
-import { DISCOVERY_FLAGS } from "../discovery-flags.ts";
-import { HTTP_FLAGS } from "../http-flags.ts";
 import { readWord } from "../schema/coerce.ts";
-import { TLS_FLAGS } from "../tls-flags.ts";
-import { V2_FLAGS } from "../v2-flags.ts";
 import { AUTH_FLAGS } from "./auth.ts";
-import { goBoolean, goDuration, goInteger, goText, urlList } from "./flag-types.ts";
+import { goBoolean, goDuration, goInteger, goText, listOf, urlList } from "./flag-types.ts";
+
+const YEARS_MAX = 100;
+
+export const text = (doc: string) => goText.default("").describe(doc);
+const flag = (doc: string) => goBoolean.default(false).describe(doc);
+
+/** etcd's flags for TLS. They count for the URLs that begin with https://. */
+export const TLS_FLAGS = {
+  "cert-file": text("Certificate that clients see. Each file of TLS is read again when it changes."),
+  "key-file": text("Its private key."),
+  "trusted-ca-file": text("Authorities of clients. With it, every client needs a certificate."),
+  "client-cert-auth": flag("Every client needs a certificate, and its common name counts as the user."),
+  "client-crl-file": text("List of revoked client certificates, in DER or PEM."),
+  "client-cert-allowed-cn": text(
+    "A client's certificate must have one of these common names. etcd has this only in its config file.",
+  ),
+  "client-cert-allowed-hostname": text("A client's certificate must be valid for one of these hosts."),
+  "auto-tls": flag("Make a self-signed certificate for clients, if none is given."),
+  "peer-cert-file": text("Certificate that other members see."),
+  "peer-key-file": text("Its private key."),
+  "peer-client-cert-file": text(
+    "Certificate with which this member dials others. Default: --peer-cert-file.",
+  ),
+  "peer-client-key-file": text("Its private key."),
+  "peer-trusted-ca-file": text("Authorities of members. With it, every member needs a certificate."),
+  "peer-client-cert-auth": flag("Every member that dials needs a certificate."),
+  "peer-crl-file": text("List of revoked certificates of members, in DER or PEM."),
+  "peer-cert-allowed-cn": text("A member's certificate must have one of these common names."),
+  "peer-cert-allowed-hostname": text("A member's certificate must be valid for one of these hosts."),
+  "peer-skip-client-san-verification": flag(
+    "A member may dial from an address that its certificate does not name.",
+  ),
+  "peer-auto-tls": flag("Make a self-signed certificate for members. It encrypts, but proves nothing."),
+  "self-signed-cert-validity": goInteger(0, YEARS_MAX)
+    .default(1)
+    .describe("Years for which such a certificate is valid."),
+  "tls-min-version": goText.default("TLS1.2").describe("TLS1.2 or TLS1.3."),
+  "tls-max-version": text("TLS1.2 or TLS1.3. Default: the newest."),
+  "cipher-suites": text("Suites of TLS 1.2, by their IANA names. Default: those of Node."),
+} as const;
+
+type TlsFlag = keyof typeof TLS_FLAGS;
+
+/** In a config file these flags stand in two sections, under other names (etcd embed/config.go securityConfig). */
+export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFlag | undefined>>>> = {
+  "client-transport-security": {
+    "cert-file": "cert-file",
+    "key-file": "key-file",
+    "trusted-ca-file": "trusted-ca-file",
+    "client-cert-auth": "client-cert-auth",
+    "auto-tls": "auto-tls",
+    "allowed-cn": "client-cert-allowed-cn",
+    "allowed-hostname": "client-cert-allowed-hostname",
+    // etcd dials itself with these, and this store does not.
+    "client-cert-file": undefined,
+    "client-key-file": undefined,
+    "skip-client-san-verification": undefined,
+  },
+  "peer-transport-security": {
+    "cert-file": "peer-cert-file",
+    "key-file": "peer-key-file",
+    "client-cert-file": "peer-client-cert-file",
+    "client-key-file": "peer-client-key-file",
+    "trusted-ca-file": "peer-trusted-ca-file",
+    "client-cert-auth": "peer-client-cert-auth",
+    "auto-tls": "peer-auto-tls",
+    "allowed-cn": "peer-cert-allowed-cn",
+    "allowed-hostname": "peer-cert-allowed-hostname",
+    "skip-client-san-verification": "peer-skip-client-san-verification",
+  },
+};
+
+/** The flags of `logstore` by which the first members of a cluster find each other. They are a part of its schema (store-config.ts). */
+export const DISCOVERY_FLAGS = {
+  "discovery-endpoints": text(
+    "Client URLs of another store, at which the first members of this cluster meet.",
+  ),
+  "discovery-token": text("Name of this cluster at --discovery-endpoints. Each new cluster needs a new one."),
+  "discovery-dial-timeout": goDuration
+    .default(2_000)
+    .describe("How long a connection to that store may take."),
+  "discovery-request-timeout": goDuration.default(5_000).describe("How long its answer may take."),
+  "discovery-keepalive-time": goDuration
+    .default(2_000)
+    .describe("How long that connection is silent before it is pinged; less than 10s counts as 10s."),
+  "discovery-keepalive-timeout": goDuration
+    .default(6_000)
+    .describe("How long the answer to a ping may take."),
+  "discovery-insecure-transport": goBoolean
+    .default(true)
+    .describe("false: endpoints without a scheme use TLS, also if no file is named for it."),
+  "discovery-insecure-skip-tls-verify": goBoolean
+    .default(false)
+    .describe("Accept any certificate of that store. Only for tests."),
+  "discovery-cert": text("Certificate to show to that store."),
+  "discovery-key": text("Key of --discovery-cert."),
+  "discovery-cacert": text("Authorities of that store's certificate. Default: those of the system."),
+  "discovery-user": text('User at --discovery-endpoints: "<name>" or "<name>:<password>".'),
+  "discovery-password": text("Password of --discovery-user."),
+  discovery: text("The old form: URL of a folder of the v2 keys API, in which the first members meet."),
+  "discovery-proxy": text("HTTP proxy for --discovery."),
+  "discovery-srv": text("Domain whose SRV records name the members."),
+  "discovery-srv-name": text("Tells clusters of one domain apart: _etcd-server-<name>._tcp.<domain>."),
+} as const;
+
+export type DiscoveryFlag = keyof typeof DISCOVERY_FLAGS;
+export type DiscoveryFlags = {
+  readonly [Name in DiscoveryFlag]: ReturnType<(typeof DISCOVERY_FLAGS)[Name]["parse"]>;
+} & { readonly "initial-cluster": string };
+
+/** In a config file the v3 flags also stand in the section `discovery-config`, under these paths. */
+export const DISCOVERY_SECTION = "discovery-config";
+const SECTION_KEYS: Readonly<Record<string, DiscoveryFlag>> = {
+  token: "discovery-token",
+  "client.endpoints": "discovery-endpoints",
+  "client.dial-timeout": "discovery-dial-timeout",
+  "client.request-timeout": "discovery-request-timeout",
+  "client.keepalive-time": "discovery-keepalive-time",
+  "client.keepalive-timeout": "discovery-keepalive-timeout",
+  "client.secure.cert": "discovery-cert",
+  "client.secure.key": "discovery-key",
+  "client.secure.cacert": "discovery-cacert",
+  "client.secure.insecure-transport": "discovery-insecure-transport",
+  "client.secure.insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
+  "client.auth.username": "discovery-user",
+  "client.auth.password": "discovery-password",
+};
+
+/** The values of the section, with their paths in it. `flag` is undefined for a key that is not known. */
+export function* discoverySectionValues(
+  content: unknown,
+  path = "",
+): Iterable<{ readonly path: string; readonly flag: string | undefined; readonly value: unknown }> {
+  if (content === null || content === "") return;
+  if (typeof content !== "object" || Array.isArray(content)) {
+    yield { path, flag: Object.hasOwn(SECTION_KEYS, path) ? SECTION_KEYS[path] : undefined, value: content };
+    return;
+  }
+  for (const [key, value] of Object.entries(content))
+    yield* discoverySectionValues(value, path === "" ? key : `${path}.${key}`);
+}
+
+/** The flags of `logstore` for HTTP on the client ports. They are a part of its schema (store-config.ts). */
+export const HTTP_FLAGS = {
+  "enable-grpc-gateway": goBoolean
+    .default(true)
+    .describe("Serve the API as JSON too: POST /v3/kv/put and the others."),
+  cors: goText
+    .transform(listOf)
+    .default([])
+    .describe(
+      'Origins, such as https://app.example, whose web pages may use the API; "*": all. Without it, pages get only the probes and the metrics.',
+    ),
+  "host-whitelist": goText
+    .transform(listOf)
+    .default(["*"])
+    .describe(
+      'Names and addresses that a request of HTTP without TLS may have as its Host; empty or "*": all.',
+    ),
+};
+
+/** The flags of `logstore` for its console. They are a part of its schema (store-config.ts). */
+export const CONSOLE_FLAGS = {
+  "listen-console-urls": urlList
+    .default([])
+    .describe(
+      "URLs to serve the console on, a page that shows the fleet and changes it: http://127.0.0.1:2382. Other machines need https:// and users.",
+    ),
+  "advertise-console-url": goText
+    .default("")
+    .describe("Where agents reach the console to send a live tail. Default: where it listens."),
+  "console-require-secret": goBoolean
+    .default(false)
+    .describe(
+      "While the store has no users, the console opens only with the secret link in the file console-link of the data directory.",
+    ),
+  "console-prefix": goText.default("/logagent").describe("Where the console finds the agents' keys."),
+};
+
+/** The flags of `logstore` for the v2 API. They are a part of its schema (store-config.ts). */
+export const V2_FLAGS = {
+  "enable-v2": goBoolean
+    .default(false)
+    .describe(
+      "Serve the v2 keys API of etcd 3.4 on the client URLs. Its tree is kept in the keys below __v2/.",
+    ),
+};
 
 const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */

@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { withoutBrackets } from "../../base/net/address.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
-import { tlsProtocol } from "../tls-protocol.ts";
 import { UsageError } from "./command-line.ts";
 import { listOf } from "./flag-types.ts";
 import { storeFlagsSchema } from "./flags.ts";
 import type { GatewayFlags, GrpcProxyFlags } from "./proxy-flags.ts";
+import { tlsProtocol } from "./tls.ts";
 
 /** Where a proxy listens, and the flag that says so. */
 export interface ProxyAddress {

@@ -1,14 +1,13 @@
 import type { LogLevel } from "../../base/log/logger.ts";
 import type { TlsSettings } from "../../base/net/tls-settings.ts";
 import { redactValue } from "../../base/text/redact.ts";
-import { advertisedConsoleUrl, consolePlaces } from "../console-urls.ts";
 import { parseGoDuration } from "../schema/go-parse.ts";
 import { type GivenValues, UsageError } from "./command-line.ts";
 import { type Discovery, discoverySettings } from "./discovery.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { DEFAULT_SNAPSHOT_COUNT, type StoreFlagName, type StoreFlags, storeFlagsSchema } from "./flags.ts";
 import { type InitialCluster, parseInitialCluster } from "./initial-cluster.ts";
-import { type ListenAddress, listenAddresses } from "./listen-urls.ts";
+import { advertisedConsoleUrl, consolePlaces, type ListenAddress, listenAddresses } from "./listen-urls.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 import { tlsSettings } from "./tls.ts";
 

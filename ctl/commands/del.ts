@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/async/clock.ts";
-import type { DeleteOptions } from "../../store/client/operations.ts";
+import type { DeleteOptions } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { tellNearMiss } from "../fleet/guards/near-miss.ts";

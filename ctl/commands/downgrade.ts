@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { DowngradeAction } from "../../store/client/results.ts";
+import type { DowngradeAction } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 

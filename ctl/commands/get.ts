@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { RangeOptions, SortTarget } from "../../store/client/operations.ts";
+import type { RangeOptions, SortTarget } from "../../store/client/types.ts";
 import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { parsePeerUrls } from "../../conf/store/peer-urls.ts";
 import type { StoreClient } from "../../store/client/client.ts";
-import type { MemberListResult } from "../../store/client/results.ts";
+import type { MemberListResult } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import type { MemberChanged } from "../format/format.ts";

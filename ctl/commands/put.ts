@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { PutOptions } from "../../store/client/operations.ts";
+import type { PutOptions } from "../../store/client/types.ts";
 import { parseLeaseId } from "../cli/flags.ts";
 import { readAll } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";

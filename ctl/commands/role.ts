@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { prefixEnd } from "../../store/client/key-range.ts";
-import type { Permission } from "../../store/client/results.ts";
+import type { Permission } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { verbWithArguments } from "../cli/verbs.ts";
 import { UsageError } from "../errors.ts";

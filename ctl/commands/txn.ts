@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Operation } from "../../store/client/operations.ts";
+import type { Operation } from "../../store/client/types.ts";
 import { readLines } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";
 import { verbWithArguments } from "../cli/verbs.ts";

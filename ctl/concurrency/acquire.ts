@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { systemClock } from "../../base/async/clock.ts";
-import type { RangeResult } from "../../store/client/results.ts";
+import type { RangeResult } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, printedError } from "../errors.ts";
 import { KeptLease } from "./lease-session.ts";

@@ -1,7 +1,7 @@
 import { type Clock, sleepUnlessAborted, TIMER_MS_MAX } from "../../base/async/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
-import type { CallOptions } from "../../store/client/operations.ts";
+import type { CallOptions } from "../../store/client/types.ts";
 
 interface Deps {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;

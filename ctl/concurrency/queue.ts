@@ -1,7 +1,5 @@
 import type { StoreClient } from "../../store/client/client.ts";
-import type { CallOptions } from "../../store/client/operations.ts";
-import type { RangeResult } from "../../store/client/results.ts";
-import type { Header, KeyValue } from "../../store/client/types.ts";
+import type { CallOptions, Header, KeyValue, RangeResult } from "../../store/client/types.ts";
 import { persist } from "../retry.ts";
 
 /**

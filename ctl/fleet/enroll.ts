@@ -2,8 +2,7 @@ import { groupsFolder, type HostKeys, seenKey } from "../../conf/fleet/keys.ts";
 import type { AuthCalls } from "../../store/client/auth-calls.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { prefixEnd } from "../../store/client/key-range.ts";
-import type { CallOptions } from "../../store/client/operations.ts";
-import type { Permission } from "../../store/client/results.ts";
+import type { CallOptions, Permission } from "../../store/client/types.ts";
 import { statusKeyOf } from "./key-names.ts";
 
 export interface Enrollment {

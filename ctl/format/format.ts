@@ -6,6 +6,7 @@ import type {
   DowngradeAction,
   DowngradeResult,
   HashKvResult,
+  Header,
   LeaseGrantResult,
   LeaseKeepAliveResult,
   LeaseRevokeResult,
@@ -20,8 +21,8 @@ import type {
   RoleResult,
   StatusResult,
   TxnResult,
-} from "../../store/client/results.ts";
-import type { Header, WatchEvent } from "../../store/client/types.ts";
+  WatchEvent,
+} from "../../store/client/types.ts";
 
 /** One answer of a watch. */
 export interface WatchAnswer {

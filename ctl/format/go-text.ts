@@ -1,5 +1,4 @@
-import { parseGoBoolean } from "../../conf/go-boolean.ts";
-import { parseGoDuration } from "../../conf/schema/go-parse.ts";
+import { parseGoBoolean, parseGoDuration } from "../../conf/schema/go-parse.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 
 /** How Go writes and reads the texts that etcdctl's input and output are made of (packages fmt, strconv, time). */

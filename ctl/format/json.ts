@@ -1,6 +1,8 @@
 import type {
   Alarm,
   DeleteResult,
+  Header,
+  KeyValue,
   MemberInfo,
   MemberListResult,
   OperationResult,
@@ -9,8 +11,8 @@ import type {
   RangeResult,
   StatusResult,
   TxnResult,
-} from "../../store/client/results.ts";
-import type { Header, KeyValue, WatchEvent } from "../../store/client/types.ts";
+  WatchEvent,
+} from "../../store/client/types.ts";
 import type { AuthFormat, Format, FormatOptions } from "./format.ts";
 import { goJson, type Json, omitEmpty } from "./go-json.ts";
 import { formatDuration } from "./go-text.ts";

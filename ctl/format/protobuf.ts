@@ -1,12 +1,12 @@
 import type {
   DeleteResult,
+  Header,
   MemberInfo,
   MemberListResult,
   OperationResult,
   RangeResult,
   TxnResult,
-} from "../../store/client/results.ts";
-import type { Header } from "../../store/client/types.ts";
+} from "../../store/client/types.ts";
 import { Permission_Type } from "../../store/proto/gen/auth.ts";
 import { Event_EventType } from "../../store/proto/gen/kv.ts";
 import {

@@ -1,4 +1,4 @@
-import type { MemberListResult } from "../../store/client/results.ts";
+import type { MemberListResult } from "../../store/client/types.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "./format.ts";
 import { formatBytes, formatDuration } from "./go-text.ts";
 

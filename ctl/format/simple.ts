@@ -1,6 +1,5 @@
 import { prefixEnd } from "../../store/client/key-range.ts";
-import type { NamesResult, Permission } from "../../store/client/results.ts";
-import type { KeyValue } from "../../store/client/types.ts";
+import type { KeyValue, NamesResult, Permission } from "../../store/client/types.ts";
 import { type AuthFormat, type Format, type FormatOptions, leaseHex, writeResponse } from "./format.ts";
 import { formatDuration, goQuote } from "./go-text.ts";
 import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";

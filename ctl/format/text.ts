@@ -1,5 +1,4 @@
-import { someOf } from "../../base/some-of.ts";
-import { counted } from "../../base/text/format.ts";
+import { counted, someOf } from "../../base/text/format.ts";
 
 /** `3 hosts (a, b, c)` */
 export function namedHosts(ips: readonly string[]): string {

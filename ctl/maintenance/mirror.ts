@@ -1,8 +1,7 @@
 import type { StoreClient } from "../../store/client/client.ts";
 import type { ClientError } from "../../store/client/client-error.ts";
 import { keyRange } from "../../store/client/key-range.ts";
-import type { Operation } from "../../store/client/operations.ts";
-import type { WatchEvent } from "../../store/client/types.ts";
+import type { Operation, WatchEvent } from "../../store/client/types.ts";
 import { CommandFailed } from "../errors.ts";
 import { persist } from "../retry.ts";
 

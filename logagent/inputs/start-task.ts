@@ -1,5 +1,5 @@
 import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect/entry.ts";
-import { isExactlyOnce } from "../../conf/delivery-field.ts";
+import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Taps } from "../control/queries/taps.ts";
 import type { ExactlyOnceOnDemand } from "../exactly-once-on-demand.ts";
 import { startLoadedTask } from "../runtime/loaded-task.ts";

@@ -1,11 +1,90 @@
 import { Permission_Type } from "../proto/gen/auth.ts";
-import type { ResponseHeader } from "../proto/gen/rpc.ts";
-import { AUTH_METHODS } from "./auth-methods.ts";
+import {
+  AuthDisableRequest,
+  AuthDisableResponse,
+  AuthEnableRequest,
+  AuthEnableResponse,
+  AuthRoleAddRequest,
+  AuthRoleAddResponse,
+  AuthRoleDeleteRequest,
+  AuthRoleDeleteResponse,
+  AuthRoleGetRequest,
+  AuthRoleGetResponse,
+  AuthRoleGrantPermissionRequest,
+  AuthRoleGrantPermissionResponse,
+  AuthRoleListRequest,
+  AuthRoleListResponse,
+  AuthRoleRevokePermissionRequest,
+  AuthRoleRevokePermissionResponse,
+  AuthStatusRequest,
+  AuthStatusResponse,
+  AuthUserAddRequest,
+  AuthUserAddResponse,
+  AuthUserChangePasswordRequest,
+  AuthUserChangePasswordResponse,
+  AuthUserDeleteRequest,
+  AuthUserDeleteResponse,
+  AuthUserGetRequest,
+  AuthUserGetResponse,
+  AuthUserGrantRoleRequest,
+  AuthUserGrantRoleResponse,
+  AuthUserListRequest,
+  AuthUserListResponse,
+  AuthUserRevokeRoleRequest,
+  AuthUserRevokeRoleResponse,
+  type ResponseHeader,
+} from "../proto/gen/rpc.ts";
 import { type CallContext, type CallPlan, callUnary } from "./call.ts";
 import { headerOf } from "./decode-results.ts";
-import type { Method } from "./method.ts";
-import type { CallOptions } from "./operations.ts";
-import type { AuthChangeResult, AuthStatusResult, NamesResult, Permission, RoleResult } from "./results.ts";
+import { type Method, method } from "./method.ts";
+import type {
+  AuthChangeResult,
+  AuthStatusResult,
+  CallOptions,
+  NamesResult,
+  Permission,
+  RoleResult,
+} from "./types.ts";
+
+/** The methods that manage users and roles (rpc.proto Auth). */
+export const AUTH_METHODS = {
+  enable: method("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest, AuthEnableResponse),
+  disable: method("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest, AuthDisableResponse),
+  status: method("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest, AuthStatusResponse),
+  userAdd: method("/etcdserverpb.Auth/UserAdd", AuthUserAddRequest, AuthUserAddResponse),
+  userGet: method("/etcdserverpb.Auth/UserGet", AuthUserGetRequest, AuthUserGetResponse),
+  userList: method("/etcdserverpb.Auth/UserList", AuthUserListRequest, AuthUserListResponse),
+  userDelete: method("/etcdserverpb.Auth/UserDelete", AuthUserDeleteRequest, AuthUserDeleteResponse),
+  userChangePassword: method(
+    "/etcdserverpb.Auth/UserChangePassword",
+    AuthUserChangePasswordRequest,
+    AuthUserChangePasswordResponse,
+  ),
+  userGrantRole: method(
+    "/etcdserverpb.Auth/UserGrantRole",
+    AuthUserGrantRoleRequest,
+    AuthUserGrantRoleResponse,
+  ),
+  userRevokeRole: method(
+    "/etcdserverpb.Auth/UserRevokeRole",
+    AuthUserRevokeRoleRequest,
+    AuthUserRevokeRoleResponse,
+  ),
+  roleAdd: method("/etcdserverpb.Auth/RoleAdd", AuthRoleAddRequest, AuthRoleAddResponse),
+  roleGet: method("/etcdserverpb.Auth/RoleGet", AuthRoleGetRequest, AuthRoleGetResponse),
+  roleList: method("/etcdserverpb.Auth/RoleList", AuthRoleListRequest, AuthRoleListResponse),
+  roleDelete: method("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest, AuthRoleDeleteResponse),
+  roleGrantPermission: method(
+    "/etcdserverpb.Auth/RoleGrantPermission",
+    AuthRoleGrantPermissionRequest,
+    AuthRoleGrantPermissionResponse,
+  ),
+  roleRevokePermission: method(
+    "/etcdserverpb.Auth/RoleRevokePermission",
+    AuthRoleRevokePermissionRequest,
+    AuthRoleRevokePermissionResponse,
+  ),
+} as const;
 
 /** By their number in auth.proto. */
 const PERMISSION_TYPES = ["READ", "WRITE", "READWRITE"] as const;

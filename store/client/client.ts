@@ -27,19 +27,15 @@ import { toBuffer } from "./key-range.ts";
 import { type KeepAliveOptions, keepAliveOnce } from "./lease-keep-alive.ts";
 import { type ClientLimits, clientLimits } from "./limits.ts";
 import { METHODS, type Method } from "./method.ts";
-import type {
-  Bytes,
-  CallOptions,
-  DeleteOptions,
-  PutOptions,
-  RangeOptions,
-  Transaction,
-} from "./operations.ts";
 import { rangeInPieces } from "./range-stream.ts";
 import type {
   Alarm,
   AlarmsResult,
+  Bytes,
+  CallOptions,
   CompactResult,
+  ConnectionState,
+  DeleteOptions,
   DeleteResult,
   GetResult,
   HashKvResult,
@@ -49,12 +45,16 @@ import type {
   LeasesResult,
   LeaseTimeToLiveResult,
   MemberListResult,
+  PutOptions,
   PutResult,
+  RangeOptions,
   RangeResult,
   StatusResult,
+  Transaction,
   TxnResult,
-} from "./results.ts";
-import type { ConnectionState, WatchItem, WatchOptions } from "./types.ts";
+  WatchItem,
+  WatchOptions,
+} from "./types.ts";
 import { watch } from "./watch.ts";
 
 export interface StoreClientOptions {

@@ -2,8 +2,13 @@ import { DowngradeRequest_DowngradeAction } from "../proto/gen/rpc.ts";
 import { type CallContext, type CallPlan, callUnary } from "./call.ts";
 import { headerOf, memberOf } from "./decode-results.ts";
 import { METHODS } from "./method.ts";
-import type { CallOptions } from "./operations.ts";
-import type { DowngradeAction, DowngradeResult, MemberAddResult, MemberListResult } from "./results.ts";
+import type {
+  CallOptions,
+  DowngradeAction,
+  DowngradeResult,
+  MemberAddResult,
+  MemberListResult,
+} from "./types.ts";
 
 /** Changes of the cluster (rpc.proto Cluster, MoveLeader and Downgrade). None is sent a second time when an answer got lost. */
 export class ClusterCalls {

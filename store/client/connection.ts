@@ -15,10 +15,9 @@ import { invariant } from "../../base/invariant.ts";
 import { splitHostPort } from "../../base/net/address.ts";
 import { inDialOrder, lookupHost } from "../../base/net/lookup.ts";
 import { clientContext, serverNameOf } from "../../base/net/tls-client.ts";
-import { withDialSockets } from "./dial-sockets.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { TransportTrouble } from "./failure.ts";
-import { resolvedTarget } from "./grpc-hooks.ts";
+import { resolvedTarget, withDialSockets } from "./grpc-hooks.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
 

@@ -17,6 +17,8 @@ import type {
   Alarm,
   AlarmsResult,
   DeleteResult,
+  Header,
+  KeyValue,
   LeaseTimeToLiveResult,
   MemberInfo,
   MemberListResult,
@@ -25,8 +27,7 @@ import type {
   RangeResult,
   StatusResult,
   TxnResult,
-} from "./results.ts";
-import type { Header, KeyValue } from "./types.ts";
+} from "./types.ts";
 
 const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 

@@ -19,7 +19,7 @@ import type {
   PutOptions,
   RangeOptions,
   Transaction,
-} from "./operations.ts";
+} from "./types.ts";
 
 const SORT_ORDER = {
   ascend: RangeRequest_SortOrder.ASCEND,

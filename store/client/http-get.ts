@@ -3,10 +3,10 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { Abortable } from "../../base/async/abort.ts";
+import { splitSocketAddress } from "../../base/net/address.ts";
 import { dial } from "../../base/net/dial.ts";
 import { httpRequest } from "../../base/net/http-request.ts";
 import { clientContext } from "../../base/net/tls-client.ts";
-import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { TlsOptions, TlsSource } from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
 

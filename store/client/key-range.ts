@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import type { Bytes, KeyRange } from "./operations.ts";
+import type { Bytes, KeyRange } from "./types.ts";
 
 const ZERO = Buffer.from([0]);
 const EMPTY = Buffer.alloc(0);

@@ -5,8 +5,7 @@ import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
 import { TransportTrouble } from "./failure.ts";
 import { METHODS } from "./method.ts";
-import type { CallOptions } from "./operations.ts";
-import type { LeaseKeepAliveResult } from "./results.ts";
+import type { CallOptions, LeaseKeepAliveResult } from "./types.ts";
 
 export interface KeepAliveOptions extends CallOptions {
   /** The stream stays open for the next renewal, which then costs the store less. It keeps the process alive until the client is closed. */

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { backoffMs } from "../../base/async/backoff.ts";
 import { invariant } from "../../base/invariant.ts";
-import { COMPLETE_WATCH_KEY } from "../proto/complete-watch.ts";
+import { COMPLETE_WATCH_KEY } from "../proto/extensions.ts";
 import { WatchCreateRequest_FilterType, type WatchRequest, type WatchResponse } from "../proto/gen/rpc.ts";
 import { callMetadata, type Token } from "./auth-token.ts";
 import { backoffLimits, type CallContext, callUnary, isLearnerAmongOthers } from "./call.ts";
@@ -12,9 +12,8 @@ import { rangeRequest } from "./encode-operations.ts";
 import { type Failure, failureOf, isNotAuthenticated, storeErrorCode, TransportTrouble } from "./failure.ts";
 import { keyRange } from "./key-range.ts";
 import { METHODS } from "./method.ts";
-import { StreamRanges } from "./stream-ranges.ts";
 import type { Header, WatchItem, WatchOptions } from "./types.ts";
-import { WatchCursor } from "./watch-cursor.ts";
+import { StreamRanges, WatchCursor } from "./watch-cursor.ts";
 
 /** etcd puts this before its words where a gRPC status is the reason why it ends a watch. */
 const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;

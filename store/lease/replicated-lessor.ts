@@ -1,6 +1,5 @@
-import { runAtOnce } from "../../base/async/steps.ts";
+import { runAtOnce, sortInSteps } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
-import { sortInSteps } from "../../base/sort-in-steps.ts";
 import { compareLatin1 } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { visitBucket } from "../backend/visit-bucket.ts";

@@ -1,4 +1,4 @@
-import { sortInSteps } from "../../base/sort-in-steps.ts";
+import { sortInSteps } from "../../base/async/steps.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
+import type { Later } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
-import type { Later } from "../../base/later.ts";
 import { FRAME_PAYLOAD_BYTES_MAX, type Frame, FrameDecoder } from "./frame.ts";
 import { HANDSHAKE_BYTES_MAX } from "./handshake.ts";
 import type { ByteMeter } from "./peer-counters.ts";

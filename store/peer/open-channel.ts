@@ -1,4 +1,4 @@
-import type { Later } from "../../base/later.ts";
+import type { Later } from "../../base/async/clock.ts";
 import { withDeadline } from "./deadline.ts";
 import { FrameChannel } from "./frame-channel.ts";
 import { decodeAnswer, encodeHello, type Hello, PeerRefusal } from "./handshake.ts";

@@ -1,4 +1,4 @@
-import type { Later } from "../../base/later.ts";
+import type { Later } from "../../base/async/clock.ts";
 import type { Message } from "../raft/message.ts";
 import { FieldWriter } from "./field-writer.ts";
 import { FRAME_TYPE, writeFrame } from "./frame.ts";

@@ -1,5 +1,5 @@
+import { type Later, systemLater } from "../../base/async/clock.ts";
 import { CodedError } from "../../base/errors.ts";
-import { type Later, systemLater } from "../../base/later.ts";
 import { withDeadline } from "./deadline.ts";
 import { FieldReader } from "./field-reader.ts";
 import { encodeFrame, FRAME_PAYLOAD_BYTES_MAX, FRAME_TYPE, FRAME_TYPE_BYTES, type Frame } from "./frame.ts";

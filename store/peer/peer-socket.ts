@@ -1,9 +1,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { withoutBrackets } from "../../base/net/address.ts";
+import { type SocketAddress, socketPathOf, withoutBrackets } from "../../base/net/address.ts";
 import { dial } from "../../base/net/dial.ts";
 import { listenOn } from "../../base/net/listen.ts";
-import { type SocketAddress, socketPathOf } from "../../base/socket-address.ts";
 import type { TlsAcceptor, TlsDialer } from "../tls/types.ts";
 import { PeerError } from "./peer-error.ts";
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/async/clock.ts";
-import { type Later, systemLater } from "../../base/later.ts";
+import { type Later, systemLater } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { idText } from "../raft/id-text.ts";

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
+import { splitSocketAddress } from "../../base/net/address.ts";
 import { dial as dialAddress } from "../../base/net/dial.ts";
 import type { TlsClientOptions } from "../../base/net/tls-client.ts";
-import { splitSocketAddress } from "../../base/socket-address.ts";
 import type { Endpoint } from "../client/endpoint.ts";
 import { tlsFailureText } from "../tls/handshake-errors.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/async/clock.ts";
+import { type Later, systemLater } from "../../base/async/clock.ts";
 import type { Disk } from "../../base/fs/disk.ts";
-import { type Later, systemLater } from "../../base/later.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerHandler, PeerTransport } from "../peer/transport.ts";

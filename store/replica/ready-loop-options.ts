@@ -1,5 +1,4 @@
-import type { Clock } from "../../base/async/clock.ts";
-import type { Later } from "../../base/later.ts";
+import type { Clock, Later } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { StateMachine } from "../apply/types.ts";
 import type { PeerTransport } from "../peer/transport.ts";

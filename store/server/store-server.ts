@@ -1,8 +1,7 @@
 import { join } from "node:path";
-import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
+import { type Clock, sleepUnlessAborted, systemLater } from "../../base/async/clock.ts";
 import { runInSlices } from "../../base/async/steps.ts";
 import type { Disk } from "../../base/fs/disk.ts";
-import { systemLater } from "../../base/later.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { StoreSettings } from "../../conf/store/settings.ts";

@@ -3,7 +3,7 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import type { Operation } from "../../../store/client/operations.ts";
+import type { Operation } from "../../../store/client/types.ts";
 import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import { lackOfRoom } from "../http/store-room.ts";

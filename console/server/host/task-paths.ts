@@ -1,10 +1,10 @@
 /** An entry has its path as written, and the agent reports its task with the variables filled in. */
 
 import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { fillSource } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
-import { fillSource } from "../../../conf/fill-source.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 

@@ -2,7 +2,7 @@
 
 import { isRenewalLate } from "../../../base/net/certificate-renewal.ts";
 import { counted } from "../../../base/text/format.ts";
-import type { Alarm, MemberInfo, StatusResult } from "../../../store/client/results.ts";
+import type { Alarm, MemberInfo, StatusResult } from "../../../store/client/types.ts";
 import {
   type CertificateRow,
   LAG_MAX,

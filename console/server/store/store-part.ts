@@ -1,6 +1,6 @@
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
-import type { Alarm, MemberInfo } from "../../../store/client/results.ts";
+import type { Alarm, MemberInfo } from "../../../store/client/types.ts";
 import type { StoreMessage } from "../../protocol/store.ts";
 import type { Part, Visit } from "../http/part.ts";
 import { isStoreAway } from "../http/refusal.ts";

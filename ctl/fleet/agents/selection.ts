@@ -2,8 +2,8 @@
 
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
+import { readNumber } from "../../../conf/schema/coerce.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
-import { readNumber } from "../../../conf/spelled-number.ts";
 import { byName } from "../../format/text.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";

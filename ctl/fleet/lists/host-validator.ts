@@ -1,11 +1,12 @@
 /** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
 
-import { ENTRIES_MAX, readEntries } from "../../../conf/collect/parse-config.ts";
+import { TakenPorts } from "../../../conf/collect/inputs/syslog.ts";
+import { fillSource } from "../../../conf/collect/interpolate.ts";
+import { ENTRIES_MAX, readEntries, withWordEdges } from "../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { decidingTexts, isSection, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
 import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
-import { fillSource } from "../../../conf/fill-source.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import {
   type Conflict,
@@ -15,8 +16,6 @@ import {
   type PlacedEntry,
 } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
-import { withWordEdges } from "../../../conf/stored-patterns.ts";
-import { TakenPorts } from "../../../conf/taken-ports.ts";
 import type { FleetHost } from "../hosts.ts";
 import { checkConfig } from "./check-config.ts";
 import { orProblem } from "./entries.ts";

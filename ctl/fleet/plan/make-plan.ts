@@ -1,5 +1,4 @@
-import { someOf } from "../../../base/some-of.ts";
-import { counted } from "../../../base/text/format.ts";
+import { counted, someOf } from "../../../base/text/format.ts";
 import { ALL, groupListKey } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { namesOf, otherSpellings } from "../known-names.ts";

@@ -1,5 +1,4 @@
-import { someOf } from "../../../base/some-of.ts";
-import { counted } from "../../../base/text/format.ts";
+import { counted, someOf } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { EntryDiff, FieldDiff } from "../lists/diff-entries.ts";
 import type { Change, GroupsDiff } from "./changes.ts";

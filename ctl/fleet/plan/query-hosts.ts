@@ -3,7 +3,7 @@ import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { type Answer, type Matches, readAnswer } from "../../../conf/fleet/query.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import type { Operation } from "../../../store/client/operations.ts";
+import type { Operation } from "../../../store/client/types.ts";
 import { printedError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
 import { type Questions, questionText, type Subject } from "./choose-queries.ts";

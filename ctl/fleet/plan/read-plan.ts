@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { fileProblem } from "../../../conf/file-problem.ts";
+import { fileProblem } from "../../../base/errors.ts";
 import { type Io, inputOf } from "../../cli/io.ts";
 import { type FleetStore, readFleetKeys } from "../fleet-keys.ts";
 import { badFile, FILE_BYTES_MAX, parseFleetFile } from "./fleet-file.ts";

@@ -3,7 +3,7 @@
 /** Steers a rollout through its steps: look, decide, write. */
 
 import { invariant } from "../../../base/invariant.ts";
-import { someOf } from "../../../base/some-of.ts";
+import { someOf } from "../../../base/text/format.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import { ClientError } from "../../../store/client/client-error.ts";

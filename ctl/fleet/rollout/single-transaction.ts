@@ -1,6 +1,6 @@
 /** A change that fits one transaction needs no lock and no state: it is there with its record, or not at all. */
 import { CodedError } from "../../../base/errors.ts";
-import type { Operation } from "../../../store/client/operations.ts";
+import type { Operation } from "../../../store/client/types.ts";
 import { readFleetKeys } from "../fleet-keys.ts";
 import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history/history.ts";
 import { inBatches, setKey, unchanged, unguarded, type Writes } from "./storage/batches.ts";

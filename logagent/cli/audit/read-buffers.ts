@@ -1,10 +1,9 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
+import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { versionedFile } from "../../../base/versioned-file.ts";
-import { fileProblem } from "../../../conf/file-problem.ts";
 
 // docs/file-formats.md has the layout of the folders. The audit reads only names, sizes and one position.
 const BUFFERS_FOLDER = "syslog-buffers";

@@ -1,12 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
-import { CodedError, errorMessage } from "../../../base/errors.ts";
+import { CodedError, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { isAboutFiles } from "../../../conf/collect/raw-entry.ts";
-import { fileProblem } from "../../../conf/file-problem.ts";
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { entryChecks } from "../../control/config/entry-checks.ts";

@@ -4,7 +4,7 @@ import { systemClock } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { hostPortText } from "../../../base/net/address.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
-import { isExactlyOnce } from "../../../conf/delivery-field.ts";
+import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { logOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { judgeBrokers } from "./checks/brokers.ts";

@@ -4,8 +4,7 @@ import { seenKey, stagedKey } from "../../../conf/fleet/keys.ts";
 import { readStaged } from "../../../conf/fleet/staging.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
-import type { CallOptions } from "../../../store/client/operations.ts";
-import type { KeyValue } from "../../../store/client/types.ts";
+import type { CallOptions, KeyValue } from "../../../store/client/types.ts";
 import type { HostRead } from "./host-follower.ts";
 import type { KeptSource } from "./last-good.ts";
 

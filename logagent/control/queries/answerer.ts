@@ -1,8 +1,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
-import type { Compare } from "../../../store/client/operations.ts";
-import type { KeyValue } from "../../../store/client/types.ts";
+import type { Compare, KeyValue } from "../../../store/client/types.ts";
 
 /** Questions that wait, the newest ones. Who asked an older one has mostly given up. */
 export const WAITING_MAX = 8;

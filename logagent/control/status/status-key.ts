@@ -1,7 +1,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import { type AgentInstance, agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
-import type { Operation, Transaction } from "../../../store/client/operations.ts";
+import type { Operation, Transaction } from "../../../store/client/types.ts";
 
 /** Another lease holds the key. */
 export interface TakenKey {

@@ -1,6 +1,6 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { isExactlyOnce } from "../../../conf/delivery-field.ts";
+import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";

@@ -2,9 +2,9 @@ import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type SyslogEntry, syslogEntrySchema } from "../../../conf/collect/entry.ts";
+import { syslogAddress } from "../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
-import { syslogAddress } from "../../../conf/syslog-address.ts";
 import { STATE_FILE, stateFile } from "./buffer/buffer-state.ts";
 import type { BufferPlace } from "./buffer/segments.ts";
 

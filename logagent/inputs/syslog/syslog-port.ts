@@ -3,8 +3,8 @@ import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import { type SyslogAddress, syslogAddress } from "../../../conf/collect/inputs/syslog.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
-import { type SyslogAddress, syslogAddress } from "../../../conf/syslog-address.ts";
 import { Problems } from "../file/context/problems.ts";
 import type { TailTotals } from "../file/context/totals.ts";
 import { DiskBuffer } from "./buffer/disk-buffer.ts";

@@ -1,10 +1,10 @@
-import { compileGroups, type GroupPattern } from "../../../base/named-groups.ts";
+import { compileGroups, type GroupPattern } from "../../../base/patterns/linear-pattern.ts";
 import { clearPathsBefore } from "../../../base/patterns/rotated-names.ts";
+import { expectedOfTopic } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
 import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
-import { expectedOfTopic } from "../../../conf/topic-field.ts";
 
 /** What an entry says of the lines of one file. */
 export type FileTexts = Pick<Entry, "topic" | "fields">;

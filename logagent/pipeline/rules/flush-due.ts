@@ -1,5 +1,5 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { containerFormat } from "../../../conf/container-field.ts";
+import { containerFormat } from "../../../conf/collect/inputs/file.ts";
 import { type Flush, NO_FLUSH } from "../framing/types.ts";
 
 /** In a container's log the rest of a line is waited for so long, unless the entry says otherwise: a program has died, or shows its progress. */

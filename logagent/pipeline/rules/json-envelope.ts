@@ -1,6 +1,6 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
+import { isJson } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { isJson } from "../../../conf/record-fields.ts";
 import { partHeader } from "../framing/part-header.ts";
 import type { PartMark } from "../framing/types.ts";
 import { JsonLine } from "./json-line.ts";

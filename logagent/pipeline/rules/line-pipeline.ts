@@ -1,6 +1,6 @@
+import { isJson } from "../../../conf/collect/common-fields.ts";
 import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { isJson } from "../../../conf/record-fields.ts";
 import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";
 import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";

@@ -1,5 +1,5 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { compileGroups } from "../../../base/named-groups.ts";
+import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { fillIn, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
 import { partsOfPath } from "./file-texts.ts";

@@ -1,5 +1,4 @@
-import { CodedError } from "../../../base/errors.ts";
-import { fileProblem } from "../../../conf/file-problem.ts";
+import { CodedError, fileProblem } from "../../../base/errors.ts";
 
 /** A file of the data folder that cannot be read, and is not damaged: the disk's own error names neither it nor what is expected. */
 export function cannotRead(

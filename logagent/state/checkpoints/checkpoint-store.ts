@@ -1,7 +1,7 @@
 import { join } from "node:path";
+import { systemLater } from "../../../base/async/clock.ts";
 import { runInSlices } from "../../../base/async/steps.ts";
 import { ignoreDiskFull } from "../../../base/errors.ts";
-import { systemLater } from "../../../base/later.ts";
 import { addRemoved, newAccount, type RemovedSums } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";

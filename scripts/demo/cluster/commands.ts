@@ -1,7 +1,7 @@
 import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { drawTable } from "../../../ctl/format/table.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import type { StatusResult } from "../../../store/client/results.ts";
+import type { StatusResult } from "../../../store/client/types.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import type { LocalMember } from "./local-member.ts";
 

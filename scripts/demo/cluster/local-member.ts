@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StoreClient } from "../../../store/client/client.ts";
-import type { StatusResult } from "../../../store/client/results.ts";
+import type { StatusResult } from "../../../store/client/types.ts";
 import { type Exit, MemberProcess } from "./member-process.ts";
 
 /** Where a member is. */

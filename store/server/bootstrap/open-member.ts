@@ -1,10 +1,10 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../base/async/clock.ts";
+import { systemLater } from "../../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
-import { systemLater } from "../../../base/later.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { OpenedStateMachine } from "../../apply/types.ts";

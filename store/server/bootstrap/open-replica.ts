@@ -1,8 +1,7 @@
-import type { Clock } from "../../../base/async/clock.ts";
+import type { Clock, Later } from "../../../base/async/clock.ts";
 import { runInSlices } from "../../../base/async/steps.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import type { Later } from "../../../base/later.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import { readSnapshotMeta } from "../../apply/snapshot-meta.ts";

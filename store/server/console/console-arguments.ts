@@ -1,8 +1,7 @@
 import { resolve } from "node:path";
-import { hostPortText, isLoopback } from "../../../base/net/address.ts";
+import { hostPortText, isLoopback, splitSocketAddress } from "../../../base/net/address.ts";
 import type { TlsSettings } from "../../../base/net/tls-settings.ts";
-import { splitSocketAddress } from "../../../base/socket-address.ts";
-import { consolePlaces } from "../../../conf/console-urls.ts";
+import { consolePlaces } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";
 

@@ -6,7 +6,7 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError, unlessSystemError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { jsonOf } from "../../../base/text/json.ts";
-import type { ConsoleReady } from "../../../conf/console-urls.ts";
+import type { ConsoleReady } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import { logctlCommand } from "../logctl-command.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/async/clock.ts";
+import { type Later, systemLater } from "../../../base/async/clock.ts";
 import { runSlice } from "../../../base/async/steps.ts";
-import { type Later, systemLater } from "../../../base/later.ts";
 
 /** A put needs about six turns of the event loop, and waits for a slice in each of them. */
 const SLICE_MS = 2;

@@ -1,7 +1,7 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { socketAddressText } from "../../../base/net/address.ts";
 import { whyNotListening } from "../../../base/net/listen.ts";
-import { socketAddressText } from "../../../base/socket-address.ts";
 import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { TlsSide } from "../../tls/provider.ts";

@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { splitSocketAddress } from "../../../base/net/address.ts";
 import { listenOn } from "../../../base/net/listen.ts";
-import { splitSocketAddress } from "../../../base/socket-address.ts";
 import type { Client } from "../../http2/client-socket.ts";
 import type { TlsAcceptor } from "../../tls/types.ts";
 import { STOP_LIMIT_MS } from "./grpc-adapter.ts";

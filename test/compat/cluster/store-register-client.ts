@@ -1,7 +1,7 @@
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { ClientLimits } from "../../../store/client/limits.ts";
-import type { Operation } from "../../../store/client/operations.ts";
+import type { Operation } from "../../../store/client/types.ts";
 import type { Reply } from "./history.ts";
 import { isRefusal, type RegisterClient, type Span, seenKeys } from "./register-client.ts";
 

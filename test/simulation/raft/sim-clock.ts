@@ -1,5 +1,4 @@
-import type { Clock } from "../../../base/async/clock.ts";
-import type { Later } from "../../../base/later.ts";
+import type { Clock, Later } from "../../../base/async/clock.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from "node:path";
 import { readFleet } from "../../../ctl/fleet/agents/read-fleet.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
-import type { CallOptions } from "../../../store/client/operations.ts";
+import type { CallOptions } from "../../../store/client/types.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
 import type { RunningProcess } from "../../support/process.ts";
 import { eventually, PROGRAMS, startProcess, temporaryFolder } from "../../support/process.ts";

@@ -15,7 +15,7 @@ import { Refusal } from "../../../console/server/http/refusal.ts";
 import { agentRights } from "../../../ctl/fleet/enroll.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
-import type { Permission } from "../../../store/client/results.ts";
+import type { Permission } from "../../../store/client/types.ts";
 import { PATIENT } from "../../e2e/console/harness/harness.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { TestJournal } from "../../support/journal.ts";

@@ -3,9 +3,8 @@ import { mkdir, mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { nodeDisk } from "../../../base/fs/node-disk.ts";
+import { nodeDisk, writeAll } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { writeAll } from "../../../base/write-all.ts";
 
 async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "node-disk-"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sortInSteps } from "../../../base/async/steps.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { sortInSteps } from "../../../base/sort-in-steps.ts";
 
 interface Item {
   readonly rank: number;

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
-import { splitList } from "../../../conf/schema/coerce.ts";
-import { numberHint, readNumber } from "../../../conf/spelled-number.ts";
+import { numberHint, readNumber, splitList } from "../../../conf/schema/coerce.ts";
 
 const parse = (text: string, env: Record<string, string> = {}) =>
   parseAgentConfig({ path: "agent.yaml", text }, env);

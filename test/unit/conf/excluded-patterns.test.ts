@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { excludedPatterns } from "../../../conf/collect/list-checks.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
-import { excludedPatterns } from "../../../conf/excluded-patterns.ts";
 
 const parse = (path: string, ...excludePaths: readonly string[]) =>
   parseCollectConfig(Buffer.from(JSON.stringify([{ path, topic: "t", excludePaths }])), {

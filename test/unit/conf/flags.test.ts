@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { socketAddressText } from "../../../base/socket-address.ts";
+import { socketAddressText } from "../../../base/net/address.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { KNOWN_FLAGS, UsageError } from "../../../conf/store/command-line.ts";
 import { FLAGS_WITHOUT_EFFECT } from "../../../conf/store/etcd-flags.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { readNumber } from "../../../conf/schema/coerce.ts";
 import { withoutLineEnd } from "../../../conf/schema/env-values.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
-import { readNumber } from "../../../conf/spelled-number.ts";
 
 /** With a time that grows with the square of it, each of these takes minutes. */
 const LENGTH = 500_000;

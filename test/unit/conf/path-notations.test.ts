@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { foreignNotation, needlessVariable } from "../../../conf/path-notations.ts";
+import { foreignNotation, needlessVariable } from "../../../conf/collect/warnings.ts";
 
 suite("foreignNotation()", () => {
   for (const [problem, ...paths] of [

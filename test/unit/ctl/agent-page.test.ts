@@ -4,8 +4,7 @@ import type { StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { agentPage } from "../../../ctl/fleet/agents/agent-page.ts";
 import { readAgent } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import type { RangeResult } from "../../../store/client/results.ts";
-import type { KeyValue } from "../../../store/client/types.ts";
+import type { KeyValue, RangeResult } from "../../../store/client/types.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 
 const CONFIG = "/logagent/a/collect_config";

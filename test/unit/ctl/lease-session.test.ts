@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { KeptLease } from "../../../ctl/concurrency/lease-session.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import type { CallOptions } from "../../../store/client/operations.ts";
+import type { CallOptions } from "../../../store/client/types.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };

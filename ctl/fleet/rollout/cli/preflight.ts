@@ -1,6 +1,6 @@
 /** What stands in the way of a plan beyond the fleet's own keys: a rollout, a put by hand, the change of a colleague. It only reads. */
 
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { unlessDenied } from "../../agents/read-fleet.ts";
 import type { Findings } from "../../plan/check-changes.ts";
 import type { Plan } from "../../plan/make-plan.ts";

@@ -1,7 +1,6 @@
 /** Where the rollout stands, for any terminal. It only reads. */
 
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 import { readFleetKeys } from "../../fleet-keys.ts";

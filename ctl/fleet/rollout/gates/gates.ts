@@ -1,7 +1,6 @@
 /** Has the change harmed the hosts that it has reached? Each host is held against itself before the step, and all against the others. */
 
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentStatus, ConfigFailure } from "../../../../conf/diagnostics/agent-status.ts";
 import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
 import { taskFindings } from "../../agents/findings.ts";

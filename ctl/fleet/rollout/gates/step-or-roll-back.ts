@@ -1,7 +1,6 @@
 /** What a rollout in steps does next. */
 
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 import type { Pace, RolloutState } from "../storage/schema.ts";
 import type { Effect } from "./change-impact.ts";

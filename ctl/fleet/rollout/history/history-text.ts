@@ -1,6 +1,6 @@
 /** The history and its differences, for people and for programs. */
 
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { readEntries } from "../../../../conf/collect/parse-config.ts";
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";

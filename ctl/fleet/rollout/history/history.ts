@@ -1,6 +1,5 @@
 /** The history lies in keys of its own, so a compaction takes nothing from it. */
-import type { Operation } from "../../../../store/client/operations.ts";
-import type { KeyValue } from "../../../../store/client/types.ts";
+import type { KeyValue, Operation } from "../../../../store/client/types.ts";
 import { readFolder } from "../../fleet-keys.ts";
 import { inBatches, setKey, unchanged } from "../storage/batches.ts";
 import { type Ports, timeNow } from "../storage/context.ts";

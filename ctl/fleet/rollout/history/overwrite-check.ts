@@ -1,6 +1,6 @@
 /** A put by hand at three in the night must not be lost to the next apply of a file that does not know of it. */
 import { CodedError } from "../../../../base/errors.ts";
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { ignoreRefusal } from "../../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import type { Ports } from "../storage/context.ts";

@@ -1,6 +1,6 @@
 /** What takes a group or a host back to an earlier revision. */
 import { CodedError } from "../../../../base/errors.ts";
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
 import { parseGroupNames } from "../../../../conf/fleet/group-names.ts";
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";

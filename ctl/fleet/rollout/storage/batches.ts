@@ -1,4 +1,4 @@
-import type { Compare, Operation } from "../../../../store/client/operations.ts";
+import type { Compare, Operation } from "../../../../store/client/types.ts";
 
 /** Of etcd's 128 compares and 128 operations, two of each are left for the state and the lock. */
 const OPERATIONS_MAX = 126;

@@ -1,8 +1,7 @@
 /** What a change does to keys, and to whom they belong. */
 
 import { errorCode } from "../../../../base/errors.ts";
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import { parseGroupNames } from "../../../../conf/fleet/group-names.ts";
 import type { Snapshot, Stored } from "../../../../conf/fleet/host-lists.ts";
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";

@@ -1,8 +1,6 @@
 import { CodedError, errorCode } from "../../../../base/errors.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
-import type { Operation } from "../../../../store/client/operations.ts";
-import type { OperationResult } from "../../../../store/client/results.ts";
-import type { KeyValue } from "../../../../store/client/types.ts";
+import type { KeyValue, Operation, OperationResult } from "../../../../store/client/types.ts";
 import { KeptLease } from "../../../concurrency/lease-session.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
 import { type Ports, timeNow } from "./context.ts";

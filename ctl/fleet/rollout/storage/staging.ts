@@ -2,11 +2,11 @@
 
 /** The writes that change what hosts run. The state and the switch change together, so they never disagree. */
 
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import type { Snapshot } from "../../../../conf/fleet/host-lists.ts";
 import { settingOfKey, stagedKey, switchKey } from "../../../../conf/fleet/keys.ts";
 import { readStaged, type Staged, type Switch } from "../../../../conf/fleet/staging.ts";
-import type { Operation } from "../../../../store/client/operations.ts";
+import type { Operation } from "../../../../store/client/types.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
 import { digestOrNull } from "./edits.ts";

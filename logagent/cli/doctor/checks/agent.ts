@@ -1,4 +1,4 @@
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, restart } from "./mends.ts";
 import type { Subject } from "./subject.ts";

@@ -1,5 +1,4 @@
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import { definitionOf, type Problem } from "../../../../conf/diagnostics/problems.ts";
 import { folderOf, hiddenBy, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";

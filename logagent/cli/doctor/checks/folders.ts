@@ -1,6 +1,6 @@
 /** The folders that the agent writes into: its rights there, and the room. */
 
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import { hiddenBy, isReadOnlyByUnit, letRead, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig, unitPath } from "./mends.ts";

@@ -1,7 +1,6 @@
 /** The agent's list, and its place in the fleet. */
 
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";

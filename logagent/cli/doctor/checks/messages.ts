@@ -1,7 +1,7 @@
 /** Entries for the journal and for syslog. */
 
 import { counted } from "../../../../base/text/format.ts";
-import type { SyslogAddress } from "../../../../conf/syslog-address.ts";
+import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { type FileFacts, judgeFiles } from "./files.ts";
 import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
 import { changeUnit, editConfig, install } from "./mends.ts";

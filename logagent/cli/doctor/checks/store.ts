@@ -1,4 +1,4 @@
-import { someOf } from "../../../../base/some-of.ts";
+import { someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionMend, type Peer } from "./connections.ts";
 import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";

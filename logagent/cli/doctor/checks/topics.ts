@@ -1,5 +1,4 @@
-import { someOf } from "../../../../base/some-of.ts";
-import { counted } from "../../../../base/text/format.ts";
+import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { type Finding, failed, orOk, skipped, warning } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";

@@ -9,7 +9,7 @@ import { errorCode, errorMessage, unlessSystemError } from "../../../../base/err
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import type { Entry, JournalEntry, SyslogEntry } from "../../../../conf/collect/entry.ts";
 import type { Journal } from "../../../../conf/collect/inputs/journal.ts";
-import { type SyslogAddress, syslogAddress } from "../../../../conf/syslog-address.ts";
+import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { compileAllowList } from "../../../inputs/file/disk/allow-list.ts";
 import { statOf } from "../../../inputs/file/disk/stat-of.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-roots.ts";

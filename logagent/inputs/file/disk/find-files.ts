@@ -1,12 +1,10 @@
 import { type Dirent, lstatSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { systemClock } from "../../../../base/async/clock.ts";
-import { runInSlices } from "../../../../base/async/steps.ts";
+import { systemClock, systemLater } from "../../../../base/async/clock.ts";
+import { runInSlices, sortInSteps } from "../../../../base/async/steps.ts";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
-import { systemLater } from "../../../../base/later.ts";
 import type { Glob, Segment } from "../../../../base/patterns/glob.ts";
-import { sortInSteps } from "../../../../base/sort-in-steps.ts";
 import type { ExcludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { folderErrorProblem, refusalProblem } from "./file-problems.ts";

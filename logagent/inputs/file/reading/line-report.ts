@@ -1,4 +1,4 @@
-import { containerFormat } from "../../../../conf/container-field.ts";
+import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";

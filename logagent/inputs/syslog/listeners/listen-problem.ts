@@ -1,7 +1,7 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
+import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import type { SyslogAddress } from "../../../../conf/syslog-address.ts";
 
 /** A listener cannot open its port, for a reason other than a failed system call. */
 export class ListenError extends Error {

@@ -1,5 +1,5 @@
+import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
-import { overlaps } from "../../../../conf/record-fields.ts";
 import { type Attributes, integerOf } from "./attributes.ts";
 
 type Tree = { [name: string]: unknown };

@@ -1,5 +1,5 @@
-import type { GroupPattern } from "../../../../base/named-groups.ts";
-import { compileGroups } from "../../../../base/named-groups.ts";
+import type { GroupPattern } from "../../../../base/patterns/linear-pattern.ts";
+import { compileGroups } from "../../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { JsonLine } from "../json-line.ts";
 import { fieldsOfCutJson } from "../json-line.ts";

@@ -1,4 +1,4 @@
-import { parseGoBoolean } from "../../../../conf/go-boolean.ts";
+import { parseGoBoolean } from "../../../../conf/schema/go-parse.ts";
 import type { Form } from "./form.ts";
 import { DEPTH_MAX, ORDER_DIGITS, PATH_BYTES_MAX } from "./layout.ts";
 import { V2Error } from "./v2-error.ts";

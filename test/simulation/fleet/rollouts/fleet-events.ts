@@ -1,5 +1,5 @@
 /** What happens to the hosts and the store, and what people do to the keys by hand. */
-import type { Operation } from "../../../../store/client/operations.ts";
+import type { Operation } from "../../../../store/client/types.ts";
 import { History } from "../store/history.ts";
 import type { Host } from "./host.ts";
 import { badList, GROUPS, goodList, memberList } from "./lists.ts";

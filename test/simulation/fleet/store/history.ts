@@ -1,7 +1,16 @@
 import { toBuffer } from "../../../../store/client/key-range.ts";
-import type { Bytes, Operation, RangeOptions, Transaction } from "../../../../store/client/operations.ts";
-import type { OperationResult, RangeResult, TxnResult } from "../../../../store/client/results.ts";
-import type { Header, KeyValue, WatchEvent } from "../../../../store/client/types.ts";
+import type {
+  Bytes,
+  Header,
+  KeyValue,
+  Operation,
+  OperationResult,
+  RangeOptions,
+  RangeResult,
+  Transaction,
+  TxnResult,
+  WatchEvent,
+} from "../../../../store/client/types.ts";
 import { KeyVersions, keyOf, spanOf } from "./key-versions.ts";
 import { checkTransaction, holds, rangeAnswer, refusal } from "./transactions.ts";
 import { Watchers } from "./watchers.ts";

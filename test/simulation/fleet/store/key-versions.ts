@@ -1,7 +1,6 @@
 import BTreeModule from "sorted-btree";
 import { keyRange } from "../../../../store/client/key-range.ts";
-import type { Bytes, KeyRange } from "../../../../store/client/operations.ts";
-import type { KeyValue, WatchEvent } from "../../../../store/client/types.ts";
+import type { Bytes, KeyRange, KeyValue, WatchEvent } from "../../../../store/client/types.ts";
 
 /** Keys as text of one character a byte, so that text compares as the bytes do. */
 export interface Span {

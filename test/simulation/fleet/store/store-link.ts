@@ -4,9 +4,14 @@ import type { Random } from "../../../../base/random.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../../store/client/encode-operations.ts";
-import type { CallOptions, Operation } from "../../../../store/client/operations.ts";
-import type { OperationResult } from "../../../../store/client/results.ts";
-import type { Header, WatchItem, WatchOptions } from "../../../../store/client/types.ts";
+import type {
+  CallOptions,
+  Header,
+  Operation,
+  OperationResult,
+  WatchItem,
+  WatchOptions,
+} from "../../../../store/client/types.ts";
 import type { History } from "./history.ts";
 import { WatchStream } from "./watch-stream.ts";
 

@@ -1,9 +1,14 @@
 /** What etcd asks of a transaction, and how it answers a range. */
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { toBuffer } from "../../../../store/client/key-range.ts";
-import type { Compare, Operation, RangeOptions, Transaction } from "../../../../store/client/operations.ts";
-import type { RangeResult } from "../../../../store/client/results.ts";
-import type { KeyValue } from "../../../../store/client/types.ts";
+import type {
+  Compare,
+  KeyValue,
+  Operation,
+  RangeOptions,
+  RangeResult,
+  Transaction,
+} from "../../../../store/client/types.ts";
 import { STORE_ERRORS, type StoreErrorCode } from "../../../../store/proto/errors.ts";
 import { isIn, spanOf } from "./key-versions.ts";
 

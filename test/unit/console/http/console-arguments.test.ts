@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { socketAddressText } from "../../../../base/socket-address.ts";
+import { socketAddressText } from "../../../../base/net/address.ts";
 import { loadStoreConfig } from "../../../../conf/store/load.ts";
 import { consoleArguments, nodeTlsFlags } from "../../../../store/server/console/console-arguments.ts";
 

@@ -5,7 +5,7 @@ import {
   type MemberFacts,
   type StoreFacts,
 } from "../../../../console/server/store/judge-store.ts";
-import type { StatusResult } from "../../../../store/client/results.ts";
+import type { StatusResult } from "../../../../store/client/types.ts";
 
 const DAY_MS = 86_400_000;
 

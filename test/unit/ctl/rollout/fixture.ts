@@ -11,8 +11,7 @@ import { readStanding } from "../../../../ctl/fleet/rollout/storage/lock.ts";
 import { type Pace, rolloutKeys } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { isReadOnly } from "../../../../store/client/encode-operations.ts";
-import type { Transaction } from "../../../../store/client/operations.ts";
-import type { TxnResult } from "../../../../store/client/results.ts";
+import type { Transaction, TxnResult } from "../../../../store/client/types.ts";
 import { eventually } from "../../../support/process.ts";
 import { statusOf } from "../fleet-keys.ts";
 

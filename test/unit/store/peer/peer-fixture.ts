@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemClock } from "../../../../base/async/clock.ts";
-import { systemLater } from "../../../../base/later.ts";
+import { systemClock, systemLater } from "../../../../base/async/clock.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import type { FrameChannel } from "../../../../store/peer/frame-channel.ts";
 import { openChannel } from "../../../../store/peer/open-channel.ts";

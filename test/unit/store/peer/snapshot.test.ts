@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
-import { systemLater } from "../../../../base/later.ts";
+import { systemLater } from "../../../../base/async/clock.ts";
 import { encodeFrame, FRAME_TYPE } from "../../../../store/peer/frame.ts";
 import { encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { openChannel } from "../../../../store/peer/open-channel.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemClock } from "../../../../base/async/clock.ts";
-import { systemLater } from "../../../../base/later.ts";
+import { systemClock, systemLater } from "../../../../base/async/clock.ts";
 import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
 import type { SnapshotStore } from "../../../../store/replica/snapshot-exchange.ts";
 import { memberSnapshots } from "../../../../store/server/bootstrap/open-replica.ts";

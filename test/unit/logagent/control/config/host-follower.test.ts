@@ -6,8 +6,13 @@ import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../
 import { placeOf } from "../../../../../conf/fleet/staging.ts";
 import { HostFollower, type HostRead } from "../../../../../logagent/control/config/host-follower.ts";
 import { LastGoodWriter } from "../../../../../logagent/control/config/last-good-writer.ts";
-import type { TxnResult } from "../../../../../store/client/results.ts";
-import type { KeyValue, WatchEvent, WatchItem, WatchOptions } from "../../../../../store/client/types.ts";
+import type {
+  KeyValue,
+  TxnResult,
+  WatchEvent,
+  WatchItem,
+  WatchOptions,
+} from "../../../../../store/client/types.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
 

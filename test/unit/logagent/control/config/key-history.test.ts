@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { hostKeys, seenKey } from "../../../../../conf/fleet/keys.ts";
 import { lostKeys } from "../../../../../logagent/control/config/key-history.ts";
-import type { RangeOptions } from "../../../../../store/client/operations.ts";
+import type { RangeOptions } from "../../../../../store/client/types.ts";
 import { History } from "../../../../simulation/fleet/store/history.ts";
 
 const host = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [] };

@@ -10,9 +10,16 @@ import type { LastGood } from "../../../../../logagent/control/config/last-good.
 import { LAST_GOOD_RETRY_MS } from "../../../../../logagent/control/config/last-good-writer.ts";
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
 import { STORE_AWAY_AFTER_MS } from "../../../../../logagent/control/config/store-contact.ts";
-import type { CallOptions, RangeOptions, Transaction } from "../../../../../store/client/operations.ts";
-import type { GetResult, TxnResult } from "../../../../../store/client/results.ts";
-import type { KeyValue, WatchItem, WatchOptions } from "../../../../../store/client/types.ts";
+import type {
+  CallOptions,
+  GetResult,
+  KeyValue,
+  RangeOptions,
+  Transaction,
+  TxnResult,
+  WatchItem,
+  WatchOptions,
+} from "../../../../../store/client/types.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
 

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { Answerer, WAITING_MAX } from "../../../../../logagent/control/queries/answerer.ts";
-import type { Transaction } from "../../../../../store/client/operations.ts";
-import type { KeyValue } from "../../../../../store/client/types.ts";
+import type { KeyValue, Transaction } from "../../../../../store/client/types.ts";
 import { keyValue } from "../../../ctl/fleet-keys.ts";
 
 const folder = "/logagent/a/questions/";

@@ -10,9 +10,13 @@ import { buildStatus } from "../../../../../logagent/control/status/build-status
 import { LEASES_KEPT_MAX, PreviousLease } from "../../../../../logagent/control/status/previous-lease.ts";
 import { StatusWriter } from "../../../../../logagent/control/status/status-writer.ts";
 import { ClientError } from "../../../../../store/client/client-error.ts";
-import type { Compare, Transaction } from "../../../../../store/client/operations.ts";
-import type { LeaseTimeToLiveResult, TxnResult } from "../../../../../store/client/results.ts";
-import type { KeyValue } from "../../../../../store/client/types.ts";
+import type {
+  Compare,
+  KeyValue,
+  LeaseTimeToLiveResult,
+  Transaction,
+  TxnResult,
+} from "../../../../../store/client/types.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
