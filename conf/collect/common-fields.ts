@@ -1,7 +1,5 @@
 import { z } from "zod";
 import { compileGroups, patternProblem } from "../../base/patterns/linear-pattern.ts";
-import { encodingField } from "../encoding-field.ts";
-import { multilineField } from "../multiline-field.ts";
 import { variablesIn, withoutVariables } from "./variables.ts";
 
 /**
@@ -26,16 +24,16 @@ export const patternField = z
     }
   });
 
-const NAME = /^[a-zA-Z0-9._-]{1,249}$/;
+const TOPIC_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 
 /** What Kafka expects of a topic's name that it would refuse; undefined: it takes it. */
 export function expectedOfTopic(name: string): string | undefined {
-  if (!NAME.test(name)) return "1 to 249 characters of a-z A-Z 0-9 . _ -";
+  if (!TOPIC_NAME.test(name)) return "1 to 249 characters of a-z A-Z 0-9 . _ -";
   return name === "." || name === ".." ? 'a name other than "." and ".."' : undefined;
 }
 
 /** The name of a topic. Of one with variables the rest is looked at: what they stand for is known where the lines are. */
-export const topicField = z.string().superRefine((topic, context) => {
+const topicField = z.string().superRefine((topic, context) => {
   const hasVariables = variablesIn(topic).length > 0;
   const expected = expectedOfTopic(hasVariables ? `${withoutVariables(topic)}x` : topic);
   if (expected !== undefined) context.addIssue({ code: "custom", message: expected });
@@ -47,8 +45,8 @@ const RULES_MAX = 32;
 export const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
 const FIELD_KEY = /^field:[^\0]{1,256}$/;
 const KEY_CHARACTERS_MAX = 1024;
-const DAY_MS = 86_400_000;
-const YEAR_SECONDS = 31_536_000;
+/** Longest line shipped as one record; a longer one is cut into parts, with a WARN and a count, never silently. */
+const MAX_LINE_BYTES_DEFAULT = 512 * 1024;
 
 const redactionSchema = z.strictObject({
   pattern: patternField,
@@ -71,24 +69,28 @@ const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fie
   }
 });
 
-/** The fields of an entry that say how lines are found and what becomes of them. All optional; without them lines are not looked at. */
-export const lineRuleFields = {
+/** The fields that entries of all input kinds share, along with {@link recordFields}. */
+export const commonFields = {
+  topic: topicField.describe("Kafka topic (a file name, for the file sink)."),
+  from: z
+    .enum(["beginning", "end"])
+    .default("beginning")
+    .describe(
+      "Where a file that is present when the entry is first applied is read from; later files are read from 0.",
+    ),
+  headers: z.boolean().default(true).describe("Kafka headers ip, path and pos on each record."),
+  maxLineBytes: z
+    .int()
+    .min(1024)
+    .max(16 * 1024 * 1024)
+    .default(MAX_LINE_BYTES_DEFAULT)
+    .describe("The longest line that is shipped as one record."),
   longLines: z
     .enum(["cut", "truncate"])
     .default("cut")
     .describe(
       'What becomes of a line longer than maxLineBytes: parts with the header part, or its beginning with "[truncated]" behind.',
     ),
-  partialLineTimeoutMs: z
-    .int()
-    .min(100)
-    .max(DAY_MS)
-    .optional()
-    .describe(
-      "A last line without its newline is shipped when nothing was written for so long; without it when its file is finished.",
-    ),
-  encoding: encodingField.describe("Of the file, such as utf-16le, gbk or latin1. Records are in UTF-8."),
-  multiline: multilineField.optional().describe("Lines that make up one record."),
   include: z
     .array(patternField)
     .max(RULES_MAX)
@@ -121,14 +123,6 @@ export const lineRuleFields = {
     .default("none")
     .describe(
       "The key of a record, which chooses its partition: none, path, field:<name>, or a text with variables for all records of a file.",
-    ),
-  ignoreOlderThanSeconds: z
-    .int()
-    .min(1)
-    .max(10 * YEAR_SECONDS)
-    .optional()
-    .describe(
-      "Files that were last written longer ago when they are first seen are left alone until something is written to them.",
     ),
   rateLimit: z
     .strictObject({

@@ -5,7 +5,7 @@ import { goBoolean, goDuration, goInteger, goText, listOf, urlList } from "./fla
 
 const YEARS_MAX = 100;
 
-export const text = (doc: string) => goText.default("").describe(doc);
+const text = (doc: string) => goText.default("").describe(doc);
 const flag = (doc: string) => goBoolean.default(false).describe(doc);
 
 /** etcd's flags for TLS. They count for the URLs that begin with https://. */

@@ -1,12 +1,25 @@
 import { z } from "zod";
 import { compileGroups, patternProblem } from "../../../base/patterns/linear-pattern.ts";
-import { patternField } from "../common-fields.ts";
+import { encodingField } from "../../encoding-field.ts";
+import { multilineField } from "../../multiline-field.ts";
+import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
 
 /** Patterns that leave files out of one entry's path. */
 const EXCLUDED_PATTERNS_MAX = 64;
+const DAY_MS = 86_400_000;
+const YEAR_SECONDS = 31_536_000;
+
+const CONTAINER_FORMATS = ["auto", "docker", "cri", "none"] as const;
+
+/** How the log of a container is read; `none`: the file is not one. */
+export type ContainerFormat = (typeof CONTAINER_FORMATS)[number];
+
+/** Where runtimes write the logs of containers, and where the kubelet keeps links to them. */
+const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
+const WILDCARD = /[*?[{\\]/;
 
 /** A pattern of files, absolute. It may begin with a variable that stands for the folder. */
-function pathPattern(expected: string) {
+function globField(expected: string) {
   return z
     .string()
     .refine((path) => path.startsWith("/") || /^\$\{[^{},]+\}/.test(path), expected)
@@ -14,15 +27,15 @@ function pathPattern(expected: string) {
     .max(4096);
 }
 
-export const pathField = pathPattern("an absolute path");
+const pathField = globField("an absolute path");
 
-export const excludePathsField = z
-  .array(pathPattern('a pattern of whole paths ("/**/*.gz" for all that end in .gz)'))
+const excludePathsField = z
+  .array(globField('a pattern of whole paths ("/**/*.gz" for all that end in .gz)'))
   .max(EXCLUDED_PATTERNS_MAX)
   .default([]);
 
 /** A pattern that is looked for in the path of each file; its named groups are variables. */
-export const pathPatternField = patternField.superRefine((text, context) => {
+const pathPatternField = patternField.superRefine((text, context) => {
   if (patternProblem(text) !== undefined) return;
   const names = compileGroups(text).names.map((name) => name.toLowerCase());
   const refuse = (message: string) => context.addIssue({ code: "custom", message });
@@ -30,12 +43,66 @@ export const pathPatternField = patternField.superRefine((text, context) => {
   if (new Set(names).size < names.length) refuse("groups whose names differ by more than case");
 });
 
-export const deliveryField = z
+const deliveryField = z
   .enum(["at-least-once", "exactly-once"])
   .optional()
   .describe(
     "at-least-once, the default, or exactly-once: lines and the position of their file are committed in one Kafka transaction.",
   );
+
+/** An entry with a `path`. The fields are in the order in which messages, statuses and the console list them. */
+export const entrySchema = z
+  .strictObject({
+    path: pathField.describe(
+      "A file or a glob, absolute. * and ? stay within a folder name, ** crosses folders.",
+    ),
+    topic: commonFields.topic,
+    excludePaths: excludePathsField.describe(
+      "Patterns of files that are left out of path, by the same rules; dot files are included.",
+    ),
+    pathPattern: pathPatternField
+      .optional()
+      .describe("Finds parts of a file's path; its named groups are variables in topic, key and fields."),
+    from: commonFields.from,
+    delivery: deliveryField,
+    headers: commonFields.headers,
+    maxLineBytes: commonFields.maxLineBytes,
+    container: z
+      .enum(CONTAINER_FORMATS)
+      .optional()
+      .describe(
+        "Docker's json-file, CRI's format, or whichever a line has. Absent: auto for files in a runtime's folders, none elsewhere.",
+      ),
+    longLines: commonFields.longLines,
+    partialLineTimeoutMs: z
+      .int()
+      .min(100)
+      .max(DAY_MS)
+      .optional()
+      .describe(
+        "A last line without its newline is shipped when nothing was written for so long; without it when its file is finished.",
+      ),
+    encoding: encodingField.describe("Of the file, such as utf-16le, gbk or latin1. Records are in UTF-8."),
+    multiline: multilineField.optional().describe("Lines that make up one record."),
+    include: commonFields.include,
+    exclude: commonFields.exclude,
+    redact: commonFields.redact,
+    format: commonFields.format,
+    fields: commonFields.fields,
+    key: commonFields.key,
+    ignoreOlderThanSeconds: z
+      .int()
+      .min(1)
+      .max(10 * YEAR_SECONDS)
+      .optional()
+      .describe(
+        "Files that were last written longer ago when they are first seen are left alone until something is written to them.",
+      ),
+    rateLimit: commonFields.rateLimit,
+    ...recordFields,
+  })
+  .superRefine(checkRecordFields)
+  .overwrite(withFormat);
 
 interface Delivering {
   readonly delivery?: z.output<typeof deliveryField>;
@@ -50,25 +117,6 @@ export function deliveryRefusal(entry: Delivering, sinkType: string | undefined)
   if (!isExactlyOnce(entry) || sinkType === undefined || sinkType === "kafka") return undefined;
   return `field "delivery" is "exactly-once", which needs the sink "kafka", and the agent has the sink ${JSON.stringify(sinkType)}`;
 }
-
-const FORMATS = ["auto", "docker", "cri", "none"] as const;
-
-/** How the log of a container is read; `none`: the file is not one. */
-export type ContainerFormat = (typeof FORMATS)[number];
-
-/** Where runtimes write the logs of containers, and where the kubelet keeps links to them. */
-const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
-const WILDCARD = /[*?[{\\]/;
-
-/** The fields of an entry about the logs that container runtimes write. */
-export const containerFields = {
-  container: z
-    .enum(FORMATS)
-    .optional()
-    .describe(
-      "Docker's json-file, CRI's format, or whichever a line has. Absent: auto for files in a runtime's folders, none elsewhere.",
-    ),
-};
 
 /** Of the file at `path`, for an entry with this field. */
 export function containerFormat(field: ContainerFormat | undefined, path: string): ContainerFormat {

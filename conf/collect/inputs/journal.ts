@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 
 /** From the gravest on: the place of a word is its number in the journal and in syslog (RFC 5424 §6.2.1). */
 export const PRIORITIES = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"] as const;
@@ -38,6 +39,14 @@ export const journalField = z.strictObject({
       "What the entry is known by. Absent: its filters, so that other filters make another entry, with a place of its own in the journal.",
     ),
 });
+
+export const journalEntrySchema = z
+  .strictObject({ ...commonFields, ...recordFields })
+  .extend({
+    journal: journalField.describe("In place of path: messages of the systemd journal. {} is all of it."),
+  })
+  .superRefine(checkRecordFields)
+  .overwrite(withFormat);
 
 export type Journal = z.output<typeof journalField>;
 

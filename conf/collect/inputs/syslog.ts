@@ -1,10 +1,11 @@
 import { z } from "zod";
 import { invariant } from "../../../base/invariant.ts";
 import { type HostPort, hostPortText, withoutBrackets } from "../../../base/net/address.ts";
-import type { Entry } from "../entry.ts";
+import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 import { variablesIn } from "../variables.ts";
 
 const PROTOCOLS = ["tcp", "udp", "tls"] as const;
+const MIB = 1024 * 1024;
 const PORT_MAX = 65_535;
 const LISTEN_CHARACTERS_MAX = 256;
 const LISTEN = /^([a-z]+):\/\/(\[[^\]]*\]|[^:]*):(\d+)$/i;
@@ -27,8 +28,6 @@ export const listenField = z
     'tcp://, udp:// or tls:// with an IP address and a port, such as "udp://0.0.0.0:5514"',
   );
 
-const MIB = 1024 * 1024;
-
 /** Where an entry takes syslog messages. Certificates stand in the agent's own file, never in the store. */
 export const syslogField = z.strictObject({
   listen: listenField.describe("tcp://HOST:PORT, udp://… or tls://…"),
@@ -39,6 +38,14 @@ export const syslogField = z.strictObject({
     .default(256 * MIB)
     .describe("Disk for messages that have arrived and are not acknowledged yet."),
 });
+
+/** A port has no past to begin in. */
+export const syslogEntrySchema = z
+  .strictObject({ ...commonFields, ...recordFields })
+  .omit({ from: true })
+  .extend({ syslog: syslogField.describe("In place of path: syslog messages that arrive at a port.") })
+  .superRefine(checkRecordFields)
+  .overwrite(withFormat);
 
 export type Syslog = z.output<typeof syslogField>;
 
@@ -89,7 +96,7 @@ export class TakenPorts {
    * Returns a clause if an earlier entry has the port. `name` is what later ones call this one. An entry with another source takes
    * nothing, and neither does one whose variables have no values yet.
    */
-  take({ syslog }: Pick<Entry, "syslog">, name: string): string | undefined {
+  take({ syslog }: { readonly syslog?: Syslog | undefined }, name: string): string | undefined {
     if (syslog === undefined || variablesIn(syslog.listen).length > 0) return undefined;
     const { protocol, host, port } = syslogAddress(syslog.listen);
     const place = `${protocol === "udp" ? "UDP" : "TCP"} port ${port}`;
