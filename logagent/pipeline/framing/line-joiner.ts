@@ -1,5 +1,5 @@
 import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
-import type { Multiline } from "../../../conf/multiline-field.ts";
+import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import { CLOSED, type LineJoiner } from "./joining.ts";
 import { stackTraceJoiner } from "./stack-traces.ts";
 

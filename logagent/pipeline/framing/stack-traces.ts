@@ -1,4 +1,4 @@
-import type { Multiline } from "../../../conf/multiline-field.ts";
+import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import type { LineJoiner } from "./joining.ts";
 import { DOTNET } from "./traces/dotnet.ts";
 import { GO } from "./traces/go.ts";
