@@ -1,37 +1,37 @@
-/** The view Change. `change` is its overview; `change/group/NAME`, `change/host/IP` and `change/groups/IP` edit one key each. */
+/** The Change view. `change` is the overview; `change/group/NAME`, `change/host/IP` and `change/groups/IP` edit a key. */
 
 export const TARGET_KINDS = ["group", "host", "groups"] as const;
 
-/** The list of a group, the own list of a host, or the groups of a host. */
+/** The key being edited: a group's list, a host's own list, or a host's groups. */
 export interface Target {
   readonly kind: (typeof TARGET_KINDS)[number];
   readonly name: string;
 }
 
-/** The first message has all parts that its view has. A later one has those that have changed. */
+/** The first message has every field that the view needs. Later ones have only the changed fields. */
 export interface ChangeMessage {
   readonly rollout?: Rollout | null;
-  /** The newest first. Null: this login may not read it. */
+  /** Newest first. Null if the user may not read the history. */
   readonly history?: { readonly moments: readonly Moment[]; readonly older: number } | null;
   readonly groups?: readonly Group[];
-  /** Of the overview. */
+  /** Overview only. */
   readonly ownLists?: Hosts;
-  /** Of an editor, as the rest. */
+  /** Editor only, like the fields below. */
   readonly stored?: Version;
-  /** Of the hosts for which the key counts. */
+  /** Config state of the hosts that the key applies to. */
   readonly uptake?: Uptake;
-  /** The lists that count for the host, in their order. */
+  /** The host's groups, in order of precedence. */
   readonly hostGroups?: readonly string[];
   readonly fields?: readonly Field[];
 }
 
-/** The answer of `change/rights`. */
+/** The response of `change/rights`. */
 export interface Rights {
-  /** Why this login can apply nothing. */
+  /** Why the user cannot apply changes, or null if they can. */
   readonly lack: string | null;
 }
 
-/** The first few are named. */
+/** A number of hosts, with the names of the first few. */
 export interface Hosts {
   readonly count: number;
   readonly names: readonly string[];
@@ -41,31 +41,31 @@ export interface Group {
   readonly name: string;
   readonly hosts: number;
   readonly refusing: number;
-  /** Of its entries; the first few. */
+  /** The paths of the first few entries. */
   readonly paths: readonly string[];
   readonly entries: number;
-  /** Why no agent can use its list. */
+  /** Why the group's list is invalid. */
   readonly problem: string | null;
 }
 
-/** A value of the key, as the editor shows it. */
+/** The key's value, as the editor shows it. */
 export interface Version {
   readonly text: string;
-  /** Null: there is no such key. */
+  /** Null if the key does not exist. */
   readonly digest: string | null;
 }
 
 export interface Uptake extends Record<"applied" | "waiting" | "refused" | "away", Hosts> {
-  /** Why the first one refuses. */
+  /** The error of the first host that refuses its config. */
   readonly reason: string | null;
 }
 
 export interface Field {
   readonly name: string;
-  /** "a number", "beginning | end" */
+  /** The accepted values, such as "number" or "beginning | end". */
   readonly takes: string;
   readonly description: string;
-  /** As YAML. */
+  /** The default, as YAML. */
   readonly usual: string | null;
   readonly isRequired: boolean;
   readonly fields: readonly Field[];
@@ -79,25 +79,25 @@ export interface Rollout {
   readonly what: string;
   readonly reason: string;
   readonly difference: readonly string[];
-  /** It changes the key of this editor. */
+  /** Whether the rollout changes the key being edited. */
   readonly isOfTarget: boolean;
   readonly steps: readonly number[];
-  /** The steps that have begun. */
+  /** The number of steps that have started. */
   readonly begun: number;
-  /** When the present step began. */
+  /** When the current step started. */
   readonly stepAt: string | null;
-  /** What happens now. */
+  /** What the rollout is doing now. */
   readonly note: string;
   readonly pausedBy: string | null;
-  /** Null: nobody asks the gates, or takes the next step. */
+  /** The user who drives the rollout. If null, nothing evaluates the gates or starts the next step. */
   readonly steerer: string | null;
-  /** It can still be paused and taken back. */
+  /** Whether the rollout can still be paused or rolled back. */
   readonly isOpen: boolean;
   readonly hosts: Record<
     "failing" | "applied" | "waiting" | "refused" | "notReached" | "atTheEnd",
     Hosts
   > | null;
-  /** A sentence for each gate that fails now, whether or not a process drives the rollout. */
+  /** One message per currently failing gate, whether or not a process drives the rollout. */
   readonly failures: readonly string[];
 }
 
@@ -110,17 +110,17 @@ export interface Moment {
   readonly outcome: "applied" | "taken back" | "by hand";
   readonly what: string;
   readonly reason: string | null;
-  /** Why it has ended so. */
+  /** The reason for the outcome. */
   readonly why: string | null;
   readonly difference: readonly string[];
-  /** The key that it has changed, if that is one. */
+  /** The changed key, if there is exactly one. */
   readonly target: Target | null;
-  /** For the editor: what the key held before; of a change that was taken back, what was tried. */
+  /** Text for the editor: the key's previous value or, after a rollback, the attempted value. */
   readonly draft: string | null;
 }
 
 export interface Finding {
-  /** Of the draft, from 1. */
+  /** 1-based line in the draft. */
   readonly line: number | null;
   readonly text: string;
 }
@@ -131,20 +131,20 @@ export interface Draft {
 }
 
 export interface Findings {
-  /** With one of them, nothing is applied. */
+  /** Errors. Any of them blocks the change. */
   readonly mistakes: readonly Finding[];
   readonly warnings: readonly Finding[];
 }
 
-/** `change/check` with a {@link Draft}: what does not depend on the hosts. */
+/** The response of `change/check` to a {@link Draft}: the checks that don't depend on the hosts. */
 export interface Checked extends Findings {
-  /** Against the store. No line: the store says the same. Null: the draft cannot be read. */
+  /** The diff against the store. Empty if nothing changes, null if the draft cannot be parsed. */
   readonly difference: readonly string[] | null;
 }
 
-/** `change/review` with a {@link Draft} that has no mistake. */
+/** The response of `change/review` to a {@link Draft} without errors. */
 export interface Review extends Findings, Record<"alive" | "away" | "tooOld", Hosts> {
-  /** For `change/matches`. */
+  /** The input for `change/matches`. */
   readonly questions: readonly FilesQuestion[];
 }
 
@@ -153,7 +153,7 @@ export interface FilesQuestion {
   readonly asked: readonly string[];
 }
 
-/** `change/matches` with `{questions}`. */
+/** The response of `change/matches` to `{questions}`. */
 export interface FileMatches {
   readonly entries: readonly {
     readonly path: string;
@@ -169,17 +169,17 @@ export interface FileMatches {
   readonly failure: string | null;
 }
 
-/** `change/apply`. It resolves with {@link Applied}. */
+/** The body of `change/apply`, which responds with {@link ApplyResult}. */
 export interface Apply extends Draft {
-  /** The digest of the {@link Version} that the person has seen. */
+  /** The digest of the {@link StoredValue} that the edit is based on. */
   readonly seen: string | null;
   readonly reason: string;
-  /** Null: all hosts at once. */
+  /** Null applies the change to all hosts at once. */
   readonly pace: { readonly steps: string; readonly bake: string } | null;
 }
 
 export interface Applied {
-  /** Null: the rollout has begun, and goes on. */
+  /** Null if a stepped rollout has started and is still running. */
   readonly revision: number | null;
   readonly warning: string | null;
 }

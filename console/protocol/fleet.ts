@@ -1,75 +1,75 @@
-/** The view Fleet. Times are of the server's wall clock. */
+/** The Fleet view. Timestamps use the server's wall clock. */
 
 /**
- * The worst first.
+ * Worst first.
  *
- * - `down`: no agent lives there.
- * - `failing`: its lines do not leave, or it does not do what its config says.
- * - `behind`: it ships, and does not keep up.
- * - `warning`: a person should look.
+ * - `down`: no agent is running.
+ * - `failing`: the host doesn't deliver its lines, or doesn't run its config.
+ * - `behind`: it delivers but doesn't keep up.
+ * - `warning`: it needs an operator's attention.
  */
 export const HEALTHS = ["down", "failing", "behind", "warning", "healthy"] as const;
 export type Health = (typeof HEALTHS)[number];
 export type HealthCounts = Readonly<Record<Health, number>>;
 
 export interface HostRow {
-  /** Its `id`, and more where two agents share that. */
+  /** The `id`, plus the instance ID if two agents share the `id`. */
   readonly key: string;
   readonly id: string;
-  /** Of its machine. */
+  /** The machine's name. */
   readonly name?: string | undefined;
   readonly health: Health;
   readonly groups: readonly string[];
-  /** The worst that is the matter with it. */
+  /** The host's most severe problem. */
   readonly why?: string | undefined;
-  /** What to do about that. */
+  /** Advice for that problem. */
   readonly next?: string | undefined;
-  /** How many further things a person has to act on. */
+  /** The number of other problems that need action. */
   readonly more?: number | undefined;
-  /** The figures are absent where no status tells them. */
+  /** The stats are absent if the status doesn't report them. */
   readonly linesPerSecond?: number | undefined;
   readonly bytesBehind?: number | undefined;
-  /** Of its oldest line that the destination has not confirmed. */
+  /** The age of the oldest unacknowledged line. */
   readonly waitMs?: number | undefined;
-  /** It does not keep up, whatever else is the matter with it. */
+  /** Set if the host is behind, even when `health` shows something worse. */
   readonly lags?: true | undefined;
-  /** When it has last reported. */
+  /** When the host last reported. */
   readonly asOfMs?: number | undefined;
-  /** The store has no key of it any more: only the console remembers it. */
+  /** Set if the store has no keys for the host and only the console remembers it. */
   readonly isGone?: true | undefined;
 }
 
-/** The whole fleet at one moment. */
+/** Fleet-wide stats at one point in time. */
 export interface Sample {
   readonly atMs: number;
-  /** Null: no agent tells. */
+  /** Null if no agent reports a rate. */
   readonly linesPerSecond: number | null;
   readonly bytesBehind: number;
-  /** The longest of all hosts. */
+  /** The maximum over all hosts. */
   readonly waitMs: number;
 }
 
 export const SAMPLE_EVERY_MS = 2_000;
-/** A quarter of an hour. */
+/** 15 minutes. */
 export const SAMPLES_MAX = 450;
 
-/** The first one has the worst hosts, and the next ones the rest. After that they have what has changed. */
+/** The first message has the worst hosts and the next ones have the rest. After that, messages are deltas. */
 export interface FleetMessage {
   readonly nowMs: number;
-  /** Of the whole fleet, also while rows are still to come. */
+  /** Covers the whole fleet, even while more rows are to come. */
   readonly counts: HealthCounts;
-  /** New or changed. */
+  /** New or changed rows. */
   readonly rows: readonly HostRow[];
-  /** Their keys. */
+  /** The keys of removed rows. */
   readonly removed: readonly string[];
-  /** New ones. */
+  /** New samples. */
   readonly samples: readonly Sample[];
   readonly hasMore: boolean;
-  /** How often hosts are asked to report. Absent: nobody asks, so a calm host reports every ten minutes. */
+  /** The requested report interval. If absent, a host whose state doesn't change reports every ten minutes. */
   readonly everyMs?: number | undefined;
 }
 
-/** Takes {@link ForgetHosts}. */
+/** The body is {@link ForgetHosts}. */
 export const FORGET_ACTION = "forget-hosts";
 
 export interface ForgetHosts {
@@ -82,12 +82,12 @@ export function countHealths(rows: Iterable<HostRow>): HealthCounts {
   return counts;
 }
 
-/** Sorts as text: 10.0.0.9 before 10.0.0.10. */
+/** A sort key that puts 10.0.0.9 before 10.0.0.10. */
 export function nameOrder({ key }: HostRow): string {
   return key.replace(/\d+/g, (digits) => digits.padStart(6, "0"));
 }
 
-/** Sorts as text, the worst first. Of a lag only the number of its digits counts, so that rows do not swap places with each report. */
+/** A sort key, worst first. Only a backlog's order of magnitude counts, so rows don't swap with every report. */
 export function worstOrder(row: HostRow): string {
   const digits = row.lags ? String(row.bytesBehind).length : 0;
   return `${HEALTHS.indexOf(row.health)} ${99 - digits} ${nameOrder(row)}`;

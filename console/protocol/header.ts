@@ -1,13 +1,13 @@
-/** What each page shows at its top. Each message of the topic is the whole. */
+/** The data of the top bar. Every message of the feed is a full snapshot. */
 export interface Header {
-  /** Absent: the store has no users. */
+  /** Absent if the store has auth disabled. */
   readonly user?: string;
-  /** The person has logged in, and so can log out. */
+  /** Whether the user has logged in and can therefore log out. */
   readonly hasSession: boolean;
-  /** Why the store does not answer. All else is then as it told last. */
+  /** Why the store is unavailable. The other fields then keep their last known values. */
   readonly storeAway?: string;
-  /** Absent: the fleet is not read yet, or this login may not read it. */
+  /** Absent until the fleet is loaded, or if the user may not read it. */
   readonly hosts?: { readonly all: number; readonly down: number; readonly failing: number };
-  /** Absent: none runs. `percent`: of the hosts that it has reached. */
+  /** Absent if no rollout is running. `percent` is the share of hosts reached. */
   readonly rollout?: { readonly percent: number };
 }

@@ -1,7 +1,7 @@
-/** The topic `host/ID`. One host is small, so each message is the whole. */
+/** The `host/ID` feed. One host's data is small, so every message is a full snapshot. */
 import type { Health } from "./fleet.ts";
 
-/** "gone": its agent has ended since this console saw it, and its status was its only key. */
+/** "gone": the agent has stopped since this console saw it, and its status was the host's only key. */
 export type HostMessage =
   | HostView
   | { readonly kind: "gone" }
@@ -11,24 +11,24 @@ export interface HostView {
   readonly kind: "host";
   readonly id: string;
   readonly health: Health;
-  /** Undefined: there is no status, or it cannot be read. */
+  /** Undefined if the status is missing or unreadable. */
   readonly agent: HostAgent | undefined;
-  /** In the order in which they count. */
+  /** In order of precedence. */
   readonly groups: readonly string[];
   readonly config: "applied" | "waiting" | "refused" | "none" | "unknown";
-  /** The worst first. */
+  /** Worst first. */
   readonly findings: readonly HostFinding[];
-  /** The worst first. */
+  /** Worst first. */
   readonly tasks: readonly HostTask[];
-  /** Tasks for which the view has no room. */
+  /** The number of tasks omitted from `tasks`. */
   readonly moreTasks: number;
-  /** Entries of its lists that do not run. */
+  /** Entries that are turned off or overridden. */
   readonly unused: readonly UnusedEntry[];
-  /** The newest first. */
+  /** Newest first. */
   readonly losses: readonly HostLoss[];
-  /** "live": the agent tells the figures every few seconds. "status": they are those of its status. */
+  /** The source of the stats: a query to the agent every few seconds ("live"), or its status key. */
   readonly figures: "live" | "status";
-  /** Sentences on what the view cannot show, and why. */
+  /** Explanations of what the view cannot show. */
   readonly notes: readonly string[];
 }
 
@@ -37,20 +37,20 @@ export interface HostAgent {
   readonly version: string;
   /** ISO 8601, by the agent's clock. */
   readonly startedAt: string;
-  /** Of the status. Undefined: it does not say, or the figures are live. */
+  /** The age of the status. Undefined if it is unknown or the stats are live. */
   readonly ageMs: number | undefined;
   readonly linesPerSecond: number | undefined;
   readonly bytesBehind: number;
   readonly oldestUnackedAgeMs: number;
-  /** Since the agent started, as its last status tells. */
+  /** Since the agent started, as of its last status. */
   readonly linesDelivered: number;
   readonly bytesLost: number;
   readonly files: number;
 }
 
-/** A list that an operator edits. */
+/** Identifies an editable list. */
 export interface ListName {
-  /** Undefined: the host's own list. */
+  /** Undefined for the host's own list. */
   readonly group: string | undefined;
 }
 
@@ -59,46 +59,46 @@ export type Severity = "critical" | "error" | "warning" | "note";
 export interface HostFinding {
   readonly severity: Severity;
   readonly problem: string;
-  /** What to do. */
+  /** Advice. */
   readonly next: string;
-  /** Where that is done, if it is done in a list. */
+  /** The lists to edit, if the fix is a config change. */
   readonly lists: readonly ListName[];
 }
 
 export interface HostTask {
   readonly path: string;
   readonly topic: string;
-  /** Undefined: nobody knows, or the task is on its way out. */
+  /** Undefined if it is unknown or the task is being removed. */
   readonly list: ListName | undefined;
-  /** A few plain words. */
+  /** A short label for display. */
   readonly state: string;
-  /** Undefined: nothing is the matter with it. */
+  /** Undefined if the task is healthy. */
   readonly severity: Severity | undefined;
-  /** Each figure is undefined where nobody tells. */
+  /** Each stat is undefined if the agent doesn't report it. */
   readonly bytesBehind: number | undefined;
   readonly entriesBehind: number | undefined;
   readonly linesPerSecond: number | undefined;
-  /** By the entry's rules, since the task started. */
+  /** Dropped by the entry's rules since the task started. */
   readonly linesDropped: number | undefined;
-  /** Those furthest behind first. */
+  /** Largest backlog first. */
   readonly files: readonly HostFile[];
   readonly moreFiles: number;
-  /** Its rotated files that have nothing left to ship. Undefined: the agent names none. */
+  /** Fully shipped rotated files. Undefined if the agent reports none. */
   readonly rotated?: { readonly count: number; readonly newest: readonly ShippedFile[] } | undefined;
 }
 
 export interface HostFile {
   readonly path: string;
   readonly size: number;
-  /** Every byte before it has arrived. */
+  /** The acknowledged offset. */
   readonly offset: number;
   readonly isRotated: boolean;
 }
 
 export interface ShippedFile {
-  /** Before the rotation. */
+  /** The path before rotation. */
   readonly path: string;
-  /** By all runs of the agent. */
+  /** Summed over all runs of the agent. */
   readonly bytesShipped: number;
   readonly writtenAtMs?: number | undefined;
 }
@@ -106,13 +106,13 @@ export interface ShippedFile {
 export interface UnusedEntry {
   readonly path: string;
   readonly list: ListName;
-  /** The list that counts instead. Undefined: this entry turns its path off. */
+  /** The list that overrides the entry. Undefined if the entry itself turns its path off. */
   readonly by: ListName | undefined;
 }
 
 export interface HostLoss {
   readonly path: string;
-  /** Undefined: nobody saw how many there were, perhaps none. */
+  /** Undefined if the amount is unknown. It may be zero. */
   readonly bytes: number | undefined;
   readonly reason: string;
   /** ISO 8601. */

@@ -1,12 +1,12 @@
-/** The view Store. Each message of its topic is the whole. Times are of the server's wall clock. */
+/** The Store view. Every message of its feed is a full snapshot. Timestamps use the server's wall clock. */
 export interface StoreMessage {
   readonly nowMs: number;
-  /** The worst first. */
+  /** Worst first. */
   readonly troubles: readonly StoreTrouble[];
   readonly members: readonly MemberRow[];
-  /** The first to expire comes first. */
+  /** Earliest expiry first. */
   readonly certificates: readonly CertificateRow[];
-  /** Some address of the store has TLS. */
+  /** Whether any of the store's URLs uses TLS. */
   readonly hasTls: boolean;
 }
 
@@ -17,36 +17,36 @@ export interface StoreTrouble {
 }
 
 export interface MemberRow {
-  /** In hex, as logctl shows it. */
+  /** In hex, as logctl prints it. */
   readonly id: string;
   readonly name: string;
   readonly url: string;
-  /** `silent`: it does not answer the console. `hidden`: this login may not ask it. */
+  /** `silent`: the member doesn't respond. `hidden`: the user may not read its status. */
   readonly role: "leader" | "follower" | "learner" | "unstarted" | "silent" | "hidden";
-  /** Absent: it has not told. */
+  /** Absent if the member's status is unknown. */
   readonly figures?: MemberFigures;
 }
 
 export interface MemberFigures {
   readonly version: string;
   readonly revision: number;
-  /** Changes that the leader has, and that it has not applied. Absent: no leader has told. */
+  /** The leader's Raft index minus this member's applied index. Absent if no leader responded. */
   readonly lag?: number | undefined;
   readonly sizeBytes: number;
   readonly usedBytes: number;
-  /** Absent: an etcd before 3.6 does not tell it. */
+  /** Absent for etcd before 3.6, which doesn't report it. */
   readonly quotaBytes?: number | undefined;
 }
 
 export interface CertificateRow {
   readonly name: string;
-  /** The addresses that show it. */
+  /** The URLs that present this certificate. */
   readonly urls: readonly string[];
   readonly expiresAtMs: number;
   readonly state: "valid" | "due" | "expired";
 }
 
-/** A member that has used this share of its quota needs a person soon. */
+/** The fraction of its quota at which a member gets a warning. */
 export const QUOTA_SHARE_MAX = 0.8;
-/** Members are asked at slightly different moments, so a small lag says nothing. */
+/** Members are polled at slightly different times, so a small lag is noise. */
 export const LAG_MAX = 1_000;

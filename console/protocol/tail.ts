@@ -1,4 +1,4 @@
-/** The topic `tail/ID?path=`. The server keeps no lines: a message has those that are new. */
+/** The `tail/ID?path=` feed. The server buffers nothing: each message has only new lines. */
 
 export interface TailMessage {
   readonly state: TailState;
@@ -7,18 +7,18 @@ export interface TailMessage {
 
 export type TailState =
   | { readonly kind: "asking" | "live" }
-  /** No lines come. The server goes on trying. Both are whole sentences. */
+  /** No lines arrive, and the server keeps retrying. Both fields are full sentences. */
   | { readonly kind: "stuck"; readonly problem: string; readonly next: string };
 
-/** A line, or the number of lines at this place that are shipped and not shown. */
+/** A line, or a count of lines that were shipped at this point but aren't shown. */
 export type TailItem = TailLine | { readonly skipped: number };
 
 export interface TailLine {
-  /** When the agent read it, by its clock. */
+  /** When the agent read the line, by the agent's clock. */
   readonly atMs: number;
-  /** The file, or what stands for a journal or a port. */
+  /** The file's path, or the derived path of a journal or syslog input. */
   readonly source: string;
   readonly text: string;
-  /** Bytes behind `text` that are shipped, and not shown. */
+  /** The number of bytes cut from the end of `text` for display. They were shipped. */
   readonly moreBytes?: number | undefined;
 }

@@ -1,59 +1,59 @@
 /**
- * How the page and its server talk. Each address is relative to the page, so that a proxy may serve it below any path. The page
- * keeps its own place behind the `#`.
+ * The HTTP API between the page and the server. URLs are relative to the page, so a reverse proxy can mount the console
+ * under any path. The page's own route is in the URL fragment.
  */
 
 /**
- * GET `api/stream/host/10.0.0.7?path=…` follows a view. Each part of the path is percent-encoded. The answer has server-sent
- * events: `data: `, one {@link Frame} as JSON, and an empty line. A stream that is refused gets a {@link Problem}.
+ * GET `api/stream/host/10.0.0.7?path=…` subscribes to a view's feed. Path segments are percent-encoded. The response is
+ * a stream of server-sent events, each one {@link Frame} as JSON. A rejected request gets a {@link Problem}.
  */
 export const STREAM_PATH = "api/stream/";
 
-/** POST `api/actions/NAME` with JSON. The answer is the action's JSON, or a {@link Problem} with a status of 400 or above. */
+/** POST `api/actions/NAME` with JSON. The response is the action's JSON, or a {@link Problem} with status 400 or above. */
 export const ACTIONS_PATH = "api/actions/";
 
-/** POST a {@link Login}. The answer is `{}` with a cookie, or a {@link Problem}. */
+/** POST a {@link Login}. The response is `{}` with a session cookie, or a {@link Problem}. */
 export const LOGIN_PATH = "api/login";
 /** POST `{}`. */
 export const LOGOUT_PATH = "api/logout";
 
-/** `logctl console` prints an address that ends in `#secret=…` where it has credentials of its own. The page logs in with that. */
+/** If `logctl console` has its own credentials, it prints a URL ending in `#secret=…`, which the page logs in with. */
 export type Login = { readonly user: string; readonly password: string } | { readonly secret: string };
 
-/** The topic that each stream carries beside that of its view. As a view, it is the only one. */
+/** The feed that every stream carries besides its view's. Subscribing to it directly gives only this feed. */
 export const HEADER_TOPIC = "header";
 
-/** A stream says something at least so often. One that is silent for three beats is broken, or a proxy holds it back. */
+/** A stream that misses three heartbeats is broken, or a proxy is buffering it. */
 export const BEAT_EVERY_MS = 10_000;
 
 export type Frame =
-  /** The first one. `page` changes when the server has another build of the page. */
+  /** The first frame. `page` identifies the server's build of the page. In the other frames, `topic` is the feed's name. */
   | { readonly kind: "hello"; readonly page: string }
   | { readonly kind: "message"; readonly topic: string; readonly message: unknown }
-  /** The topic has failed. The server starts it again after a while, and its next message is the whole. */
+  /** The feed failed. The server restarts it after a delay, beginning with a full snapshot. */
   | { readonly kind: "problem"; readonly topic: string; readonly problem: Problem }
   | { readonly kind: "beat" };
 
 export interface Problem {
   readonly code: ProblemCode;
-  /** Whole sentences for a person. */
+  /** Full sentences, for display. */
   readonly message: string;
 }
 
 export type ProblemCode =
-  /** Ask for a name and a password. */
+  /** Prompt for a user name and password. */
   | "login"
-  /** Only the address that `logctl console` has printed lets somebody in. */
+  /** Access requires the secret link that `logctl console` printed. */
   | "secret"
-  /** This console does not serve this request, whoever asks. */
+  /** The console rejects this request regardless of the user. */
   | "refused"
-  /** The login has no right to this. */
+  /** The user lacks the permission. */
   | "denied"
   | "invalid"
   | "missing"
-  /** Somebody else was faster. */
+  /** A concurrent change came first. */
   | "conflict"
-  /** A limit is reached. Try again later. */
+  /** A limit was reached. Retry later. */
   | "busy"
   | "store-away"
   | "failed";

@@ -23,11 +23,11 @@ export interface ConsoleFlags {
   readonly requireSecret: boolean;
   readonly linkFile?: string;
   readonly prefix: string;
-  /** `logstore` has started it, and logs at this level. */
+  /** Set when `logstore` started the console, to the store's log level. */
   readonly ofStore?: LogLevel;
 }
 
-/** `logctl console`. Resolves when it is told to stop. */
+/** Runs `logctl console` until it is stopped. */
 export async function runConsole(session: Session, flags: ConsoleFlags): Promise<void> {
   const { io, signal } = session;
   session.endsWhenStopped = true;
@@ -35,19 +35,19 @@ export async function runConsole(session: Session, flags: ConsoleFlags): Promise
     .then((options) => startWithLinkFile(options, flags.linkFile))
     .catch((error) => {
       if (flags.ofStore === undefined) throw error instanceof BadFlag ? new UsageError(error.message) : error;
-      // The store puts this line into its log.
+      // The parent store logs this line.
       io.out(`${errorMessage(error)}\n`);
       session.exitCode = 1;
       return undefined;
     });
   if (running === undefined) return;
-  // A store of release 733b4158 that still runs after a package upgrade waits for these words.
+  // A store of release 733b4158 that is still running after a package upgrade waits for this exact text.
   io.out(`The console is at ${running.url}\n`);
   if (flags.ofStore !== undefined)
     io.out(`${JSON.stringify({ event: "ready", url: running.url } satisfies ConsoleReady)}\n`);
   if (running.url.includes("#"))
     io.err("Keep that address to yourself: whoever has it acts with the permissions of this console.\n");
-  // The kernel closes the store's end of the pipe, however the store ends.
+  // The kernel closes the store's end of the pipe however the store exits.
   if (flags.ofStore !== undefined) await readAll(inputOf(io));
   else if (!signal.aborted) await once(signal, "abort");
 }
@@ -97,8 +97,8 @@ async function consoleOptions(session: Session, flags: ConsoleFlags): Promise<Co
 }
 
 /**
- * The files are read for each connection, because a console runs for longer than a certificate holds. `ownEndpoints` are not
- * verified: the store that has started the console holds those ports of this machine, and its certificate need not name them.
+ * Rereads the TLS files for each connection, because a console can outlive a certificate. `ownEndpoints` aren't
+ * verified: they are local ports of the parent store, whose certificate need not name them.
  */
 function storeTls(session: Session, ownEndpoints: readonly string[]): NonNullable<StoreClientOptions["tls"]> {
   return async ({ text }) => {

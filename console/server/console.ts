@@ -7,7 +7,7 @@ import { consoleParts } from "./parts.ts";
 type Defaulted = "page" | "parts" | "clock" | "random";
 export type ConsoleOptions = Omit<ServerOptions, Defaulted> & Partial<Pick<ServerOptions, Defaulted>>;
 
-/** Resolves when the console listens. It needs no store for that. Throws UsageError and CommandFailed. */
+/** Resolves once the console is listening, even if the store is unavailable. Throws UsageError or CommandFailed. */
 export async function startConsole(options: ConsoleOptions): Promise<RunningConsole> {
   const { page = builtPage(), parts = consoleParts(), clock = systemClock, random = systemRandom } = options;
   return startServer({ ...options, page, parts, clock, random });

@@ -5,14 +5,8 @@ import { hostPart } from "./host/host-part.ts";
 import type { Part } from "./http/part.ts";
 import { storePart } from "./store/store-part.ts";
 
-/** What the console serves. Each console gets parts of its own, because a part may have state. */
+/** Modules have state, so each console gets its own instances. */
 export function consoleParts(): Part[] {
   const boards = new Boards();
-  return [
-    // One line for each folder.
-    hostPart(boards),
-    changePart(),
-    fleetPart(boards),
-    storePart(),
-  ];
+  return [hostPart(boards), changePart(), fleetPart(boards), storePart()];
 }

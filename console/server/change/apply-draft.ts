@@ -20,7 +20,7 @@ import { checkDraft, reviewDraft } from "./judge-draft.ts";
 import { inBackground, toTheEnd } from "./steering.ts";
 import { settingOf } from "./target.ts";
 
-/** Throws Refusal, and what the client throws. */
+/** Throws ApiError or ClientError. */
 export async function applyDraft(visit: Visit, apply: Apply, breather: Breather): Promise<Applied> {
   const pace = apply.pace && paceOf(apply.pace);
   const request = await requestOf(visit, apply, breather);
@@ -33,9 +33,9 @@ export async function applyDraft(visit: Visit, apply: Apply, breather: Breather)
   return { revision, warning: why ?? null };
 }
 
-/** It rests on a read, because a watch may be behind without a sign. */
+/** Reads the keys from the store, because the watch may lag unnoticed. */
 async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promise<ChangeRequest> {
-  // A store that is away fails this at once. The engine would wait for it, and apply when nobody expects that any more.
+  // Fails fast if the store is unavailable. The engine would wait, and apply the change when nobody expects it.
   const before = await readFleetKeys(visit);
   const fleet = (await toTheEnd(visit, finishLeftovers)) === undefined ? before : await readFleetKeys(visit);
   const key = keyOfSetting(fleet.prefix, settingOf(apply.target));
@@ -45,7 +45,7 @@ async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promis
       "Somebody has changed this while you were editing. Look at their change first.",
     );
   const change = await breather.run(visit, () => soundChange(apply, fleet));
-  // The person has seen this very value, also if it was put by hand.
+  // The user has seen the current value, so overwrite it even if it was put by hand.
   return { fleet, changes: [change], message: apply.reason, overwrite: true };
 }
 

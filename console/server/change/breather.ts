@@ -2,9 +2,9 @@ import PQueue from "p-queue";
 import type { Clock } from "../../../base/async/clock.ts";
 import { Refusal } from "../http/refusal.ts";
 
-/** So each kind of work takes a quarter of the console's time at most, however many people type. */
+/** Limits each throttle's work to a quarter of the event loop's time, however many users are typing. */
 const REST_PER_WORK = 3;
-/** Twice the open pages and actions that one user may have. */
+/** Twice the number of concurrent requests that one user may have. */
 export const WAITING_MAX = 128;
 
 interface Waiter {
@@ -12,12 +12,12 @@ interface Waiter {
   readonly signal: AbortSignal;
 }
 
-/** Spaces out work that holds up all pages while it runs. Work is done in the order in which it came. */
+/** Runs CPU-heavy work in FIFO order, with pauses so that it doesn't starve other requests. */
 export class Breather {
   readonly #queue = new PQueue({ concurrency: 1 });
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** Rejects with the signal's reason, so the work of a page that has typed on is never done. Throws Refusal if too many wait. */
+  /** Skips the work and rejects if the signal aborts first. Throws ApiError if the queue is full. */
   async run<Result>(waiter: Waiter, work: () => Result): Promise<Result> {
     if (this.#queue.size >= WAITING_MAX)
       throw new Refusal("busy", "Too many pages wait for the console. Try again in a moment.");

@@ -1,4 +1,4 @@
-/** The topic and the actions of the view Change. */
+/** The feed and actions of the Change view. */
 import { z } from "zod";
 import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
 import { DEFAULT_SAMPLE, type Subject } from "../../../ctl/fleet/plan/choose-queries.ts";

@@ -17,10 +17,10 @@ import { type Member, Members, memberOf, uptakeOf } from "./members.ts";
 import { portsOf } from "./steering.ts";
 import { settingOf, someHosts, targetSchema } from "./target.ts";
 
-/** Between two looks. */
+/** The minimum interval between two updates. */
 const LOOK_MS_MIN = 250;
 const LOOK_MS_PER_HOST = 0.1;
-/** A change and its record come by two watches. Between them it would look like a put by hand. */
+/** A change and its history record arrive on separate watches. In between, it would look like a manual put. */
 const SETTLE_MS = 50;
 const IDLE_MS = 60_000;
 
@@ -92,7 +92,7 @@ function editor(
   return { stored, uptake: uptakeOf([member]), hostGroups: member.groups };
 }
 
-/** An editor asks again with each status that is written. */
+/** A cache, because an editor's feed is recomputed on every status write. */
 const versions = new WeakMap<object, Version>();
 
 function versionOf(target: Target, { prefix, keys }: FleetKeys): Version {

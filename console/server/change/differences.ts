@@ -4,7 +4,7 @@ import { type Difference, differenceText } from "../../../ctl/fleet/rollout/hist
 const LINES_MAX = 200;
 const LINE_CHARACTERS_MAX = 1_000;
 
-/** As `logctl rollout diff` has them. */
+/** Formats a diff as `logctl rollout diff` does. */
 export function differenceLines(prefix: string, differences: readonly Difference[]): readonly string[] {
   return someLines(differenceText(prefix, differences).split("\n").slice(0, -1));
 }

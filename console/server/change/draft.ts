@@ -1,4 +1,4 @@
-/** A key's value as a text for a person, and back. A list is YAML, as in a fleet.yaml; so JSON may be pasted too. */
+/** Converts between a key's value and the editor's text. Lists are YAML, as in fleet.yaml, so JSON works too. */
 
 import { readEntries } from "../../../conf/collect/parse-config.ts";
 import { isSection, pathOf } from "../../../conf/collect/raw-entry.ts";
@@ -11,15 +11,15 @@ import type { SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
 import type { Draft, Finding, Target } from "../../protocol/change.ts";
 import { settingOf } from "./target.ts";
 
-/** A check holds the console's one thread, for longer the longer the draft is. This is room for a thousand entries. */
+/** Validation blocks the event loop for longer as the draft grows. This allows about a thousand entries. */
 export const DRAFT_BYTES_MAX = 128 * 1024;
 const TOO_LONG = `the text has more than ${DRAFT_BYTES_MAX / 1024} KiB: split the list into groups, or change it with logctl apply`;
-/** With those that aliases repeat. */
+/** Counted after expanding YAML aliases. */
 const VALUES_MAX = 200_000;
 const PLACE = /^line (\d+), column \d+: /;
 const OWNER = /^(?:group|host) [^\s,]+, /;
 
-/** A value that cannot be read is shown as it is, so that it can be mended. */
+/** An unparsable value is returned as is, so that the user can fix it. */
 export function draftText({ kind }: Target, value: string | null): string {
   if (value === null) return "";
   const bytes = Buffer.from(value);
@@ -31,7 +31,7 @@ export function draftText({ kind }: Target, value: string | null): string {
   return read.value.map((item) => `${item}\n`).join("");
 }
 
-/** What a draft says, or the mistake that keeps it from being read. */
+/** Parses a draft, or returns the error that prevents it. */
 export function readDraft({ target, text }: Draft): SettingWish | { readonly mistake: Finding } {
   const setting = settingOf(target);
   const mistake = (sentence: string) => ({ mistake: findingOf(sentence) });
@@ -48,7 +48,7 @@ export function readDraft({ target, text }: Draft): SettingWish | { readonly mis
   return mistake(`${placeOf([])}: this is no list: begin each entry with a dash, as in "- path: …"`);
 }
 
-/** A sentence of the plan, with the line that it is about. The editor has one list, so the sentence need not name it. */
+/** Adds the line number to a plan message. It also strips the list's name, since the editor shows only one list. */
 export function findingOf(sentence: string, wish?: SettingWish): Finding {
   const text = sentence.replace(PLACE, "").replace(OWNER, "");
   const index = wish === undefined ? -1 : entryIn(text, wish.items);
@@ -57,14 +57,14 @@ export function findingOf(sentence: string, wish?: SettingWish): Finding {
   return { line: line === undefined ? null : Number(line), text };
 }
 
-/** A mistake in a field has its own line. Other sentences name their entry: `entry 2 ("/a")`, or, of a host, `entry "/a"`. */
+/** Field errors come with a line number. Other messages name the entry: `entry 2 ("/a")`, or `entry "/a"` for a host. */
 function entryIn(text: string, items: readonly unknown[]): number {
   const number = /^entry (\d+) \(/.exec(text)?.[1];
   if (number !== undefined) return Number(number) - 1;
   return items.findIndex((item) => text.includes(`, entry ${shownValue(pathOf(item))}: `));
 }
 
-/** A line for each field. */
+/** Formats an entry with one field per line. */
 function entryText(entry: unknown): string {
   const fields = Object.entries(isSection(entry) ? entry : {});
   const lines = fields.map(([name, value]) => flowYaml({ [name]: value }).slice(1, -1));

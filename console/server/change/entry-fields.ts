@@ -1,4 +1,4 @@
-/** What an entry may say, for who has no manual at hand. */
+/** The editor's reference of entry fields, generated from the schemas. */
 import { entrySchema, journalEntrySchema, syslogEntrySchema } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
 import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts";
@@ -13,7 +13,7 @@ const TAKES: Readonly<Record<TreeField["kind"], string>> = {
   section: "{fields}",
 };
 
-/** No schema has it: an entry that is off is taken away when the lists are merged. */
+/** Not in any schema, because entries with `off` are removed when the lists are merged. */
 const OFF: Field = {
   name: "off",
   takes: TAKES.boolean,

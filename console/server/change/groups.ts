@@ -10,10 +10,10 @@ const PATHS_MAX = 3;
 
 type ListFacts = Pick<Group, "paths" | "entries" | "problem">;
 
-/** The overview asks again with each status that is written. */
+/** A cache, because the overview is recomputed on every status write. */
 const factsByValue = new WeakMap<Uint8Array, ListFacts>();
 
-/** Those with a list or a member. Those in trouble come first. */
+/** Every group that has a list or a host. Groups with an invalid list come first. */
 export function groupsOf({ prefix, keys }: FleetKeys, members: readonly Member[]): readonly Group[] {
   const counts = new Map<string, { hosts: number; refusing: number }>();
   const countOf = (name: string) => {

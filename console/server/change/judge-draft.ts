@@ -1,4 +1,4 @@
-/** What the plan says of a draft. */
+/** Validates a draft with the checks of `logctl plan`. */
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import type { Change } from "../../../ctl/fleet/plan/changes.ts";
 import type { Findings as Sentences } from "../../../ctl/fleet/plan/check-changes.ts";
@@ -10,13 +10,13 @@ import { someLines } from "./differences.ts";
 import { findingOf, readDraft } from "./draft.ts";
 import { someHosts } from "./target.ts";
 
-/** A draft without a mistake of its own, which changes its key. */
+/** A draft that passes `checkDraft()` and changes its key. */
 export interface Sound {
   readonly wish: SettingWish;
   readonly change: Change;
 }
 
-/** Its cost does not grow with the fleet. */
+/** The checks whose cost doesn't grow with the fleet. */
 export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: Checked; sound?: Sound } {
   const wish = readDraft(draft);
   if ("mistake" in wish) return { checked: { mistakes: [wish.mistake], warnings: [], difference: null } };
@@ -28,7 +28,7 @@ export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: Checked; 
     : { checked, sound: { wish, change } };
 }
 
-/** It looks at each host. */
+/** The per-host checks. */
 export function reviewDraft({ wish, change }: Sound, fleet: FleetKeys): Review {
   const { total, affected, ...sentences } = judgeSetting(wish, change, fleet);
   const { subjects } = chooseQuestions(affected, DEFAULT_SAMPLE);

@@ -20,7 +20,7 @@ interface Running {
   readonly observer: Observer;
 }
 
-/** The running rollout and the history, for one page. It reads them again when a watch says that they have changed. */
+/** Caches the running rollout and the history for one page. A watch invalidates the cache. */
 export class Ledger {
   readonly #ports: Ports;
   readonly #target: Target | undefined;
@@ -28,13 +28,13 @@ export class Ledger {
   #isWatching = false;
   #isDenied = false;
   #failure: { readonly error: unknown } | undefined;
-  /** Undefined, as the next one: it is to be read. */
+  /** This and `#history` are undefined when they need to be read again. */
   #standing: Promise<Standing> | undefined;
   #history: Promise<History> | undefined;
   #running: Running | undefined;
   #told: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
 
-  /** It ends with the signal of the ports. */
+  /** Runs until the engine context's signal aborts. */
   constructor(
     ports: Ports,
     { target, onChange }: { readonly target: Target | undefined; readonly onChange: () => void },
@@ -44,13 +44,13 @@ export class Ledger {
     this.#onChange = onChange;
   }
 
-  /** A put by hand shows in the history too. */
+  /** Invalidates the formatted history, which also lists manual puts. */
   noteKeys(keys: readonly string[] | undefined): void {
     const isPlainSetting = (key: string) => settingOfKey(this.#ports.prefix, key)?.isStaged === false;
     if (mayTouch(keys, isPlainSetting)) this.#told = undefined;
   }
 
-  /** Resolves with what tells the page's parts from the keys of the fleet. Throws what the client throws, but for a missing right. */
+  /** Returns a function that renders both fields from the fleet's keys. If permission is denied, both are null. */
   async read(): Promise<(fleet: FleetKeys) => Pick<ChangeMessage, "rollout" | "history">> {
     try {
       if (!this.#isDenied) return await this.#read();
@@ -92,7 +92,7 @@ export class Ledger {
         this.#standing = undefined;
         this.#onChange();
       }
-      // A watch ends by itself only where its history is gone.
+      // A watch ends without an error only if its revision was compacted.
       [this.#isWatching, this.#standing, this.#history] = [false, undefined, undefined];
     };
     this.#isWatching = true;

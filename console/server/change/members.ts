@@ -13,7 +13,7 @@ export interface Member {
   readonly standing: HostStanding;
 }
 
-/** The hosts with their groups. Only those whose keys have changed are looked at again. */
+/** The hosts and their groups. Only hosts whose keys changed are recomputed. */
 export class Members {
   readonly #byIp = new Map<string, Member>();
 

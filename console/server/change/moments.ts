@@ -15,10 +15,10 @@ import { withPageTimes } from "./rollout-words.ts";
 import { settingOf, targetOf } from "./target.ts";
 
 const MOMENTS_MAX = 30;
-/** Of an old value that goes to the page with its moment. `logctl rollout undo` brings back a larger one. */
+/** The largest old value that is sent with a history entry. `logctl rollout undo` can restore larger ones. */
 const DRAFT_CHARACTERS_MAX = 64 * 1024;
 
-/** Of the fleet, or of the target's group or host. */
+/** The history of the target's group or host, or of the whole fleet. */
 export function historyOf(
   history: History,
   { fleet, target }: { readonly fleet: FleetKeys; readonly target: Target | undefined },

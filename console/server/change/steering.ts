@@ -1,4 +1,4 @@
-/** Joins the engine to a page. What is begun goes on when the page is closed. */
+/** Runs the rollout engine for a request. A started operation continues after the page is closed. */
 import { hostname } from "node:os";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
@@ -18,7 +18,7 @@ export function portsOf({ client, prefix, user, clock, random, log, signal }: Vi
   return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
 }
 
-/** Runs a call of the engine to its end, also if the page goes meanwhile. Throws Refusal, and what the client throws. */
+/** Runs an engine call to completion, even if the page disconnects. Throws ApiError or ClientError. */
 export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Promise<Value>): Promise<Value> {
   using kept = visit.keep();
   try {
@@ -30,7 +30,7 @@ export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Prom
   }
 }
 
-/** Each change writes its record. The store checks the rights for both branches of a transaction, so this asks without a write. */
+/** Probes write access to the rollout keys without writing: the store authorizes both branches of a transaction. */
 export async function rightsOf(visit: Visit): Promise<Rights> {
   const { client, prefix, user, signal } = visit;
   if (user === undefined) return { lack: null };
@@ -43,7 +43,7 @@ function rightsNeeded({ prefix }: Visit): string {
   return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
 }
 
-/** The same as `toTheEnd()`, but it resolves with the first write. From then on the store tells each page how the rollout fares. */
+/** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
 export async function inBackground(visit: Visit, call: (ports: Ports) => Promise<unknown>): Promise<void> {
   const written = Promise.withResolvers<void>();
   const ended = toTheEnd(visit, (ports) =>

@@ -13,19 +13,19 @@ import type { Visit } from "../http/part.ts";
 import { Roster } from "./roster.ts";
 import { WishKeeper } from "./wish-keeper.ts";
 
-/** Changes that come faster are shown together. */
+/** Changes within one interval are sent together. */
 export const LOOK_EVERY_MS = 500;
-/** Beyond it, the board of who has looked longest ago is dropped. */
+/** Beyond this, the least recently used cache is evicted. */
 const BOARDS_MAX = 32;
 
 export interface FleetSight {
   readonly rows: ReadonlyMap<string, HostRow>;
   readonly counts: HealthCounts;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly samples: readonly Sample[];
 }
 
-/** One board for each user. It outlasts that user's followed fleet, so a host that has died while nobody looked is down at the next look. */
+/** One cache per user. It outlives the user's fleet watch, so a host that died while no page was open shows as down. */
 export class Boards {
   readonly #boards = new Map<string | undefined, Board>();
 
@@ -38,18 +38,18 @@ export class Boards {
   }
 }
 
-/** What the pages of one user show of the fleet. It has no loop: it works when a page looks, and once for all that look together. */
+/** One user's view of the fleet. It is computed on demand and shared by that user's pages. */
 export class Board {
   readonly wish = new WishKeeper();
   readonly #roster = new Roster();
-  /** Each ends with its keys. */
+  /** Weak, so that each is collected with its LiveKeys. */
   readonly #judges = new WeakMap<LiveKeys, JudgedAgents>();
   readonly #taken = new WeakSet<readonly AgentReport[]>();
   #sight: FleetSight = { rows: this.#roster.rows, counts: countHealths([]), samples: [] };
   #lookAtMs = 0;
   #sampleAtMs = 0;
 
-  /** Throws why the keys are no longer followed. */
+  /** Throws if the watch behind `live` has failed. */
   look(live: LiveKeys, { clock, storeAway }: Pick<Visit, "clock" | "storeAway">): FleetSight {
     const known = this.#judges.get(live);
     const judge = known ?? new JudgedAgents(live, clock);

@@ -9,7 +9,7 @@ import { GONE_HOSTS_MAX } from "./roster.ts";
 
 const forgetSchema: z.ZodType<ForgetHosts> = z.strictObject({ ids: z.array(z.string()).max(GONE_HOSTS_MAX) });
 
-/** The view Fleet, and the header of all views. */
+/** The Fleet view, and the header of every view. */
 export function fleetPart(boards: Boards): Part {
   return {
     topics: {

@@ -5,12 +5,12 @@ import { byText, type FleetMessage, type HostRow, worstOrder } from "../../proto
 import type { Visit } from "../http/part.ts";
 import { type Board, type FleetSight, LOOK_EVERY_MS } from "./board.ts";
 
-/** More than a screen holds. */
+/** More than fit on a screen. */
 const FIRST_ROWS = 60;
-/** A page reads so many without a stutter. */
+/** The most rows that a page can process without stuttering. */
 export const ROWS_MAX = 2_500;
 
-/** A page that was slow gets the difference to what it has, and none of the states between. */
+/** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
 export async function* fleetTopic(
   visit: Pick<Visit, "fleet" | "storeAway" | "clock" | "signal">,
   board: Board,
@@ -19,7 +19,7 @@ export async function* fleetTopic(
   let sent: FleetSight | undefined;
   for (; !signal.aborted; await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal })) {
     const live = await visit.fleet();
-    // The board may be of a moment ago, but a watch that has lost its right ends the topic now.
+    // The snapshot may be cached, but this throws at once if the watch has lost its permission.
     const { prefix, keys } = live.current;
     const sight = board.look(live, visit);
     const everyMs = wishedEveryMs(keys.get(figuresKey(prefix)));

@@ -11,16 +11,16 @@ import { lackOfRoom } from "../http/store-room.ts";
 import { RESTART_AFTER_MS } from "../http/stream.ts";
 import { type Board, LOOK_EVERY_MS } from "./board.ts";
 
-/** A new stream waits so long for the fleet, so that the counts do not blink at each change of the view. */
+/** How long a new stream waits for the fleet, so that the counts don't flicker when the view changes. */
 const FIRST_WAIT_MS = 100;
 export const WARN_AGAIN_MS = 10 * 60_000;
 
-/** The pages of one user have one board, and so warn once. */
+/** Keyed by the user's cache, so that all of a user's pages log a warning only once. */
 const warnings = new WeakMap<Board, { readonly message: string; readonly atMs: number }>();
 
 type OfFleet = Pick<Header, "hosts" | "rollout">;
 
-/** It never waits for the store: it is what says that the store is away. */
+/** Never waits for the store, because this feed is what reports an outage. */
 export async function* headerTopic(visit: Visit, board: Board): AsyncGenerator<Header> {
   const { user, hasSession, clock } = visit;
   const ended = new AbortController();
@@ -44,7 +44,7 @@ export async function* headerTopic(visit: Visit, board: Board): AsyncGenerator<H
   }
 }
 
-/** Resolves when the visit ends. Why the fleet cannot be read is for the views to say. */
+/** Runs until the request ends. Errors aren't sent to the page, because each view's own feed reports them. */
 async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => void): Promise<void> {
   const { clock, signal } = visit;
   const failed = (error: unknown) => {

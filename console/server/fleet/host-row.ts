@@ -1,5 +1,3 @@
-/** What the list of the fleet says of one host. */
-
 import { isToActOn } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
@@ -7,7 +5,7 @@ import type { HostRow } from "../../protocol/fleet.ts";
 import { healthOf, lagOf } from "../host/health.ts";
 import { inPageWords } from "../host/page-words.ts";
 
-/** Of a row's sentence. The host's own view has all of it. */
+/** Truncates a row's message. The Host view shows it in full. */
 const WHY_CHARACTERS_MAX = 240;
 
 export function hostRow(agent: AgentReport): HostRow {
@@ -34,11 +32,11 @@ export function hostRow(agent: AgentReport): HostRow {
   };
 }
 
-/** What is worth a word, and needs nobody. */
+/** An informational remark that needs no action. */
 function remarkOn({ configState, status }: AgentReport): string | undefined {
   if (configState === "none") return "has no list yet, so it ships nothing";
   if (configState === "waiting") return "takes up a new config";
-  // A status tells of a path without a file only after a minute.
+  // A status reports a path that matches no file only after a minute.
   const { tasks = 0, files, linesAcked } = status?.totals ?? {};
   return tasks > 0 && files === 0 && linesAcked === 0
     ? "has found no file, and has shipped no line yet"

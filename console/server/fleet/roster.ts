@@ -3,7 +3,7 @@ import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { hostRow } from "./host-row.ts";
 
-/** Of hosts that are gone. Beyond it, those that went first are forgotten. */
+/** Beyond this, the hosts that disappeared first are forgotten. */
 export const GONE_HOSTS_MAX = 10_000;
 
 const GONE = {
@@ -12,21 +12,21 @@ const GONE = {
 } as const;
 
 /**
- * The rows of a fleet. A status ends with its lease, and a host may have no other key. So the roster remembers who was there: such a host
- * stays as down until it is back, or a person forgets it.
+ * The rows of the Fleet view. A status expires with its lease, and it may be the host's only key. The table therefore
+ * keeps such a host as down until it returns or a user forgets it.
  */
 export class Roster {
   #rows = new Map<string, HostRow>();
-  /** The run of the agent that each row has last shown. */
+  /** The agent instance ID last seen for each row. */
   readonly #instances = new Map<string, string>();
   readonly #made = new WeakMap<AgentReport, HostRow>();
 
-  /** By their keys. A row that has not changed is the same object, and each change makes a new map. */
+  /** By row key. Unchanged rows keep their identity, and every update creates a new map. */
   get rows(): ReadonlyMap<string, HostRow> {
     return this.#rows;
   }
 
-  /** `agents`: all that the store knows of. */
+  /** `agents` must be every agent that the store knows. */
   take(agents: readonly AgentReport[]): void {
     const rows = new Map<string, HostRow>();
     for (const agent of agents) {
@@ -41,7 +41,7 @@ export class Roster {
     this.#rows = rows;
   }
 
-  /** Passes over those that the store still knows. */
+  /** Ignores hosts that still have keys in the store. */
   forget(ids: readonly string[]): void {
     this.#rows = new Map(this.#rows);
     for (const id of ids.filter((one) => this.#rows.get(one)?.isGone)) {
@@ -56,21 +56,21 @@ export class Roster {
     const fresh = told.health === "down" && before ? { ...told, ...remembered(before, told) } : told;
     const row = before !== undefined && isDeepStrictEqual(fresh, before) ? before : fresh;
     this.#made.set(agent, row);
-    // An agent whose status cannot be read lives too. A machine that is only shown under a second address has neither.
+    // An agent with an unreadable status is alive too. A row that is only a machine's second address is not.
     if (agent.state === "alive" && (agent.status !== undefined || agent.configState === "unknown"))
       this.#instances.set(row.key, agent.status?.instance?.id ?? "");
     else this.#instances.delete(row.key);
     return row;
   }
 
-  /** Not so if somebody has deleted the keys of a host that was down, or if its agent now goes by another identity. */
+  /** False if the host was already down when its keys were deleted, or if its agent now has another identity. */
   #hasDied({ key }: HostRow, living: ReadonlySet<string | undefined>): boolean {
     const instance = this.#instances.get(key);
     return instance !== undefined && !living.has(instance);
   }
 }
 
-/** Only its status has told its name, and the groups of its file. */
+/** Keeps what only the status reported: the machine's name, and the groups from the agent's config file. */
 function remembered({ name, groups, asOfMs }: HostRow, now?: HostRow) {
   return { name, asOfMs, groups: [...new Set([...groups, ...(now?.groups ?? [])])] };
 }

@@ -4,23 +4,23 @@ import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Visit } from "../http/part.ts";
 
-/** The key outlasts the last page by this much. So a change of the view, or a reload, is no news to the agents. */
+/** The key outlives the last page by this long, so agents don't notice a reload or a change of view. */
 const LEASE_SECONDS = 15;
 const RENEW_EVERY_MS = 4_000;
 const DENIED_AGAIN_MS = 60_000;
-/** Each put reaches all agents. So it asks for this much less often than a large fleet may report, and is not put again for each new host. */
+/** Every put reaches all agents. Sizing the interval for a slightly larger fleet avoids a put per new host. */
 const GROWTH = 1.1;
 
 interface Wisher extends Pick<Visit, "clock" | "signal"> {
   readonly client: Pick<Visit["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
 }
 
-/** Keeps the key that asks the agents for fresh statuses, for as long as pages call it. A key of another console serves as well. */
+/** Maintains the leased key that asks agents for frequent statuses. Another console's key is reused if it fits. */
 export class WishKeeper {
   #lease: bigint | undefined;
   #dueAtMs = 0;
 
-  /** It does nothing if it was called a moment ago. What the store refuses or fails at is tried again later. */
+  /** Rate-limited, so it can be called often. Store errors are swallowed, and a later call retries. */
   async keep(visit: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
     const { clock, signal } = visit;
     if (wish.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;

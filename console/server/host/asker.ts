@@ -8,19 +8,19 @@ import type { Visit } from "../http/part.ts";
 import { Refusal } from "../http/refusal.ts";
 import { lackOfRoom } from "../http/store-room.ts";
 
-/** The questions of a console that was killed stand for so long. */
+/** How long the queries of a killed console remain in the store. */
 const LEASE_SECONDS = 15;
-/** An agent that knows a question answers at once. One that does not know it says nothing. */
+/** An agent responds at once to a query that it supports, and ignores any other. */
 const SILENT_AFTER_MS = 5_000;
-/** An agent tries each answer once, and the store may lose it with a member. So a silent agent is asked again. */
+/** An agent writes each response once, and a member failure can lose it, so an unanswered query is resent. */
 export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
 
-/** Asks one agent, one question at a time. Its questions and their answers go with it. */
+/** Queries one agent through the store, one query at a time. Disposing of it deletes its keys. */
 export class Asker implements AsyncDisposable {
   readonly #visit: Visit;
   readonly #folder: string;
   readonly #lease: LeaseKeeper;
-  /** Ends the wait for a lease. Each lease that comes or goes begins a new one, so a trouble that has passed does not count. */
+  /** Aborts the wait for a lease. Replaced whenever the lease's state changes, so that past errors don't count. */
   #trouble = new AbortController();
   #lastKey: string | undefined;
 
@@ -36,8 +36,8 @@ export class Asker implements AsyncDisposable {
   }
 
   /**
-   * Gives each answer, and ends when the question has gone. It gives "silent" once if the first answer is late, and goes on: an agent
-   * that starts later finds the question. Throws Refusal, what the client throws, and the signal's reason.
+   * Yields each response until the query's key is deleted. If the first response is late, yields "silent" once and
+   * keeps waiting, since an agent that starts later finds the query. Throws ApiError, ClientError or the abort reason.
    */
   async *ask(question: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
     const { client, clock } = this.#visit;
@@ -66,7 +66,7 @@ export class Asker implements AsyncDisposable {
     return this.#lease[Symbol.asyncDispose]();
   }
 
-  /** An agent answers a key once, so each question has a new one. */
+  /** An agent responds to a key only once, so each query gets a new key. */
   async #put(
     value: string,
     signal: AbortSignal,

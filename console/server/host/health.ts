@@ -1,4 +1,4 @@
-/** How a host is, and why it is behind. Fleet and Host both judge by this, in these words. */
+/** Host health and backlog diagnosis, shared by the Fleet and Host views. */
 
 import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
@@ -7,11 +7,11 @@ import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";
 import type { Health } from "../../protocol/fleet.ts";
 
-/** A host is behind when a line waits so long, or when it needs so long for what it has not shipped. */
+/** A host is behind if a line has waited this long, or if shipping its backlog would take this long. */
 export const LAG_MS_MAX = 10_000;
-/** Less than this is never a backlog: a quiet host has it under way after one burst. */
+/** A smaller amount isn't a backlog: a quiet host has this much in flight after one burst. */
 const BACKLOG_BYTES_MIN = 256 * 1024;
-/** A destination that takes longer is the cause of a backlog. */
+/** If acknowledgements take longer, the backlog is blamed on the destination. */
 const KEEPS_UP_MS_MAX = 2_000;
 
 type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
@@ -27,7 +27,7 @@ export function healthOf(
   return worst?.severity === "warning" ? "warning" : "healthy";
 }
 
-/** Undefined: it keeps up. */
+/** Undefined if the host keeps up. */
 export function lagOf({ totals, worst, linesPerSecond = 0 }: LagFigures): Finding | undefined {
   const [furthest] = worst.toSorted((a, b) => b.bytesBehind - a.bytesBehind);
   const [longest] = worst.toSorted((a, b) => (b.oldestUnackedAgeMs ?? 0) - (a.oldestUnackedAgeMs ?? 0));
@@ -45,7 +45,7 @@ export function slowDestination(topic: string | undefined, waitMs: number): Find
   return finding(problem("sink-slow", { topic, waited: formatSeconds(waitMs) }));
 }
 
-/** `limit`: "5 lines a second", where it is known. An older agent does not say whether the limit is the cause. */
+/** `limit` is a text like "5 lines a second". Older agents don't report whether the limit causes the backlog. */
 export function heldByRate(
   { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
   limit?: string,

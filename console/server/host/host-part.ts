@@ -5,7 +5,7 @@ import { hostTopic } from "./host-topic.ts";
 import { LinesDoor } from "./lines-door.ts";
 import { tailTopic } from "./tail-topic.ts";
 
-/** The views Host and Live tail. */
+/** The Host and Live tail views. */
 export function hostPart(boards: Boards): Part {
   const door = new LinesDoor();
   return {

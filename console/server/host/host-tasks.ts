@@ -1,4 +1,4 @@
-/** The tasks of a host: what its lists, its status and the agent's last answer say of each, put together. */
+/** Builds a host's tasks from its lists, its status and the agent's latest query response. */
 
 import { z } from "zod";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
@@ -20,7 +20,7 @@ const NO_FILE = "waiting for file";
 
 export interface KnownTask {
   readonly shown: HostTask;
-  /** Why it is behind or ships nothing, where the status does not tell. */
+  /** Why the task is behind or ships nothing, if the status doesn't say. */
   readonly cause: Finding | undefined;
 }
 
@@ -33,14 +33,14 @@ const writtenSchema = z.object({
 });
 type Written = z.output<typeof writtenSchema>;
 
-/** What a status tells of a task, and perhaps more. */
+/** A task's stats. A status has only some of the fields of a query response. */
 type Figures = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
   readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?:
     | TaskFigures[name]
     | undefined;
 };
 
-/** The worst first, and otherwise in the order of their entries. */
+/** Worst first, then in the order of the entries. */
 export function knownTasks(
   { status }: AgentReport,
   { entries, asked }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly asked: Asked },
@@ -86,18 +86,18 @@ export function knownTasks(
     return { shown, cause };
   });
   const rank = ({ shown }: KnownTask) => severityRank(shown.severity ?? "note");
-  // Not by the number of bytes: the rows would change places all the time.
+  // Sorting by the byte count would reorder the rows constantly.
   const lags = ({ shown }: KnownTask) => shown.severity !== undefined && (shown.bytesBehind ?? 0) > 0;
   return tasks.sort((a, b) => rank(a) - rank(b) || Number(lags(b)) - Number(lags(a)));
 }
 
-/** A rotated file stays open for a while, and is then in `fileCount`. A short list of files does not lack it: it has a row of its own. */
+/** `fileCount` includes rotated files that are still open. They have their own rows, so they aren't counted as omitted. */
 function unnamedFiles({ files = [], fileCount = 0, rotated }: Figures): number {
   const toldApart = files.length < TASK_FILES_MAX ? (rotated?.count ?? 0) : 0;
   return Math.max(0, fileCount - files.length - toldApart);
 }
 
-/** Its cause says why it is behind. */
+/** Whether the task's `cause` explains the host's backlog. */
 export function explainsLag({ shown: { state } }: KnownTask): boolean {
   return state === "rate limited" || state === "behind";
 }
@@ -106,7 +106,7 @@ function writtenOf(entry: unknown): Written {
   return writtenSchema.safeParse(entry).data ?? { topic: "" };
 }
 
-/** Its state in plain words, and a cause that is not among its problems. */
+/** Returns the task's state label, and a cause if its reported problems don't include one. */
 function judge(
   task: Figures,
   problems: readonly Finding[],
@@ -115,7 +115,7 @@ function judge(
   const { path, state, bytesBehind = 0, oldestUnackedAgeMs = 0, isHeldByRate } = task;
   if (state === "waiting") return ["cannot deliver"];
   if (problems.some(({ severity }) => severity === "error")) return ["in trouble"];
-  // The status waits a minute before it says so. Who has just mistyped a path wants to know now.
+  // The status reports this only after a minute, but a user who just mistyped a path should see it now.
   const hasNoFile =
     state === NO_FILE || (state === "running" && task.fileCount === 0 && !isDerivedPath(path));
   if (hasNoFile && problems.length === 0) return ["no file", missingFiles([path])[0]];
@@ -141,7 +141,7 @@ function limitText({
   return parts.length === 0 ? undefined : `${parts.join(" and ")} a second`;
 }
 
-/** By path. A task or an agent that has started anew has no rate yet. */
+/** By path. There is no rate right after a task or the agent restarts. */
 function linesPerSecond(asked: Asked): ReadonlyMap<string, number> {
   if (asked.kind !== "answered" || asked.before === undefined) return new Map();
   const { answer, before } = asked;

@@ -16,10 +16,10 @@ import { Refusal } from "../http/refusal.ts";
 import { hostView } from "./host-view.ts";
 import { type Asked, keepAsking } from "./keep-asking.ts";
 
-/** Between two looks at the keys: at least, and at most. */
+/** The minimum and maximum interval between updates. */
 const PAUSE_MS = { least: 200, most: 5_000 } as const;
 
-/** The topic `host/ID`. The agent is asked for as long as it runs, and a page that is not visible has no stream. */
+/** The `host/ID` feed. It polls the agent while it runs; a hidden page closes its stream, which stops the polling. */
 export async function* hostTopic(
   boards: Boards,
   visit: Visit,
@@ -61,7 +61,7 @@ export async function* hostTopic(
   }
 }
 
-/** Undefined: the login may read only this host, or the console has no room for one more fleet. The host's keys are then read at each look. */
+/** Undefined if the user may not read the fleet or FLEETS_MAX is reached. The caller then polls the host's keys. */
 async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
   try {
     return await unlessDenied(visit.fleet());
@@ -71,7 +71,7 @@ async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
   }
 }
 
-/** Throws Refusal for what would name another folder than a host's. */
+/** Throws ApiError if the path could address anything but one host's keys. */
 export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
   if (id === "" || id.includes("/") || rest.length > 0)
     throw new Refusal("invalid", "This address names no host.");
@@ -86,7 +86,7 @@ async function readHost(
   const { fleet, reports } = live
     ? identityIn(live.current, { id, nowMs })
     : await readIdentity({ ...visit, nowMs }, id);
-  // Of agents that share the identity, the one that holds its status key.
+  // If agents share the identity, the first is the one that holds the status key.
   const [report] = reports;
   if (report === undefined)
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
@@ -95,12 +95,12 @@ async function readHost(
   return hostView(report, explain(report, { fleet, running }), asked);
 }
 
-/** As `readIdentity()`, from keys that are known. */
+/** Like `readIdentity()`, but from cached keys. */
 function identityIn(
   fleet: FleetKeys,
   { id, nowMs }: { readonly id: string; readonly nowMs: number },
 ): { readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] } {
-  // The machine with this address may go by another identity.
+  // The machine with this address may use another identity.
   const others = fleetHost(fleet, id).status
     ? []
     : fleetHosts(fleet).filter(({ status }) => status?.address === id);

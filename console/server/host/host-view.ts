@@ -1,4 +1,4 @@
-/** What the view Host shows. The findings are those of `logctl agents`, and the origins those of `logctl explain`. */
+/** Builds the Host view. Findings come from `logctl agents`, and the entries' origins from `logctl explain`. */
 
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
@@ -17,7 +17,7 @@ const CAUSES_SHOWN_MAX = 10;
 
 export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
   const { id, status, configState } = report;
-  // What an agent said before it went is no longer true.
+  // Discard the last response once the agent is offline.
   const asked: Asked = status === undefined ? { kind: "asking" } : lastAsked;
   const list = explanation.running ?? explanation.next;
   const known = list !== undefined && "entries" in list ? list : undefined;
@@ -58,7 +58,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
   };
 }
 
-/** As Fleet finds it, but from the newest figures. */
+/** The Fleet view's backlog check, with the latest stats. */
 function lagNow(status: AgentStatus, agent: HostAgent, asked: Asked): Finding | undefined {
   const { bytesBehind, oldestUnackedAgeMs, linesPerSecond } = agent;
   const worst = asked.kind === "answered" ? asked.answer.tasks : status.worst;
@@ -127,7 +127,7 @@ function findingsOf(
   }));
 }
 
-/** What the agent has refused lies in a list that is not the one that runs. */
+/** The lists that differ from the running ones. The refused config must be in one of them. */
 function changedLists({ running, next }: Explanation): ListName[] {
   const isRunning = (key: string, revision: number) =>
     running?.lists.some((list) => list.key === key && list.revision === revision);

@@ -6,18 +6,18 @@ import type { Visit } from "../http/part.ts";
 import { Asker } from "./asker.ts";
 
 const ASK_EVERY_MS = 2_000;
-/** Answers stay in the store's history until that is compacted. So large ones are asked for less often. */
+/** Responses stay in the store's history until compaction, so large ones are polled less often. */
 const ANSWER_BYTES_PER_SECOND_MAX = 2 * 1024;
 const RETRY_MS = 10_000;
 
-/** What asking an agent for its tasks has come to. */
+/** The latest result of polling an agent for its tasks. */
 export type Asked =
   | { readonly kind: "asking" | "denied" | "silent" }
   | { readonly kind: "failed"; readonly reason: string }
-  /** `before` gives rates. */
+  /** `before` is the previous response, for computing rates. */
   | { readonly kind: "answered"; readonly answer: TasksAnswer; readonly before: TasksAnswer | undefined };
 
-/** Asks again and again until the visit's signal is aborted. Never rejects. */
+/** Polls until the context's signal aborts. Never rejects. */
 export async function keepAsking(visit: Visit, id: string, tell: (asked: Asked) => void): Promise<void> {
   const { clock, signal } = visit;
   while (!signal.aborted) {

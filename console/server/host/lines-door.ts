@@ -9,17 +9,17 @@ import {
 } from "../../../conf/fleet/tail-query.ts";
 import { hasHash } from "../http/secret-hash.ts";
 
-/** An agent may call before its answer has come from the store. It waits so long for that. */
+/** An agent may connect before its response arrives through the store. This is how long it's kept waiting. */
 const HASH_WAIT_MS = 5_000;
 const SILENT_MS_MAX = 3 * TAIL_BEAT_MS;
 const NEWLINE = 10;
 
-/** A place for the one call of one agent. Disposing of it ends the call. */
+/** A reservation for one upload from one agent. Disposing of it ends the upload. */
 export interface Expected extends Disposable {
   readonly id: string;
-  /** Says what the agent has answered in the store. */
+  /** Sets the secret's hash, taken from the agent's response in the store. */
   admit(secretHash: string): void;
-  /** The rows of the call. They are read as they are pulled, so a slow page holds the agent's rows back, and the agent skips lines. */
+  /** The uploaded rows, read on demand. A slow page causes backpressure, and the agent then skips lines. */
   readonly call: Promise<AsyncIterable<readonly TailItem[]>>;
 }
 
@@ -29,7 +29,7 @@ interface Place {
   request?: IncomingMessage;
 }
 
-/** Where agents bring their lines. Only one gets in that knows the secret whose hash stands in its own folder of the store. */
+/** Receives live tail uploads. An agent authenticates with a secret whose hash it wrote under its own keys. */
 export class LinesDoor {
   readonly #places = new Map<string, Place>();
 
@@ -52,7 +52,7 @@ export class LinesDoor {
     const id = request.url?.split("/").at(-1) ?? "";
     const place = this.#places.get(id);
     const isKnown = place !== undefined && (await knowsSecret(request, place));
-    // The secret is good for one call.
+    // A secret is valid for one upload.
     if (!isKnown || !this.#places.delete(id)) {
       response.writeHead(403, { connection: "close" }).end();
       return;
@@ -71,7 +71,7 @@ async function knowsSecret({ headers }: IncomingMessage, place: Place): Promise<
   return hasHash(secret, { hex });
 }
 
-/** Ends when the connection breaks, and at what is no row. */
+/** Ends when the connection breaks or a row is malformed. */
 async function* rowsOf(request: IncomingMessage): AsyncGenerator<readonly TailItem[]> {
   let rest: Buffer = Buffer.alloc(0);
   try {

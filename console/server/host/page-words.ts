@@ -1,6 +1,6 @@
 import { definitionFor, type Finding } from "../../../ctl/fleet/agents/findings.ts";
 
-/** A finding as the console shows it. The page has an editor and a history where the terminal has logctl commands. */
+/** Uses a finding's console wording, which points to the editor and the history instead of logctl commands. */
 export function inPageWords(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {
   return {
     severity: finding.severity,

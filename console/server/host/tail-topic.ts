@@ -13,11 +13,11 @@ import { hostIdOf } from "./host-topic.ts";
 import type { Expected, LinesDoor } from "./lines-door.ts";
 import { noRightToAsk, noRightToLines, refusedState, silentState, UNREADABLE } from "./tail-words.ts";
 
-/** A right that is taken away ends an open look within this time. */
+/** A revoked permission ends a running tail within this time. */
 const CHECK_RIGHT_EVERY_MS = 2_000;
-/** Before the agent is asked again: after its call has ended, and after it has said no. */
+/** The delay before the next query, after an upload ended or the agent refused. */
 const RETRY_MS = { ended: 1_000, refused: 5_000 } as const;
-/** Longer than an agent tries to connect. */
+/** Longer than the agent's connect timeout. */
 const CALL_MS_MAX = 15_000;
 const PATH_CHARACTERS_MAX = 4_096;
 
@@ -27,7 +27,7 @@ interface Look {
   readonly door: LinesDoor;
 }
 
-/** The topic `tail/ID?path=`. It goes on over restarts of the agent, and changes of its lists. */
+/** The `tail/ID?path=` feed. It survives agent restarts and config changes. */
 export async function* tailTopic(
   door: LinesDoor,
   visit: Visit,
@@ -62,7 +62,7 @@ async function checkRight({ client, prefix, signal }: Visit, id: string): Promis
   if (read === undefined) throw noRightToLines({ prefix, id });
 }
 
-/** Rejects when the right is gone, or the store cannot confirm it. */
+/** Rejects when the permission is revoked or the store cannot confirm it. */
 async function keepCheckingRight(visit: Visit, id: string): Promise<never> {
   for (;;) {
     await visit.clock.sleep(CHECK_RIGHT_EVERY_MS, visit);
@@ -70,7 +70,7 @@ async function keepCheckingRight(visit: Visit, id: string): Promise<never> {
   }
 }
 
-/** One question and one call. Returns why the agent does not send; undefined: the call or the question has ended. */
+/** One query and one upload. Returns why the agent isn't sending, or undefined if the upload or the query ended. */
 async function* lookOnce(
   visit: Visit,
   { id, path, door }: Look,
@@ -88,7 +88,7 @@ async function* lookOnce(
     }
     const refusal = admit(first, { expected, visit });
     if (first.done || refusal !== undefined) return refusal;
-    // The agent answers once more if it cannot connect, or its task has gone.
+    // The agent responds again if it cannot connect or its task is gone.
     const last = answers.next().then((answer) => admit(answer, { expected, visit }));
     const rows = await Promise.race([expected.call, last, lateCall(visit, signal)]);
     signal.throwIfAborted();
@@ -106,7 +106,7 @@ async function* lookOnce(
   }
 }
 
-/** Opens the door for an agent that has agreed. Otherwise it returns why no lines come. */
+/** Authorizes the upload if the agent accepted. Otherwise returns why no lines will come. */
 function admit(
   { value }: IteratorResult<Buffer | "silent">,
   { expected, visit }: { readonly expected: Expected; readonly visit: Visit },
@@ -119,7 +119,7 @@ function admit(
   return undefined;
 }
 
-/** An agent that died behind its answer never calls. A proxy that collects a request before it hands it on looks the same. */
+/** Times out if the agent died after responding, or if a proxy buffers the whole request. */
 async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): Promise<TailState> {
   await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
   return refusedState(
@@ -131,7 +131,7 @@ async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): P
   );
 }
 
-/** A login that may not look takes the agent for alive. */
+/** Assumes that the agent is alive if the user may not read its status. */
 async function isAlive({ client, prefix, signal }: Visit, id: string): Promise<boolean> {
   const read = await unlessDenied(client.get(statusKeyOf(hostKeys(prefix, id).list), { signal }));
   return read === undefined || read.kv !== undefined;

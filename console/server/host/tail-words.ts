@@ -1,5 +1,3 @@
-/** Why no lines come, and what to do about it. */
-
 import { linesRightKey, type TailRefusal } from "../../../conf/fleet/tail-query.ts";
 import type { TailState } from "../../protocol/tail.ts";
 import type { Visit } from "../http/part.ts";
@@ -26,7 +24,7 @@ export function refusedState(
   { why, reason }: TailRefusal,
   { advertisedUrl }: Pick<Visit, "advertisedUrl">,
 ): TailState {
-  // No list of hosts helps an agent to reach the loopback of another machine.
+  // No `liveTail.hosts` setting lets an agent reach another machine's loopback address.
   const isLocal = /^https?:\/\/(?:localhost\b|127\.|0\.0\.0\.0|\[::1?\])/.test(advertisedUrl);
   const next = NEXT.get(why === "address" && isLocal ? "unreachable" : why);
   return { kind: "stuck", problem: `${reason}.`, next: next ?? "The agent's log has more about it." };

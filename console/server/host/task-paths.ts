@@ -1,5 +1,3 @@
-/** An entry has its path as written, and the agent reports its task with the variables filled in. */
-
 import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { fillSource } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
@@ -8,12 +6,12 @@ import { fillIn, type Variables, variablesIn } from "../../../conf/collect/varia
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 
-/** No path has this character. */
+/** Stands for a hidden variable. No path can contain NUL. */
 const HIDDEN = "\0";
 
 /**
- * The path of each entry's task. A status hides long and secret variables, so an entry that uses one gets the first `reported` path
- * that fits and belongs to no other entry.
+ * The path of each entry's task, with the variables filled in as the agent reports it. A status hides long and secret
+ * variables, so an entry that uses one gets the first matching `reported` path that no other entry has.
  */
 export function taskPaths(
   entries: readonly ExplainedEntry[],
@@ -36,13 +34,13 @@ function filledPath({ path, entry }: ExplainedEntry, variables: Variables): stri
   const hidden = variablesIn(path).map((name) => [name.toLowerCase(), HIDDEN] as const);
   const values = new Map([...hidden, ...variables]);
   if (!isDerivedPath(path)) return fillIn(path, pathValues(values));
-  // The agent derives the path again from the filled source, which may change more than the variable.
+  // The agent derives the path again from the filled-in source, which can change more than the variable.
   const parsed = parseEntry(entry);
   const source = parsed.kind === "valid" && !isFileEntry(parsed.value) && fillSource(parsed.value, variables);
   return source && "entry" in source ? source.entry.path : fillIn(path, values);
 }
 
-/** Whether `text` is `parts` with any text between them. */
+/** Whether `text` consists of `parts` with arbitrary text between them. */
 function hasParts(text: string, [first = "", ...rest]: readonly string[]): boolean {
   let at = first.length;
   for (const part of rest) {

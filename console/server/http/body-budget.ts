@@ -1,17 +1,17 @@
 import { Refusal } from "./refusal.ts";
 
-/** Of the requests of all actions that are under way. */
+/** The total size of the request bodies of all running actions. */
 export const BODIES_BYTES_MAX = 32 * 1024 * 1024;
-/** A request of this size always passes, so that large ones cannot keep anybody from stopping a rollout. */
+/** Requests up to this size always pass, so that large ones cannot keep a user from stopping a rollout. */
 const SMALL_BYTES_MAX = 16 * 1024;
 
-/** The bytes of one request. Disposing of it gives them back. */
+/** One request's share of the budget. Disposing of it releases the bytes. */
 export interface BodyShare extends Disposable {
-  /** Throws Refusal. */
+  /** Throws ApiError if the budget is exhausted. */
   take(bytes: number): void;
 }
 
-/** Counts bytes as they come, so a request that only announces many takes no room. */
+/** Counts bytes as they arrive, so a large Content-Length alone reserves nothing. */
 export class BodyBudget {
   #heldBytes = 0;
 

@@ -3,17 +3,17 @@ import { errorCode } from "../../../base/errors.ts";
 import { CommandFailed } from "../../../ctl/errors.ts";
 import { builtPageFile, isCurrent } from "./page-sources.js";
 
-/** What scripts/build/build-page.js makes of page/. */
+/** What scripts/build/build-page.js builds from console/web. */
 export interface BuiltPage {
-  /** Of the files that it was made of. */
+  /** A hash of the source files. */
   readonly digest: string;
-  /** Their paths in the checkout. */
+  /** The source files' paths in the checkout. */
   readonly sources: readonly string[];
-  /** The texts that are served, by their names. */
+  /** The contents of the served files, by name. */
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** The page of a clone. A bundle has its page inside, in place of this module. Throws CommandFailed. */
+/** Loads the page in a checkout. The bundler replaces this module with the inlined page. Throws CommandFailed. */
 export function builtPage(): BuiltPage {
   const refuse = (what: string) => new CommandFailed(`the console's page ${what}. Run: npm run page`);
   try {

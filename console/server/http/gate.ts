@@ -14,15 +14,15 @@ import { CHECK_EVERY_MS, isLoginRefused, type StoreUser } from "./store-user.ts"
 import type { Identity, Users, UsersOptions } from "./users.ts";
 
 export interface GateOptions extends UsersOptions {
-  /** The common name of the certificate that the console shows to the store. Undefined: it shows none. */
+  /** The common name of the console's client certificate for the store, if it has one. */
   readonly certificateName?: string | undefined;
-  /** That certificate only opens connections, and nobody gets its rights. */
+  /** Use that certificate only to connect, and never lend its permissions to a visitor. */
   readonly loginsOnly?: boolean | undefined;
-  /** While the store has no users, a local request needs the secret too. A proxy need not leave any sign of itself. */
+  /** Require the secret for local requests too while auth is disabled, since a local proxy may be undetectable. */
   readonly requireSecret?: boolean | undefined;
 }
 
-/** Whose request it is. The user is held until this is disposed of. */
+/** The authenticated user of a request, held until this is disposed of. */
 export interface Admission extends Disposable {
   readonly user: StoreUser;
   readonly session: Session<StoreUser> | undefined;
@@ -53,14 +53,14 @@ const WORDS = {
   nobodyToLogIn: "The store has no users, so nobody can log in.",
 };
 
-/** Decides who gets in, and as whom. */
+/** Authenticates requests, and handles login and logout. */
 export class Gate {
-  /** Who knows it gets the console's own credentials, or access to a store without users. Undefined: there is no secret link. */
+  /** Grants the console's own credentials, or access to a store with auth disabled. Undefined without a secret link. */
   readonly secret: string | undefined;
   readonly #options: GateOptions;
   readonly #users: Users;
   readonly #brake: LoginBrake;
-  /** Until then the store is known to have users. Each question without a login would cost a new connection to it. */
+  /** Caches that auth is enabled. Otherwise every anonymous request would open a new connection to the store. */
   #hasUsersUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(users: Users, options: GateOptions) {
@@ -72,7 +72,7 @@ export class Gate {
     this.#brake = new LoginBrake(options.clock);
   }
 
-  /** Throws Refusal and ClientError. */
+  /** Throws ApiError or ClientError. */
   async admit(request: IncomingMessage): Promise<Admission> {
     const requester = requesterOf(request);
     const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
@@ -88,13 +88,13 @@ export class Gate {
         session.requests -= 1;
         session.seenMs = this.#options.clock.monotonicMs();
       });
-      // The store may have turned its users off. Then the person gets what everybody gets.
+      // The store may have disabled auth. The session has then ended, and the request counts as anonymous.
       if (!(await user.stillCounts())) return await this.admit(request);
     }
     return Object.assign(held.move(), { user, session });
   }
 
-  /** Resolves with the cookie. Throws Refusal and ClientError. */
+  /** Returns the Set-Cookie value. Throws ApiError or ClientError. */
   async logIn(request: IncomingMessage, body: unknown, { signal }: Abortable): Promise<string> {
     const { address, hasTls, isPrivate } = requesterOf(request);
     if (!isPrivate) throw new Refusal("refused", WORDS.plain);
@@ -105,7 +105,7 @@ export class Gate {
       "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
     );
     if (identity === undefined) {
-      // The name is left out, because it may be a password in the wrong field.
+      // Don't log the name: it may be a password typed into the wrong field.
       this.#options.log.warn({ address }, "a login was refused");
       throw "user" in login ? new Refusal("login", WORDS.wrong) : new Refusal("secret", WORDS.secret);
     }
@@ -119,7 +119,7 @@ export class Gate {
     return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
   }
 
-  /** Returns the cookie that removes the session's. */
+  /** Returns a Set-Cookie value that clears the session cookie. */
   logOut(request: IncomingMessage): string {
     const session = this.#users.sessions.find(request.headers);
     if (session !== undefined) endSession(session);
@@ -130,7 +130,7 @@ export class Gate {
     const { store, certificateName, clock } = this.#options;
     if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
     const hasCertificate = certificateName !== undefined;
-    // Only the store can say that it has no users. Who gets in here needs no such word: it has no rights to lend.
+    // No need to confirm that auth is disabled: this console has no credentials to lend, so the store decides.
     const isTrusted = requester.isLocal && !hasCertificate && this.secret === undefined;
     if (isTrusted && (await nobody.stillCounts())) return;
     if (await hasUsers(nobody, hasCertificate)) {
@@ -141,7 +141,7 @@ export class Gate {
     throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
   }
 
-  /** A new client asks, because one that has a token would not send the password. */
+  /** Uses a new client, because one that already has a token wouldn't send the password. */
   async #byPassword(
     login: { readonly user: string; readonly password: string },
     { signal }: Abortable,
@@ -176,15 +176,15 @@ function loginWanted({ isPrivate }: Requester): Refusal {
   return isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
 }
 
-/** Rejects if the store is away. */
+/** Whether auth is enabled. Rejects if the store is unavailable. */
 async function hasUsers(nobody: StoreUser, hasCertificate: boolean): Promise<boolean> {
   try {
     await nobody.check();
-    // The name of a certificate passes that check, so the store is asked outright.
+    // A client certificate passes that check either way, so ask for the auth status.
     return hasCertificate && (await nobody.client.auth.status(nobody)).enabled;
   } catch (error) {
     if (isStoreAway(error) && !nobody.signal.aborted) throw error;
-    // It wants a login, or is an older etcd that does not tell. Then a login shows how it is.
+    // The store requires a login, or is an older etcd without AuthStatus. A login attempt will show which.
     return true;
   }
 }

@@ -14,9 +14,9 @@ const CERTIFICATE_READ_EVERY_MS = 10_000;
 const TIMES = {
   headersTimeout: 20_000,
   handshakeTimeout: 10_000,
-  // An agent sends its lines in one request, for as long as somebody looks.
+  // A live tail is one request from the agent that lasts as long as the page is open.
   requestTimeout: 0,
-  // Longer than proxies keep a connection. Otherwise they send into one that is just being closed.
+  // Longer than the idle timeout of proxies, which could otherwise reuse a connection while it closes.
   keepAliveTimeout: 120_000,
 };
 const ALL_ADDRESSES = ["0.0.0.0", "::"];
@@ -24,22 +24,22 @@ const ALL_ADDRESSES = ["0.0.0.0", "::"];
 export type Place = HostPort & { readonly isSecure: boolean };
 
 export interface ListenOptions {
-  /** Port 0: any that is free. */
+  /** Port 0 picks a free port. */
   readonly listen: readonly Place[];
-  /** Paths of PEM files, for the places with TLS. */
+  /** Paths of the PEM files for the TLS addresses. */
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
 export interface Listeners extends Disposable {
-  /** For a person on this machine. */
+  /** For a browser on this machine. */
   readonly ownUrl: string;
-  /** For other machines, if they can reach any of the places. */
+  /** For other machines. A loopback URL if the console listens on nothing else. */
   readonly outerUrl: string;
 }
 
-/** Throws UsageError and CommandFailed. */
+/** Throws UsageError or CommandFailed. */
 export async function listen(options: ListenOptions, serve: RequestListener): Promise<Listeners> {
   const files = options.listen.some(({ isSecure }) => isSecure) ? await readCertificate(options) : undefined;
   using open = new DisposableStack();
@@ -65,7 +65,7 @@ export async function listen(options: ListenOptions, serve: RequestListener): Pr
   return Object.assign(open.move(), { ownUrl: urlOf(own, "127.0.0.1"), outerUrl: urlOf(outer, hostname()) });
 }
 
-/** `instead`: the host of a place on all addresses. */
+/** `instead` replaces a wildcard address. */
 function urlOf({ isSecure, host, port }: Place, instead = host): string {
   return `${isSecure ? "https" : "http"}://${hostPortText({ host: ALL_ADDRESSES.includes(host) ? instead : host, port })}`;
 }
@@ -78,7 +78,7 @@ async function readCertificate({ tls }: ListenOptions): Promise<TlsFiles> {
   );
 }
 
-/** A certificate that is renewed needs no restart. Files that do not fit together leave the earlier ones in use. */
+/** Reloads a renewed certificate without a restart. If the new files are invalid, the old ones stay in use. */
 async function renewCertificate(
   servers: readonly Server[],
   options: ListenOptions & { readonly files: TlsFiles; readonly signal: AbortSignal },

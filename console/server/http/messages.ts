@@ -17,7 +17,7 @@ const POLICY = [
   "trusted-types 'none'",
 ];
 
-/** Of each answer. */
+/** Set on every response. */
 export const GUARDING_HEADERS: ReadonlyMap<string, string> = new Map([
   ["content-security-policy", POLICY.join("; ")],
   ["x-content-type-options", "nosniff"],
@@ -31,7 +31,7 @@ export function sendJson(response: ServerResponse, status: number, value: unknow
   response.writeHead(status, { "content-type": "application/json" }).end(text);
 }
 
-/** A form of another site cannot send JSON, and a script there may not. So this also stops forged requests. Throws Refusal. */
+/** Requiring JSON also prevents CSRF: cross-site forms can't send it, and scripts need CORS. Throws ApiError. */
 export async function readJson(
   request: IncomingMessage,
   bytesMax: number,

@@ -12,10 +12,10 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-/** Answers a GET or a HEAD. */
+/** Handles GET and HEAD. */
 export type PageFile = (request: IncomingMessage, response: ServerResponse) => void;
 
-/** By their paths without the first slash. A browser asks each time whether its copy holds, so an upgrade shows at once. */
+/** By path, without the leading slash. Browsers revalidate every time, so an upgrade takes effect at once. */
 export function pageFiles({ digest, files }: BuiltPage): ReadonlyMap<string, PageFile> {
   return new Map(
     Object.entries(files).map(([name, text]) => [

@@ -1,4 +1,4 @@
-// Plain JavaScript: the build reads it too, on whatever Node the machine has.
+// Plain JavaScript, because the build imports it on whatever Node version is installed.
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const CHECKOUT = fileURLToPath(new URL("../../..", import.meta.url));
 
-/** Where a clone keeps its built page. */
+/** Where a checkout caches the built page. */
 export function builtPageFile() {
   return path.join(CHECKOUT, ".cache", "console-page.json");
 }

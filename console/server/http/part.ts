@@ -6,57 +6,57 @@ import type { Random } from "../../../base/random.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 
-/** What a folder of the console gives to the server. */
+/** The feeds, actions and endpoints that one feature of the console registers with the server. */
 export interface Part {
-  /** By the name of their view. */
+  /** By view name. */
   readonly topics?: Readonly<Record<string, Topic>>;
   readonly actions?: Readonly<Record<string, Action>>;
   readonly doors?: Readonly<Record<string, Door>>;
 }
 
-/** One request of one person. It is also a `FleetStore`. */
+/** The context of one authenticated request. It also satisfies `FleetStore`. */
 export interface Visit {
-  /** Has the rights of that person, and no more. */
+  /** Has exactly the user's permissions. */
   readonly client: StoreClient;
-  /** Undefined: the store has no users, or the console does not know the name. */
+  /** Undefined if auth is disabled or the console doesn't know the name. */
   readonly user: string | undefined;
-  /** The person has logged in, and so can log out. */
+  /** Whether the user has logged in and can therefore log out. */
   readonly hasSession: boolean;
-  /** The fleet as this user sees it. All pages of the user share it: do not dispose of it. Rejects as `LiveKeys.open()` does. */
+  /** The fleet's keys, shared by all of the user's pages: don't dispose of them. Rejects like `LiveKeys.open()`. */
   readonly fleet: () => Promise<LiveKeys>;
-  /** Why the store does not answer. */
+  /** Why the store is unavailable, if it is. */
   readonly storeAway: () => string | undefined;
-  /** Keeps the client and the fleet beyond this request, until the result is disposed of. Its signal ends with the console or the user. */
+  /** Returns a context that outlives the request. Its signal aborts when the console stops or the user is dropped. */
   readonly keep: () => Visit & Disposable;
-  /** Without a slash at its end. */
+  /** No trailing slash. */
   readonly prefix: string;
-  /** Of the store. */
+  /** The store's endpoints. */
   readonly endpoints: readonly string[];
-  /** Where agents reach this console. It has no slash at its end. */
+  /** The URL at which agents reach this console. No trailing slash. */
   readonly advertisedUrl: string;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Aborted when the page has gone, or the login has ended. */
+  /** Aborted when the page disconnects, the session ends or the user's permissions change. */
   readonly signal: AbortSignal;
 }
 
-/** Of `tail/10.0.0.7?path=/a`, `path` is `["10.0.0.7"]`. */
+/** For `tail/10.0.0.7?path=/a`, `path` is `["10.0.0.7"]`. */
 export interface ViewParams {
   readonly path: readonly string[];
   readonly query: URLSearchParams;
 }
 
 /**
- * Gives the whole first, and then what has changed. The next message is asked for when the page has taken the last one. A topic
- * must end when the visit's signal is aborted. What it throws is shown, and it is started again after a while.
+ * Yields a full snapshot, then updates. The next message is pulled only when the connection can take it. A feed must
+ * end when the context's signal aborts. If it throws, the page shows the error and the feed restarts after a delay.
  */
 export type Topic<Message = unknown> = (visit: Visit, params: ViewParams) => AsyncIterable<Message>;
 
-/** Resolves with what becomes the JSON of the answer. Made by {@link action}. */
+/** Resolves with the response body. Create one with {@link action}. */
 export type Action = (visit: Visit, body: unknown) => Promise<unknown>;
 
-/** Serves POST `/agents/NAME/…` for agents. They have no login here: a door checks for itself who has come. */
+/** Handles POST `/agents/NAME/…`. Agents have no session, so the endpoint must authenticate them itself. */
 export type Door = (request: IncomingMessage, response: ServerResponse) => Promise<void> | void;
 
 export function action<Input, Output>(

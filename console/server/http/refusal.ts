@@ -4,12 +4,12 @@ import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Problem, ProblemCode } from "../../protocol/wire.ts";
 
-/** What a topic or an action throws to say no. The person reads the message. */
+/** An expected failure of a request, a feed or an action. The message is shown to the user. */
 export class Refusal extends CodedError<ProblemCode> {
   override readonly name = "Refusal";
 }
 
-/** No 502, 503 or 504: proxies put a page of their own in place of those, or take the console out of service. */
+/** Avoids 502, 503 and 504: proxies replace those responses with their own page, or mark the console as down. */
 export const STATUS_OF: Readonly<Record<ProblemCode, number>> = {
   login: 401,
   secret: 401,
@@ -23,7 +23,7 @@ export const STATUS_OF: Readonly<Record<ProblemCode, number>> = {
   failed: 500,
 };
 
-/** What the page is told of an error. */
+/** Converts an error to the body that the page receives. */
 export function problemOf(error: unknown): Problem {
   if (error instanceof Refusal) return { code: error.code, message: error.message };
   if (error instanceof ClientError) return storeProblem(error);
@@ -34,7 +34,7 @@ export function problemOf(error: unknown): Problem {
   return { code: error instanceof UsageError ? "invalid" : "failed", message: errorMessage(error) };
 }
 
-/** Nobody has foreseen it, so it belongs into the log. */
+/** Whether the error is of no expected class and should be logged. */
 export function isUnexpected(error: unknown): boolean {
   return ![CodedError, ZodError, UsageError, CommandFailed].some((kind) => error instanceof kind);
 }

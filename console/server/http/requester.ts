@@ -1,17 +1,17 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isLoopback, withoutBrackets } from "../../../base/net/address.ts";
 
-/** Where a request comes from, as far as a server can tell. */
+/** Where a request comes from, as far as the server can tell. */
 export interface Requester {
-  /** Of the browser. A proxy on this machine is believed. */
+  /** The browser's address. X-Forwarded-For is trusted only from a proxy on this machine. */
   readonly address: string;
-  /** The browser runs on this machine, or at the end of a tunnel, and calls the console by a name of the loopback. */
+  /** The browser is on this machine or behind a tunnel, and uses a loopback host name. */
   readonly isLocal: boolean;
-  /** The browser uses TLS, to the console or to a proxy. */
+  /** The browser uses TLS, either to the console or to a proxy. */
   readonly hasTls: boolean;
-  /** Nobody on the network can read a password or a cookie. */
+  /** Passwords and cookies cannot be read on the network. */
   readonly isPrivate: boolean;
-  /** A page of another origin has made the request. */
+  /** A page of another origin made the request. */
   readonly isForeign: boolean;
 }
 
@@ -21,7 +21,7 @@ export interface Arrival {
   readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
 }
 
-/** Their presence counts, never their value: a client can forge that. */
+/** Only the presence of these headers matters, since a client can forge their values. */
 const PROXY_HEADER = /^(?:via|forwarded|x-forwarded-.*|x-real-ip)$/;
 
 export function requesterOf({ headers, httpVersion, socket }: Arrival): Requester {
@@ -29,11 +29,11 @@ export function requesterOf({ headers, httpVersion, socket }: Arrival): Requeste
   const isNear = isLoopback(peer);
   const origin = URL.parse(headers.origin ?? "");
   const scheme = origin?.protocol ?? `${listOf(headers["x-forwarded-proto"])[0]}:`;
-  // A name that somebody has pointed at 127.0.0.1 is no name of the loopback (DNS rebinding).
+  // Check the name, not what it resolves to, to prevent DNS rebinding.
   const isCalledLocal =
     hasLoopbackName(URL.parse(`http://${headers.host}`)) && (origin === null || hasLoopbackName(origin));
   const isPlainOnNetwork = scheme === "http:" && !isCalledLocal;
-  // No browser speaks HTTP/1.0. A bare `proxy_pass` of nginx does, and adds no header.
+  // No browser speaks HTTP/1.0, but a bare nginx `proxy_pass` does, and it adds no header.
   const isProxied = httpVersion === "1.0" || Object.keys(headers).some((name) => PROXY_HEADER.test(name));
   return {
     address: (isNear && listOf(headers["x-forwarded-for"]).at(-1)) || peer,
@@ -44,7 +44,7 @@ export function requesterOf({ headers, httpVersion, socket }: Arrival): Requeste
   };
 }
 
-/** The browser's own word comes first, because it holds behind a proxy that changes Host. */
+/** Prefers Sec-Fetch-Site, which stays valid behind a proxy that rewrites Host. */
 function isForeign(headers: IncomingHttpHeaders): boolean {
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site !== "same-origin" && site !== "none";

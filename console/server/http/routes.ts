@@ -12,9 +12,9 @@ import { requesterOf } from "./requester.ts";
 import type { StoreUser } from "./store-user.ts";
 import { serveStream } from "./stream.ts";
 
-/** Streams and actions that are under way. */
+/** Limits on concurrent streams and actions. */
 export const REQUESTS_MAX = { ofUser: 64, ofAll: 512 };
-/** The store takes no larger list, and JSON in JSON grows. */
+/** Enough for the largest list that the store accepts, escaped inside JSON. */
 export const ACTION_BYTES_MAX = 4 * 1024 * 1024;
 const LOGIN_BYTES_MAX = 8 * 1024;
 const DOORS_PATH = "agents/";
@@ -27,7 +27,7 @@ export interface RoutesOptions {
   readonly log: Logger;
 }
 
-/** Takes each request to what serves it. */
+/** Dispatches each request to its handler. */
 export class Routes {
   readonly #options: RoutesOptions;
   readonly #files: ReadonlyMap<string, PageFile>;
@@ -57,7 +57,7 @@ export class Routes {
       if (gone.signal.aborted) return;
       if (isUnexpected(error)) this.#options.log.error({ err: error }, "a request has failed");
       if (response.headersSent) return void response.destroy();
-      // Otherwise Node would read the rest of the request, however long it is.
+      // Otherwise Node would drain the rest of the request body, however long it is.
       if (!request.complete) response.setHeader("connection", "close");
       const problem = problemOf(error);
       sendJson(response, STATUS_OF[problem.code], problem);

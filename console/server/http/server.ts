@@ -10,12 +10,12 @@ import { Refusal } from "./refusal.ts";
 import { Routes } from "./routes.ts";
 import { Users } from "./users.ts";
 
-/** When the console stops, visits get so long to take their keys out of the store. Leases do the rest. */
+/** How long requests get at shutdown to delete their keys from the store. The rest expire with their leases. */
 const FAREWELL_MS_MAX = 2_000;
 const FAREWELL_LOOK_EVERY_MS = 20;
 
 export interface ServerOptions extends GateOptions, ListenOptions {
-  /** Where agents reach the console. By default it is where the console listens. */
+  /** The URL at which agents reach the console. Defaults to a listen address. */
   readonly advertiseUrl?: string | undefined;
   readonly page: BuiltPage;
   readonly parts: readonly Part[];
@@ -23,13 +23,13 @@ export interface ServerOptions extends GateOptions, ListenOptions {
 }
 
 export interface RunningConsole extends AsyncDisposable {
-  /** What a person opens. It has the secret, if the console has credentials of its own. */
+  /** The URL to open in a browser. It includes the secret, if there is one. */
   readonly url: string;
 }
 
 export async function startServer(options: ServerOptions): Promise<RunningConsole> {
   const { store, prefix, clock, random, log } = options;
-  // An endpoint that makes no sense ends the start, and not the first request.
+  // Fail on a malformed endpoint at startup, not at the first request.
   StoreClient.create(store).close();
   const stopping = new AbortController();
   const users = new Users(options);

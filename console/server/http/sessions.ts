@@ -3,33 +3,33 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Clock } from "../../../base/async/clock.ts";
 import { Refusal } from "./refusal.ts";
 
-/** A page that is open keeps its session from being idle. */
+/** A session with an open page is never idle. */
 export const SESSION_IDLE_MS = 12 * 3_600_000;
 const SESSION_MS_MAX = 7 * 24 * 3_600_000;
-/** One more login ends the user's oldest session. */
+/** A further login ends the user's oldest session. */
 const SESSIONS_OF_USER_MAX = 32;
 
-/** A browser that has logged in. */
+/** A logged-in browser. */
 export interface Session<User> {
   readonly user: User;
   readonly ended: AbortController;
   readonly startMs: number;
   seenMs: number;
-  /** Requests that are under way. */
+  /** The number of requests in flight. */
   requests: number;
 }
 
-/** They are in memory only, so a restart ends them. */
+/** Sessions are kept in memory only, so a restart ends them. */
 export class Sessions<User extends { readonly signal: AbortSignal }> {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  /** By the hash of their cookie, the oldest first. */
+  /** By the SHA-256 of the cookie, oldest first. */
   readonly #sessions = new Map<string, Session<User>>();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  /** Returns the value of the cookie. */
+  /** Returns the cookie's value. */
   begin(user: User): string {
     const own = this.of(user);
     if (own[0] !== undefined && own.length >= SESSIONS_OF_USER_MAX) endSession(own[0]);
@@ -41,7 +41,7 @@ export class Sessions<User extends { readonly signal: AbortSignal }> {
 
   find(headers: IncomingHttpHeaders): Session<User> | undefined {
     const start = `${cookieName(headers)}=`;
-    // A console at a shorter path of the same host has a cookie of the same name.
+    // There may be several: a console mounted at a parent path of the same host uses the same cookie name.
     return (headers.cookie ?? "")
       .split(/;\s*/)
       .filter((cookie) => cookie.startsWith(start))
@@ -53,7 +53,7 @@ export class Sessions<User extends { readonly signal: AbortSignal }> {
     return [...this.#sessions.values()].filter((session) => session.user === user && this.#isValid(session));
   }
 
-  /** Ends and forgets those whose time is over. */
+  /** Ends and removes expired sessions. */
   sweep(): void {
     for (const [key, session] of this.#sessions) {
       if (this.#isValid(session)) continue;
@@ -77,7 +77,7 @@ export function newSecret(): string {
   return randomBytes(32).toString("base64url");
 }
 
-/** The cookie has no Path. So the browser takes the folder of the login's address, wherever a proxy has put that. */
+/** Sets no Path, so the browser scopes the cookie to the login URL's directory, wherever a proxy mounts it. */
 export function sessionCookie(
   headers: IncomingHttpHeaders,
   { id, hasTls }: { readonly id: string | undefined; readonly hasTls: boolean },
@@ -86,7 +86,7 @@ export function sessionCookie(
   return [`${cookieName(headers)}=${id ?? ""}`, ...marks].join("; ");
 }
 
-/** Browsers keep cookies by host and not by port. Two consoles on one host must not log each other's people out. */
+/** Cookies are scoped by host, not by port. The port in the name keeps two consoles on one host apart. */
 function cookieName({ host = "" }: IncomingHttpHeaders): string {
   return `logagent-console${/:\d+$/.exec(host)?.[0].replace(":", "-") ?? ""}`;
 }

@@ -1,17 +1,17 @@
 /**
- * What a page writes stays in the store's history, and a store compacts only if it is told to. A full store refuses each change.
- * So the console stops writing by itself well before that.
+ * The console's writes stay in the store's history, and the store compacts only if configured to. A full store rejects
+ * every write, so the console stops writing well below the quota.
  */
 
 import type { StoreClient } from "../../../store/client/client.ts";
 import { QUOTA_SHARE_MAX } from "../../protocol/store.ts";
 import type { Visit } from "./part.ts";
 
-/** Of the quota. Figures are asked for all the time and stop first. A live tail writes only when it begins. */
+/** Fractions of the quota. Stats requests write constantly and stop first. A live tail writes only when it starts. */
 export const SHARE_IN_USE_MAX = { figures: 0.5, lines: QUOTA_SHARE_MAX } as const;
 export const MEASURE_EVERY_MS = 30_000;
 const ANSWER_MS_MAX = 10_000;
-/** An older etcd does not tell its quota. This is its default. */
+/** etcd's default, for older versions that don't report their quota. */
 const USUAL_QUOTA_BYTES = 2 * 1024 ** 3;
 
 interface Measurer extends Pick<Visit, "endpoints" | "clock" | "signal"> {
@@ -23,10 +23,10 @@ interface Gauge {
   dueAtMs: number;
 }
 
-/** The pages of one user have one client, and so measure once. */
+/** Keyed by client, so that a user's pages share one measurement. */
 const gauges = new WeakMap<Measurer["client"], Gauge>();
 
-/** Why the console is not to write for this purpose, without a full stop. It goes by the last measurement, and waits for no new one. */
+/** Why the console must not write for this purpose (no final period). Uses the last measurement and never waits. */
 export function lackOfRoom(visit: Measurer, purpose: keyof typeof SHARE_IN_USE_MAX): string | undefined {
   const { client, clock } = visit;
   const gauge = gauges.get(client) ?? { share: 0, dueAtMs: Number.NEGATIVE_INFINITY };
@@ -35,7 +35,7 @@ export function lackOfRoom(visit: Measurer, purpose: keyof typeof SHARE_IN_USE_M
     gauge.dueAtMs = clock.monotonicMs() + MEASURE_EVERY_MS;
     shareInUse(visit).then(
       (share) => Object.assign(gauge, { share }),
-      // The store is away, or tells its size only to root. The last measurement holds.
+      // The store is unavailable, or reports its size only to root. Keep the last measurement.
       () => undefined,
     );
   }
@@ -46,7 +46,7 @@ export function lackOfRoom(visit: Measurer, purpose: keyof typeof SHARE_IN_USE_M
   );
 }
 
-/** All members hold the same, so the first answer will do. What a compaction has freed counts as free. */
+/** All members hold the same data, so the first response will do. Space freed by compaction counts as free. */
 async function shareInUse({ client, endpoints, signal: gone }: Measurer): Promise<number> {
   const done = new AbortController();
   const signal = AbortSignal.any([gone, done.signal, AbortSignal.timeout(ANSWER_MS_MAX)]);

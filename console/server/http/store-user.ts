@@ -6,9 +6,9 @@ import { StoreClient, type StoreClientOptions } from "../../../store/client/clie
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { isStoreAway, Refusal } from "./refusal.ts";
 
-/** The fleet is followed for so long after the user's last page has gone. */
+/** How long the fleet watch stays open after the user's last page closes. */
 export const LINGER_MS = 5 * 60_000;
-/** How old the knowledge of a user's rights may be, while that user is served. */
+/** How often an active user's login and permissions are checked again. */
 export const CHECK_EVERY_MS = 2_000;
 
 export interface StoreUserOptions {
@@ -18,11 +18,11 @@ export interface StoreUserOptions {
   readonly clock: Clock;
 }
 
-/** What all pages of one user share: a client with that user's login, and the fleet as the client sees it. */
+/** The state shared by one user's pages: a store client with that user's credentials, and its fleet watch. */
 export class StoreUser implements Disposable {
   readonly name: string | undefined;
   readonly client: StoreClient;
-  /** Why the store does not answer. */
+  /** Why the store is unavailable, if it is. */
   storeAway: string | undefined;
   readonly #options: StoreUserOptions;
   readonly #ended = new AbortController();
@@ -32,7 +32,7 @@ export class StoreUser implements Disposable {
   #rights: { readonly text: string; readonly readMs: number } | undefined;
   #wentAway: PromiseWithResolvers<void> | undefined;
   #holders = 0;
-  /** When the last holder has gone. Undefined: the fleet is not followed. */
+  /** When the fleet was last used. Undefined if it isn't being watched. */
   #usedMs: number | undefined;
 
   constructor(options: StoreUserOptions) {
@@ -51,12 +51,12 @@ export class StoreUser implements Disposable {
     );
   }
 
-  /** Aborted when the store refuses the login, or the console has no more use for it. */
+  /** Aborted when the store rejects the credentials or the console drops the user. */
   get signal(): AbortSignal {
     return this.#ended.signal;
   }
 
-  /** Aborted at the next change of the user's rights. etcd lets a watch go on whose right is lost, so pages must start anew. */
+  /** Aborted when the user's permissions change. etcd doesn't cancel a watch that loses access, so streams must restart. */
   get rightsChanged(): AbortSignal {
     return this.#rightsChanged.signal;
   }
@@ -79,7 +79,7 @@ export class StoreUser implements Disposable {
     return hold;
   }
 
-  /** Reads the fleet anew if its watch has ended. Who may not read it does not count as following it. */
+  /** Reopens the fleet if its watch has ended. A user who may not read it doesn't count as watching it. */
   async fleet(): Promise<LiveKeys> {
     this.#usedMs = this.#options.clock.monotonicMs();
     try {
@@ -94,23 +94,23 @@ export class StoreUser implements Disposable {
     }
   }
 
-  /** Rejects with the store's refusal if the user may not read the fleet. It reads no key. */
+  /** Rejects with the store's error if the user may not read the fleet. Transfers no keys. */
   async checkFleetRight(): Promise<void> {
     await this.#count(`${this.#options.prefix}/`, { prefix: true });
   }
 
-  /** Stops following the fleet, if nobody has held the user for so long. */
+  /** Stops watching the fleet if the user has been idle for `idleMs`. */
   forgetIdleFleet(idleMs: number): void {
     if (!this.isHeld && this.#options.clock.monotonicMs() - (this.#usedMs ?? 0) >= idleMs)
       this.#forgetFleet();
   }
 
-  /** Asks the store whether the login still counts. A user who is refused ends. Rejects with ClientError. */
+  /** Checks the login against the store, and disposes of the user if it is rejected. Rejects with ClientError. */
   check(): Promise<void> {
     return this.#checking.get();
   }
 
-  /** The same, but it does not wait for a store that is away. Then the store's last word holds, and a page shows what was known. */
+  /** Like `check()`, but if the store is unavailable, the last result holds so that pages can show cached data. */
   async stillCounts(): Promise<boolean> {
     try {
       if (this.storeAway === undefined) await Promise.race([this.check(), this.#wentAway?.promise]);
@@ -155,15 +155,15 @@ export class StoreUser implements Disposable {
     this.#rights = { text, readMs };
   }
 
-  /** A store that has turned its users off takes any token. Behind the console's certificate that would give a login all rights. */
+  /** With auth disabled, the store accepts any token. Over the console's certificate, that would grant full access. */
   async #areUsersGone(): Promise<boolean> {
     const { credentials } = this.#options.store;
     if (credentials === undefined || "token" in credentials || !credentials.needsUsers) return false;
-    // An older etcd does not answer this, or only to root while it has users.
+    // Older etcd versions lack AuthStatus, or allow it only for root while auth is enabled.
     return (await this.client.auth.status(this).catch(() => undefined))?.enabled === false;
   }
 
-  /** Each user may read its own roles, in each version of etcd. */
+  /** In every etcd version, users may read their own roles. */
   async #readRights(name: string): Promise<string> {
     const { auth } = this.client;
     try {
@@ -174,12 +174,12 @@ export class StoreUser implements Disposable {
       return JSON.stringify([names, roles.map((role) => role?.permissions)]);
     } catch (error) {
       if (!(error instanceof ClientError) || isStoreAway(error) || isLoginRefused(error)) throw error;
-      // The name of a certificate need not be a user.
+      // A certificate's common name need not be a user.
       return error.detail;
     }
   }
 
-  /** A token has no name to ask by. So each change of users or roles counts, and where the store does not tell those, the right to the fleet. */
+  /** A token has no user name to look up, so this uses the auth revision, if readable, and read access to the fleet. */
   async #probeRights(): Promise<string> {
     const mayReadFleet = await this.#mayRead(`${this.#options.prefix}/`, { prefix: true });
     const status = await this.client.auth.status(this).catch((error: unknown) => {
@@ -204,7 +204,7 @@ export class StoreUser implements Disposable {
 
   #forgetFleet(): void {
     this.#usedMs = undefined;
-    // Whoever has asked for a fleet that could not be read has the error.
+    // The caller that opened the fleet has already received this error.
     this.#fleet.take()?.then(
       (live) => live[Symbol.asyncDispose](),
       () => undefined,
@@ -212,10 +212,10 @@ export class StoreUser implements Disposable {
   }
 }
 
-/** The store does not take this name and password, or wants one. */
+/** Whether the store rejected the credentials, or requires some. */
 export function isLoginRefused(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
-  // A user without a password is refused in other words.
+  // A user without a password gets a different error message.
   return (
     error.code === "Unauthenticated" ||
     error.detail === NOT_ENABLED ||

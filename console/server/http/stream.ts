@@ -5,22 +5,22 @@ import { BEAT_EVERY_MS, type Frame } from "../../protocol/wire.ts";
 import type { Topic, ViewParams, Visit } from "./part.ts";
 import { isUnexpected, problemOf } from "./refusal.ts";
 
-/** A page that takes nothing for so long is cut off. It starts anew when it comes back. */
+/** A page that reads nothing for this long is disconnected. It gets a new snapshot when it reconnects. */
 const STALL_MS_MAX = 30_000;
 export const RESTART_AFTER_MS = 3_000;
 
 export interface Followed {
   readonly topics: ReadonlyMap<string, Topic>;
   readonly params: ViewParams;
-  /** The build of the page. */
+  /** The digest of the page's build. */
   readonly page: string;
 }
 
-/** Sends the topics until the visit ends. It holds at most one message of each topic for a page that is slow. */
+/** Streams the feeds until the request ends. For a slow page, it buffers at most one message per feed. */
 export async function serveStream(response: ServerResponse, visit: Visit, followed: Followed): Promise<void> {
   response.writeHead(200, {
     "content-type": "text/event-stream",
-    // A proxy that compresses or buffers would hold the messages back.
+    // A proxy that compresses or buffers would delay the events.
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
@@ -31,7 +31,7 @@ export async function serveStream(response: ServerResponse, visit: Visit, follow
     beat(visit, send),
     ...Array.from(topics, ([name, topic]) => follow({ name, topic, params }, visit, send)),
   ]);
-  // What a slow page has not taken would keep the connection for ever.
+  // Data that a stalled page hasn't read would keep the connection open forever.
   if (response.writableLength > 0) response.destroy();
   else response.end();
 }
@@ -69,7 +69,7 @@ async function beat({ clock, signal }: Visit, send: Send): Promise<void> {
   }
 }
 
-/** Resolves when the connection takes more, or the visit has ended. */
+/** Resolves when the connection can take more data or the request has ended. */
 async function sendFrame(response: ServerResponse, { clock, signal }: Visit, frame: Frame): Promise<void> {
   if (signal.aborted || response.write(`data: ${JSON.stringify(frame)}\n\n`)) return;
   const done = new AbortController();

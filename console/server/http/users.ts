@@ -7,9 +7,9 @@ import { isUnexpected, Refusal } from "./refusal.ts";
 import { Sessions } from "./sessions.ts";
 import { CHECK_EVERY_MS, LINGER_MS, StoreUser } from "./store-user.ts";
 
-/** Each one has a connection to the store. */
+/** Each user has a connection to the store. */
 const USERS_MAX = 256;
-/** Each one has all keys of the fleet in memory. */
+/** Each fleet watch keeps all of the fleet's keys in memory. */
 export const FLEETS_MAX = 16;
 
 export interface UsersOptions {
@@ -19,17 +19,17 @@ export interface UsersOptions {
   readonly log: Logger;
 }
 
-/** Who the console is to the store, for one person. */
+/** The credentials that the console presents to the store on a user's behalf. */
 export interface Identity {
   readonly name: string | undefined;
   readonly credentials: StoreClientOptions["credentials"];
 }
 
-/** The users that the console serves, and their sessions. */
+/** The active users and their sessions. */
 export class Users implements Disposable {
   readonly sessions: Sessions<StoreUser>;
   readonly #options: UsersOptions;
-  /** By the hash of their identity. */
+  /** By the SHA-256 of the identity. */
   readonly #users = new Map<string, StoreUser>();
 
   constructor(options: UsersOptions) {
@@ -41,7 +41,7 @@ export class Users implements Disposable {
     return this.#users.values().some((user) => user.isHeld);
   }
 
-  /** The one that all with this identity share. The store has not been asked. Throws Refusal. */
+  /** Returns the shared user for an identity, without checking it against the store. Throws ApiError. */
   of(identity: Identity): StoreUser {
     const key = hash("sha256", JSON.stringify(identity));
     const known = this.#users.get(key);
@@ -65,9 +65,9 @@ export class Users implements Disposable {
     return user;
   }
 
-  /** Throws Refusal and ClientError. */
+  /** Throws ApiError or ClientError. */
   async fleetOf(user: StoreUser): Promise<LiveKeys> {
-    // Who may read only some hosts needs no room for a fleet, and must not take that of another user.
+    // A user who may read only some hosts must not evict another user's fleet watch.
     if (!user.followsFleet) await user.checkFleetRight();
     const isFull = () =>
       !user.followsFleet && [...this.#users.values()].filter((one) => one.followsFleet).length >= FLEETS_MAX;
@@ -80,7 +80,7 @@ export class Users implements Disposable {
     return user.fleet();
   }
 
-  /** Keeps asking the store about those who are served, and forgets those who have left. Resolves when the signal is aborted. */
+  /** Checks active users against the store and drops idle ones, until the signal aborts. */
   async lookAfter(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     const tell = (error: unknown) => {

@@ -1,4 +1,4 @@
-/** What the answers of the store's members mean. */
+/** Derives the Store view from the members' statuses. */
 
 import { isRenewalLate } from "../../../base/net/certificate-renewal.ts";
 import { counted } from "../../../base/text/format.ts";
@@ -13,9 +13,9 @@ import {
 } from "../../protocol/store.ts";
 
 export interface StoreFacts {
-  /** None: the store has not named them yet. */
+  /** Empty until the store has returned its member list. */
   readonly members: readonly MemberFacts[];
-  /** Where the console asks. */
+  /** The console's configured endpoints. */
   readonly endpoints: readonly string[];
   readonly alarms: readonly Alarm[];
   readonly certificates: readonly CertificateFacts[];
@@ -56,7 +56,7 @@ export function judgeStore(facts: StoreFacts): StoreMessage {
   return { nowMs, troubles, members, certificates, hasTls };
 }
 
-/** A leader that is cut off takes itself for one a little longer. The newest term counts. */
+/** A partitioned leader briefly keeps claiming leadership, so the highest term wins. */
 function leaderOf(members: readonly MemberFacts[]): StatusResult | undefined {
   return statusesOf(members)
     .filter(({ header, leader }) => header.memberId === leader)
@@ -99,7 +99,7 @@ function outageTroubles({ members, endpoints }: StoreFacts): StoreTrouble[] {
   return [{ isUrgent: true, problem: "No member of the store answers", next }];
 }
 
-/** A member that the console cannot reach may well lead, so the others are believed. */
+/** The leader may be unreachable from the console, so any member that reports a leader is believed. */
 function leaderTroubles(members: readonly MemberFacts[]): StoreTrouble[] {
   const statuses = statusesOf(members);
   if (statuses.length === 0 || statuses.some(({ leader }) => leader !== 0n)) return [];

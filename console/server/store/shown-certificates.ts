@@ -6,7 +6,7 @@ import { serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
 import type { CertificateFacts } from "./judge-store.ts";
 
-/** A member may log each handshake that brings no certificate. */
+/** Long, because a member may log every handshake without a client certificate. */
 export const ASK_AGAIN_MS = 300_000;
 export const ASK_SILENT_AGAIN_MS = 30_000;
 
@@ -15,7 +15,7 @@ interface Shown {
   readonly askAtMs: number;
 }
 
-/** The certificates that `https://` addresses have last shown. */
+/** Caches the certificate chains that `https://` URLs present. */
 export class ShownCertificates {
   readonly #clock: Clock;
   #byUrl = new Map<string, Shown>();
@@ -24,7 +24,7 @@ export class ShownCertificates {
     this.#clock = clock;
   }
 
-  /** Each certificate once. An address that shows none before the signal keeps what it has shown: that may be why it is down. */
+  /** Lists each certificate once. An unreachable URL keeps its last chain, since expiry may be why it is down. */
   async at(urls: readonly string[], signal: AbortSignal): Promise<CertificateFacts[]> {
     this.#byUrl = new Map(
       await Promise.all(urls.map(async (url) => [url, await this.#ask(url, signal)] as const)),
@@ -51,7 +51,7 @@ export class ShownCertificates {
 }
 
 async function chainAt(url: string, signal: AbortSignal): Promise<readonly X509Certificate[]> {
-  // An expired certificate is the one to show. Nothing is sent on this connection.
+  // Skip verification, so that expired certificates show up. No data is sent on this connection.
   const tls = {
     secureContext: clientContext({}),
     rejectUnauthorized: false,

@@ -8,15 +8,15 @@ import { judgeStore, type MemberFacts } from "./judge-store.ts";
 import { ShownCertificates } from "./shown-certificates.ts";
 
 const ASK_EVERY_MS = 2_000;
-/** One member that hangs holds the view up for so long. */
+/** The longest that a hung member can delay the view. */
 const ANSWER_MS_MAX = 3_000;
 
-/** The view Store. */
+/** The Store view. */
 export function storePart(): Part {
   return { topics: { store: storeTopic } };
 }
 
-/** It goes on while the store is away, with the members that it knew, if any: then it is needed most. */
+/** Keeps running with the last known members while the store is unavailable, which is when the view matters most. */
 async function* storeTopic(visit: Visit): AsyncGenerator<StoreMessage> {
   const { client, clock, endpoints, signal } = visit;
   const shown = new ShownCertificates(clock);
@@ -45,7 +45,7 @@ async function* storeTopic(visit: Visit): AsyncGenerator<StoreMessage> {
   }
 }
 
-/** None while the store is away. Throws its other failures, such as a missing right. */
+/** Empty if the store is unavailable. Throws other errors, such as a denied permission. */
 async function firstMembers(visit: Visit): Promise<readonly MemberInfo[]> {
   const signal = inTime(visit.signal);
   try {
@@ -60,12 +60,12 @@ function inTime(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS_MAX)]);
 }
 
-/** What a member advertises may not be reachable from here, so the console's own endpoints are asked too. Each answer says whose it is. */
+/** Also polls the console's own endpoints, since advertised URLs may be unreachable. Responses carry the member ID. */
 async function askMembers(
   { client, endpoints, signal }: Visit,
   members: readonly MemberInfo[],
 ): Promise<MemberFacts[]> {
-  // A login that travels under TLS never goes to a plain address.
+  // If the configured endpoints use TLS, never send the credentials to a plaintext URL.
   const isFit = (url: string) => hasTls(url) || !endpoints.some(hasTls);
   const urls = new Set([...endpoints, ...members.flatMap(({ clientUrls }) => clientUrls.find(isFit) ?? [])]);
   const answers = await Promise.allSettled([...urls].map((url) => client.status(url, { signal })));
