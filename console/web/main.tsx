@@ -9,7 +9,7 @@ import { reconnect, startStream } from "./shell/stream.ts";
 import { VIEWS } from "./views.ts";
 
 await logInBySecret();
-// An address that is pasted into an open tab does not load the page again.
+// Pasting a secret link into an open tab doesn't reload the page.
 addEventListener("hashchange", async () => (await logInBySecret()) && reconnect());
 render(<App views={VIEWS} />, document.getElementById("app") ?? document.body);
 startStream();

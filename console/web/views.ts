@@ -5,9 +5,8 @@ import { Tail } from "./host/tail.tsx";
 import type { View } from "./shell/app.tsx";
 import { StoreView } from "./store/store-view.tsx";
 
-/** By the first part of their address. A view imports its own style sheet. */
+/** By the first segment of the route. Each view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
-  // One line for each view.
   ["host", { component: Host, tab: "fleet" }],
   ["tail", { component: Tail, tab: "fleet" }],
   ["change", { component: ChangeView, tab: "change" }],

@@ -6,16 +6,16 @@ import { ProblemNotice } from "../parts/problem.tsx";
 import { useAction } from "../shell/hooks.ts";
 import { toTop } from "../shell/to-top.ts";
 
-/** From so many living hosts on, steps are chosen unless the person says otherwise. */
+/** With this many live hosts or more, a stepped rollout is preselected. */
 const STEPS_FROM_HOSTS = 10;
 const USUAL_PACE = { steps: "1%, 10%, 50%, 100%", bake: "2m" };
 
 interface Props {
   readonly draft: Omit<Apply, "pace">;
-  /** Changes when the store has, so that the same draft may be sent again. */
+  /** Changes whenever the store does, which allows the same draft to be submitted again. */
   readonly against: string;
   readonly livingHosts: number;
-  /** Why it cannot be applied now. */
+  /** Why the draft cannot be applied now. */
   readonly obstacle: string | undefined;
   readonly onReason: (reason: string) => void;
 }

@@ -17,7 +17,7 @@ export function ChangeView({ route }: ViewProps) {
   const header = useHeader();
   const kind = TARGET_KINDS.find((one) => one === route.path[0]);
   const target = kind && { kind, name: route.path[1] ?? "" };
-  // A draft belongs to a person, so the editor waits until it is known who that is.
+  // Drafts are saved per user, so the editor waits for the header to name the user.
   if (state === undefined || (header === undefined && target !== undefined))
     return (
       <>

@@ -2,7 +2,7 @@ import { printable } from "../../../base/text/printable.ts";
 
 const TONES: Readonly<Record<string, string>> = { "+": "good", "-": "bad", "~": "warn" };
 
-/** The lines of `logctl plan`. Each has its sign, so the colour only helps. */
+/** A diff as `logctl plan` prints it. Every line keeps its sign, so colour isn't the only cue. */
 export function Difference({ lines }: { readonly lines: readonly string[] }) {
   return (
     <pre class="difference">

@@ -5,7 +5,7 @@ import { Badge, Notice, Title } from "../parts/parts.tsx";
 import { hrefOf } from "../shell/route.ts";
 import { editorHref, HostLinks, titleOf } from "./links.tsx";
 
-/** Whose list it is, and whether the hosts run what the store says. */
+/** The list's owner, and whether its hosts run the stored version. */
 export function EditorHead({
   target,
   uptake,

@@ -6,7 +6,7 @@ import { Difference } from "./difference.tsx";
 import { HostLinks } from "./links.tsx";
 import type { Judgement } from "./use-judgement.ts";
 
-/** What a draft would do. */
+/** A draft's diff, the hosts that it affects and the files that it matches. */
 export function Effect({ verdict, difference, review, matches }: Judgement) {
   if (difference === null || difference.length === 0) {
     const isUnread = difference === null && verdict === "refused";

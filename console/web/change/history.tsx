@@ -9,7 +9,7 @@ const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as c
 
 interface Props {
   readonly history: ChangeMessage["history"];
-  /** Of an editor: takes an old value as its draft. */
+  /** Set in an editor: loads an old value as the draft. */
   readonly onDraft?: ((moment: Moment) => void) | undefined;
 }
 

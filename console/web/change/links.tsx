@@ -12,7 +12,7 @@ export function editorHref({ kind, name }: Target): string {
   return hrefOf(["change", kind, name]);
 }
 
-/** `below`: the address to which a name is added. */
+/** `below` is the route that each name is appended to. */
 export function HostLinks({
   hosts,
   below = ["host"],

@@ -26,7 +26,7 @@ const STATES: readonly Share[] = [
   { state: "atTheEnd", words: "too old for steps", tone: "plain" },
 ];
 
-/** The rollout that runs, or else how a change has ended while the person was looking. */
+/** The running rollout, or the outcome of a change that ended while the page was open. */
 export function Progress({ rollout, history }: ChangeMessage) {
   const newest = history?.moments[0];
   const known = useRef(newest?.id);
@@ -78,7 +78,7 @@ function RolloutCard(rollout: Rollout) {
           )}
         </div>
         <div class="passage">
-          {/* They stand first, so that no line that comes or goes moves them under the pointer. */}
+          {/* The controls come first, so that changing content doesn't move them under the pointer. */}
           {isOpen && <Controls {...rollout} />}
           {reason && <h3>{printable(reason)}</h3>}
           <p class="muted">
@@ -142,7 +142,7 @@ function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }
   );
 }
 
-/** Each names the rollout that the person sees. */
+/** Each action sends the ID of the displayed rollout, so it cannot affect a newer one. */
 function Controls({ id, pausedBy, steerer, steps }: Rollout) {
   const stands = pausedBy !== null || steerer === null;
   const toggle = useAction<{ id: string }, object>(stands ? "change/resume" : "change/pause");

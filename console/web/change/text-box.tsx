@@ -16,7 +16,7 @@ interface Props extends Findings {
   readonly onText: (text: string) => void;
 }
 
-/** A plain text area, so that keys, undo and screen readers work as everywhere. Its lines are numbered, and marked where a finding is. */
+/** A native textarea, so that keys, undo and screen readers work as usual, with line numbers and markers for findings. */
 export function TextBox({
   area,
   label,

@@ -1,6 +1,6 @@
-/** What the editor's buttons do to its text area. */
+/** Editing commands for the editor's textarea. */
 
-/** The browser's own undo takes it back. `setRangeText()` would clear that. */
+/** Uses `execCommand()` to keep the browser's undo history, which `setRangeText()` would clear. */
 export function type(area: HTMLTextAreaElement, text: string): void {
   area.focus();
   document.execCommand("insertText", false, text);
@@ -11,7 +11,7 @@ export function replaceAll(area: HTMLTextAreaElement, text: string): void {
   type(area, text);
 }
 
-/** The cursor is left behind `path:`. */
+/** Leaves the cursor after `path:`. */
 export function addEntry(area: HTMLTextAreaElement): void {
   const kept = area.value.trim() === "[]" ? 0 : area.value.trimEnd().length;
   const [head, tail] = [`${kept === 0 ? "" : "\n"}- path: `, "\n  topic: \n"];
@@ -20,7 +20,7 @@ export function addEntry(area: HTMLTextAreaElement): void {
   area.setSelectionRange(kept + head.length, kept + head.length);
 }
 
-/** Into the entry in which the cursor is. */
+/** Adds the field to the entry at the cursor. */
 export function addField(area: HTMLTextAreaElement, name: string): void {
   const { value, selectionEnd } = area;
   const lineEnd = `${value}\n`.indexOf("\n", selectionEnd);
@@ -29,7 +29,7 @@ export function addField(area: HTMLTextAreaElement, name: string): void {
   type(area, `${at === 0 ? "- " : "\n  "}${name}: `);
 }
 
-/** A new line begins below the fields of its entry. After an empty one it begins at the left, for the next entry. */
+/** Inserts a newline, indented to the entry's fields. On a blank line it removes the indentation instead. */
 export function breakLine(area: HTMLTextAreaElement): void {
   const { value, selectionStart, selectionEnd } = area;
   const line = value.slice(0, selectionStart).split("\n").at(-1) ?? "";
@@ -39,7 +39,7 @@ export function breakLine(area: HTMLTextAreaElement): void {
   } else type(area, `\n${" ".repeat(/^ *(?:- )?/.exec(line)?.[0].length ?? 0)}`);
 }
 
-/** `line`: from 1. The cursor goes to its end. */
+/** Moves the cursor to the end of the 1-based `line`. */
 export function goToLine(area: HTMLTextAreaElement, line: number): void {
   const at = area.value.split("\n", line).join("\n").length;
   area.setSelectionRange(at, at);

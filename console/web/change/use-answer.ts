@@ -5,14 +5,14 @@ import { act } from "../shell/hooks.ts";
 const RETRY_MS = 3_000;
 
 export interface Answered<Value> {
-  /** The newest answer. It stays while the next is awaited, so that the page does not flicker. */
+  /** The latest response. It is kept while the next one loads, to avoid flicker. */
   readonly value: Value | undefined;
-  /** It is the answer to the present input. */
+  /** Whether `value` belongs to the current input. */
   readonly isCurrent: boolean;
   readonly problem: Problem | undefined;
 }
 
-/** Asks an action that only reads, when its input has stayed the same for `afterMs`. Without an input it asks nothing. */
+/** Calls a read-only action, debounced by `afterMs`. Does nothing while `input` is undefined. */
 export function useAnswer<Value>(name: string, input: object | undefined, afterMs: number): Answered<Value> {
   const question = JSON.stringify(input);
   const [last, setLast] = useState<{ question: string; value?: Value; problem?: Problem }>();

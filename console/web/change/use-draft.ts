@@ -3,14 +3,14 @@ import type { Target, Version } from "../../protocol/change.ts";
 
 export interface KeptDraft {
   readonly text: string;
-  /** The digest of the value from which it was made. */
+  /** The digest of the stored value that the draft is based on. */
   readonly seen: Version["digest"];
   readonly reason: string;
 }
 
 /**
- * What a person has typed and not applied. The browser keeps it, so it outlives a reload, a login and a crash. Without a draft the
- * editor follows the store.
+ * The user's unapplied text. It is saved in localStorage, so it survives a reload, a login or a crash. Without a draft,
+ * the editor shows the stored value.
  */
 export function useDraft({
   user,
@@ -21,7 +21,7 @@ export function useDraft({
   readonly target: Target;
   readonly stored: Version;
 }) {
-  // A proxy may serve the consoles of several fleets below one origin.
+  // The key includes the path, because a proxy may serve several fleets' consoles from one origin.
   const key = `logagent-draft ${JSON.stringify([location.pathname, user, target.kind, target.name])}`;
   const [kept, setKept] = useState(() => load(key));
   const [isSaved, setSaved] = useState(true);
@@ -46,7 +46,7 @@ function load(key: string): KeptDraft | undefined {
   }
 }
 
-/** False: the browser's storage is full or blocked. */
+/** Returns false if localStorage is full or blocked. */
 function save(key: string, draft: KeptDraft | undefined): boolean {
   try {
     if (draft === undefined) localStorage.removeItem(key);

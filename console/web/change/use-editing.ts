@@ -19,7 +19,7 @@ export type Edited = ChangeMessage & {
   readonly user: string;
 };
 
-/** A draft between the person who types and a store that others change. */
+/** The editor's state: the draft, its validation, and conflicts with concurrent changes. */
 export function useEditing(props: Edited) {
   const { target, stored, rollout, history } = props;
   const { draft, isKept, isSaved, change, discard } = useDraft(props);
@@ -29,9 +29,9 @@ export function useEditing(props: Edited) {
   const isBlank = stored.digest === null && draft.text === "";
   const judgement = useJudgement(isBlank || isLocked ? undefined : { target, text: draft.text }, against);
   const isOvertaken = draft.seen !== stored.digest;
-  // A draft is kept until the store says the same. So it is still there when its rollout takes itself back.
+  // Keep the draft until the store matches it, so that it survives a rollback.
   const isDone = isOvertaken && (isBlank || judgement.verdict === "same");
-  // The notice stays while the next keystroke is checked. Else the editor below it would jump.
+  // Keep the conflict notice while the next keystroke is validated, or the editor below it would jump.
   const toldOf = useRef<Version["digest"] | undefined>(undefined);
   if (isOvertaken && judgement.differs) toldOf.current = stored.digest;
   useEffect(() => void (isDone && discard()), [isDone]);
@@ -62,6 +62,6 @@ function obstacleOf(
   if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
   if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
   if (showsOther) return "Look at the other change first.";
-  // Until the check answers, the other change may be this person's own.
+  // Until the check returns, the concurrent change may be this user's own.
   return OBSTACLES[isOvertaken ? "checking" : verdict];
 }

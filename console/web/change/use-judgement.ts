@@ -2,24 +2,24 @@ import type { Checked, Draft, FileMatches, Finding, Review } from "../../protoco
 import type { Problem } from "../../protocol/wire.ts";
 import { useAnswer } from "./use-answer.ts";
 
-/** Each question costs more than the one before, and waits for a longer pause of the typing. */
+/** Debounce delays. Each stage costs more than the previous one and starts after it, so it needs a longer pause. */
 const AFTER_MS = { check: 200, review: 300, matches: 300 } as const;
 
 export interface Judgement {
-  /** "same": the store says what the draft says. "sound": it can be applied. */
+  /** "same": the draft equals the stored value. "valid": it can be applied. */
   readonly verdict: "untouched" | "checking" | "same" | "refused" | "sound";
-  /** It has been compared with the value that the store has now, and says something else. */
+  /** Whether the draft is known to differ from the current stored value. */
   readonly differs: boolean;
   readonly mistakes: readonly Finding[];
   readonly warnings: readonly Finding[];
   readonly difference: Checked["difference"];
   readonly review: Review | undefined;
-  /** Undefined: the hosts have not answered yet. */
+  /** Undefined until the hosts respond. */
   readonly matches: FileMatches | undefined;
   readonly problem: Problem | undefined;
 }
 
-/** What the server says of a draft. `against` changes when the store has changed, so that it is asked again. */
+/** Validates a draft on the server. `against` changes with the store, which triggers a new validation. */
 export function useJudgement(draft: Draft | undefined, against: string): Judgement {
   const input = draft && { ...draft, against };
   const check = useAnswer<Checked>("change/check", input, AFTER_MS.check);
@@ -31,7 +31,7 @@ export function useJudgement(draft: Draft | undefined, against: string): Judgeme
     AFTER_MS.review,
   );
   const review = mayPass ? reviewed.value : undefined;
-  // The hosts are asked again only when a path has changed.
+  // The hosts are queried again only when a path changes.
   const questions = review?.questions.length ? { questions: review.questions } : undefined;
   const matches = useAnswer<FileMatches>("change/matches", questions, AFTER_MS.matches);
   const all = (kind: "mistakes" | "warnings") => [...(checked?.[kind] ?? []), ...(review?.[kind] ?? [])];

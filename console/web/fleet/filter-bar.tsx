@@ -15,7 +15,7 @@ interface Props {
 
 export function FilterBar({ filters: { state, group, q }, counts, groups, onChange }: Props) {
   const search = useSlashKey();
-  // An address may name a group that has no host any more.
+  // The URL may name a group that no longer has hosts.
   const offered = group === "" || groups.includes(group) ? groups : [group, ...groups];
   return (
     <search class="filters">
@@ -70,7 +70,7 @@ export function totalOf(counts: HealthCounts): number {
   return HEALTHS.reduce((sum, health) => sum + counts[health], 0);
 }
 
-/** The browser's own search finds only the rows that are drawn. `/` leads to the one that knows all. */
+/** `/` focuses the search field. The browser's own search finds only the rendered rows. */
 function useSlashKey() {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {

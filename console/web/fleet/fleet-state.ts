@@ -1,4 +1,4 @@
-/** What the page knows of the fleet, and which part of it is shown. */
+/** The page's copy of the fleet, with filtering and sorting. */
 import {
   byText,
   countHealths,
@@ -12,9 +12,9 @@ import {
 } from "../../protocol/fleet.ts";
 
 export interface FleetState extends Pick<FleetMessage, "counts" | "samples" | "hasMore" | "everyMs"> {
-  /** The worst first. */
+  /** Worst first. */
   readonly hosts: readonly Host[];
-  /** The server's clock less the browser's. */
+  /** The server's clock minus the browser's. */
   readonly skewMs: number;
 }
 
@@ -23,10 +23,10 @@ interface Host {
   readonly order: string;
 }
 
-/** As the address has them. An empty one lets all pass. */
+/** The URL's query parameters. An empty filter matches everything. */
 export type Filters = Readonly<Record<"state" | "group" | "q" | "sort", string>>;
 
-/** The largest first. A host without the figure comes last. */
+/** Sorted in descending order. Hosts without the value come last. */
 const FIGURES = new Map<string, (row: HostRow) => number | undefined>([
   ["rate", (row) => row.linesPerSecond],
   ["behind", (row) => row.bytesBehind],
@@ -44,7 +44,7 @@ export function withMessage(state: FleetState | undefined, message: FleetMessage
     hasMore,
     everyMs,
     skewMs: message.nowMs - nowMs,
-    // Most of it is in order already, so the sort is one pass.
+    // Mostly sorted already, so this takes about one pass.
     hosts:
       replaced.size === 0
         ? hosts
@@ -53,13 +53,13 @@ export function withMessage(state: FleetState | undefined, message: FleetMessage
   };
 }
 
-/** `counts` are of those that pass all filters but the state: each says what a click on that state shows. */
+/** `counts` ignores the state filter, so each count is the number of rows that a click on that state shows. */
 export function selectHosts(
   hosts: FleetState["hosts"],
   { state, group, q, sort }: Filters,
 ): { readonly rows: readonly HostRow[]; readonly counts: HealthCounts } {
   const words = q.toLowerCase().split(/\s+/).filter(Boolean);
-  // Who is about to forget 10.0.0.1 does not mean 10.0.0.10 too.
+  // Prefer an exact match: a user about to forget 10.0.0.1 doesn't mean 10.0.0.10 too.
   const named = state === "down" ? hosts.filter(({ row }) => row.id === q) : [];
   const found = (named.length > 0 ? named : hosts)
     .map(({ row }) => row)

@@ -37,7 +37,7 @@ export function FleetView({ route: { query } }: ViewProps) {
 
 function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filters: Filters }) {
   const { hasMore } = fleet;
-  // A stream that starts again begins with a few rows. The list must not shrink to those, or it would lose its place.
+  // A restarted stream begins with a few rows. Keep the old list meanwhile, or the scroll position is lost.
   const whole = useRef<FleetState["hosts"]>(undefined);
   if (!hasMore) whole.current = fleet.hosts;
   const hosts = whole.current ?? fleet.hosts;

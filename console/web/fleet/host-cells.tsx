@@ -5,16 +5,16 @@ import { Badge } from "../parts/parts.tsx";
 import { hrefOf } from "../shell/route.ts";
 import { HEALTH_LOOKS } from "./healths.ts";
 
-/** Lines are always under way for a moment. */
+/** Shorter waits are normal latency. */
 const WAIT_MS_SHOWN_MIN = 1_000;
 const NONE = "–";
 
 interface Props {
   readonly row: HostRow;
   readonly nowMs: number;
-  /** The longest bar. */
+  /** The backlog that fills the bar. */
   readonly bytesMax: number;
-  /** The Tab key stops here. */
+  /** Whether this row is the list's tab stop. */
   readonly isCurrent: boolean;
 }
 
@@ -23,7 +23,7 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
   const { word, tone } = HEALTH_LOOKS[health];
   const groups = printable(row.groups.join(", "));
   const lagLook = lags ? "muted lags" : "muted";
-  // The store can tell nothing more of a host that is gone. What is left to do is to forget it.
+  // The store has no data on a host that is gone, so link to where the user can forget it.
   const href = row.isGone ? hrefOf(["fleet"], { state: "down", q: id }) : hrefOf(["host", id]);
   return (
     <>

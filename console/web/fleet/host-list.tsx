@@ -1,4 +1,4 @@
-/** A table that draws only the rows near the screen. The page itself scrolls, so that a phone has no box within a box. */
+/** A virtualized table. The page itself scrolls, which avoids nested scrolling on phones. */
 import "./host-list.css";
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -8,11 +8,11 @@ import { HostCells } from "./host-cells.tsx";
 import { drawnRows, offsetsOf } from "./row-window.ts";
 import { usePlace } from "./use-place.ts";
 
-/** In rem, so that they grow with the reader's letters. A row that needs a person has a second line, for what to do. */
+/** In rem, to scale with the font size. A row with a problem has a second line for the advice. */
 const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
-/** As in host-list.css. */
+/** Must match host-list.css. */
 const NARROW = matchMedia("(max-width: 900px)");
-/** Rows are drawn so far beyond the screen, in rem. The list is drawn anew after half of that. */
+/** How far beyond the viewport rows are rendered, in rem. The window moves in steps of half this. */
 const MARGIN = 24;
 const STEPS: Readonly<Record<string, number>> = {
   ArrowDown: 1,
@@ -36,7 +36,7 @@ const COLUMNS = [
 
 interface Props {
   readonly rows: readonly HostRow[];
-  /** No more rows are on their way. */
+  /** Whether all rows have arrived. */
   readonly isWhole: boolean;
   /** By the server's clock. */
   readonly nowMs: number;
@@ -108,7 +108,7 @@ function Heads({ sort, onSort }: Pick<Props, "sort" | "onSort">) {
   );
 }
 
-/** The part of the list that is on or near the screen, in rem from its top. */
+/** The range of the list that is in or near the viewport, in rem from the list's top. */
 function useSight(body: RefObject<HTMLElement | null>) {
   const [sight, setSight] = useState({ from: 0, to: 0, isNarrow: NARROW.matches });
   useLayoutEffect(() => {
@@ -127,7 +127,7 @@ function useSight(body: RefObject<HTMLElement | null>) {
   return sight;
 }
 
-/** The list is one stop of the Tab key. The focus stays with its host, wherever that moves. */
+/** A roving tabindex: the list is one tab stop, and the focus follows its host when rows are reordered. */
 function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[], isWhole: boolean) {
   const [key, setKey] = useState<string>();
   const current = useMemo(
@@ -140,7 +140,7 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
   );
   const isMoving = useRef(false);
   const isReturning = useRef(false);
-  // A row that is moved within the page loses the focus.
+  // Moving a row in the DOM drops its focus.
   const hadFocus = body.current?.contains(document.activeElement);
   useLayoutEffect(() => {
     const link = body.current?.querySelector<HTMLElement>('a[tabindex="0"]');

@@ -1,6 +1,6 @@
-/** Which rows of a long list are drawn. All lengths are of one unit. */
+/** Computes which rows of a virtualized list to render. All lengths use the same unit. */
 
-/** Where each row begins, and where the last one ends. */
+/** The offset of each row, followed by the total height. */
 export function offsetsOf<Row>(rows: readonly Row[], heightOf: (row: Row) => number): Float64Array {
   const offsets = new Float64Array(rows.length + 1);
   rows.forEach((row, index) => {
@@ -9,7 +9,7 @@ export function offsetsOf<Row>(rows: readonly Row[], heightOf: (row: Row) => num
   return offsets;
 }
 
-/** The row at this distance from the list's top, or the nearest one. */
+/** The row at this offset from the top of the list, or the nearest one. */
 export function rowAt(offsets: Float64Array, place: number): number {
   let [low, high] = [0, offsets.length - 2];
   while (low < high) {
@@ -20,7 +20,7 @@ export function rowAt(offsets: Float64Array, place: number): number {
   return low;
 }
 
-/** In their order. `kept` is among them wherever it lies: a row that has the focus must not leave the page. */
+/** The indexes to render, ascending. Always includes `kept`, because the focused row must stay in the DOM. */
 export function drawnRows(
   offsets: Float64Array,
   { from, to, kept }: { readonly from: number; readonly to: number; readonly kept: number },

@@ -1,10 +1,10 @@
-/** The whole fleet in three figures, each with its last minutes. */
+/** Three fleet-wide stats, each with a sparkline. */
 import { useMemo, useState } from "preact/hooks";
 import { SAMPLE_EVERY_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
 import { Chart, type Series } from "../parts/chart.tsx";
 import { bytesText, durationText, rateText, timeText } from "../parts/format.ts";
 
-/** Samples that lie further apart are not joined: nobody looked in between, or the store was away. */
+/** Samples further apart aren't joined: no page was open in between, or the store was unavailable. */
 const GAP_MS = 5 * SAMPLE_EVERY_MS;
 
 const TRENDS = [

@@ -2,13 +2,13 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 
 interface Place {
   readonly top: number;
-  /** Of the row that was opened. */
+  /** The key of the row that was opened. */
   readonly key: string | undefined;
 }
 
 /**
- * Back returns to where the list was left. The browser cannot do that itself, for the rows come later. The result notes the place in the
- * browser's history.
+ * Restores the scroll position after Back, which the browser can't do because the rows load later. Returns a click
+ * handler that saves the position in `history.state`.
  */
 export function usePlace(isWhole: boolean, onReturn: (key: Place["key"]) => void): (event: Event) => void {
   const left = useRef<Place | undefined>(history.state?.place);

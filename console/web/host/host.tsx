@@ -13,7 +13,7 @@ import { Tasks, TONES } from "./tasks.tsx";
 
 const NO_FIGURE = "–";
 
-/** From the top: what is the matter and what to do, the figures, the tasks, what is lost. */
+/** Shows one host: problems with advice, stats, tasks and losses. */
 export function Host({ route }: ViewProps) {
   const id = route.path[0] ?? "";
   const { state: host, problem } = useTopic<HostMessage>(addressOf(["host", ...route.path]));
@@ -37,7 +37,7 @@ export function Host({ route }: ViewProps) {
       {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
       {toDo.length > 0 && (
         <section class="stack findings" aria-label="What is the matter">
-          {/* By place, and not by text: a figure in it changes, and a link in it may have the focus. */}
+          {/* Keyed by index: the text has changing numbers, and remounting would drop a link's focus. */}
           {toDo.map((finding, place) => (
             <Finding key={place} id={id} finding={finding} />
           ))}
@@ -169,7 +169,7 @@ function AgentFigures({ agent }: { readonly agent: HostAgent }) {
   );
 }
 
-/** Nobody has to act on these, so they stand last. */
+/** Informational findings. They need no action, so they come last. */
 function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
   return (
     <Card title="Good to know">

@@ -2,7 +2,7 @@ import { printable } from "../../../base/text/printable.ts";
 import type { ListName } from "../../protocol/host.ts";
 import { hrefOf } from "../shell/route.ts";
 
-/** The editor of one of the lists of the host `id`. */
+/** The editor URL for one of the lists of host `id`. */
 export function editorHref(id: string, { group }: ListName): string {
   return hrefOf(group === undefined ? ["change", "host", id] : ["change", "group", group]);
 }
@@ -15,7 +15,7 @@ export function tailHref(id: string, path: string, search?: string): string {
   return hrefOf(["tail", id], { path, search });
 }
 
-/** "group web", "own list" */
+/** "group web" or "own list". */
 export function listText({ group }: ListName): string {
   return group === undefined ? "own list" : `group ${printable(group)}`;
 }

@@ -3,28 +3,28 @@ import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { bytesText, countedText, timeText } from "../parts/format.ts";
 import type { Row } from "./tail-rows.ts";
 
-/** Nearer to the end than this is at the end. */
+/** Within this distance, the view counts as scrolled to the end. */
 const END_PIXELS = 8;
 
 interface Look {
   readonly pattern: RegExp | undefined;
-  /** Of the task. A line from another source names it. */
+  /** The task's path. Lines from any other source get a label. */
   readonly path: string;
 }
 
 interface LinesProps extends Look {
   readonly rows: readonly Row[];
   readonly isPaused: boolean;
-  /** Who scrolls back wants to read, so the lines must stand still. */
+  /** Called when the user scrolls up, to pause the tail. */
   readonly onScrollBack: () => void;
-  /** Shown while there is no row. */
+  /** Shown while there are no rows. */
   readonly children: ComponentChildren;
 }
 
-/** It is no live region: a screen reader cannot say a hundred lines a second. */
+/** Not an ARIA live region: a screen reader cannot announce a hundred lines a second. */
 export function Lines({ rows, pattern, path, isPaused, onScrollBack, children }: LinesProps) {
   const box = useRef<HTMLElement>(null);
-  /** Where this component has scrolled to last. */
+  /** The last scroll position that this component set. */
   const ownTop = useRef(0);
   useLayoutEffect(() => {
     const element = box.current;
@@ -34,7 +34,7 @@ export function Lines({ rows, pattern, path, isPaused, onScrollBack, children }:
       ownTop.current = element.scrollTop;
     };
     toEnd();
-    // Lines wrap anew when a phone is turned.
+    // Lines rewrap when a phone is rotated.
     addEventListener("resize", toEnd);
     return () => removeEventListener("resize", toEnd);
   }, [rows, isPaused]);
@@ -56,7 +56,7 @@ export function Lines({ rows, pattern, path, isPaused, onScrollBack, children }:
   );
 }
 
-/** A row is drawn once, and not again with each row that follows. */
+/** Memoized, so that new rows don't render the old ones again. */
 function KeptRow({ row, pattern, path }: Look & { readonly row: Row }) {
   return useMemo(() => drawn(row, { pattern, path }), [row, pattern, path]);
 }

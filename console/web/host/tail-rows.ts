@@ -1,8 +1,8 @@
-/** What a live tail has shown so far. It knows no browser. */
+/** The rows of a live tail. Independent of the DOM. */
 import { printable } from "../../../base/text/printable.ts";
 import type { TailItem } from "../../protocol/tail.ts";
 
-/** The oldest rows go beyond either limit, so that a page that is left open stays quick. */
+/** Beyond either limit the oldest rows are dropped, so that a page left open stays responsive. */
 export const ROWS_MAX = 1_000;
 export const CHARACTERS_MAX = 500_000;
 
@@ -15,13 +15,13 @@ export type Row = { readonly key: number } & (
       readonly moreBytes: number;
     }
   | { readonly kind: "skipped"; readonly lines: number }
-  /** The tail was away. Nobody has counted what was shipped meanwhile. */
+  /** The tail was interrupted, and the number of missed lines is unknown. */
   | { readonly kind: "gap" }
 );
 
 export interface Rows {
   readonly rows: readonly Row[];
-  /** Since the page was opened. */
+  /** Counted since the page was opened. */
   readonly lines: number;
   readonly skipped: number;
 }
@@ -53,12 +53,12 @@ export function withGap(before: Rows): Rows {
   return { ...before, rows: [...before.rows, { key: last.key + 1, kind: "gap" }] };
 }
 
-/** Finds the text as it is typed, in either case. What a split by it gives has the matches at its odd places. */
+/** A case-insensitive literal pattern. It has one capture group, so `split()` puts the matches at odd indexes. */
 export function searchPattern(search: string): RegExp | undefined {
   return search === "" ? undefined : new RegExp(`(${search.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")})`, "i");
 }
 
-/** A stack trace keeps its lines and tabs. All other control characters are shown as escapes. */
+/** Escapes control characters, except the newlines and tabs that stack traces need. */
 function shownText(text: string): string {
   return text.replace(/[^\n\t]+/g, printable);
 }

@@ -25,7 +25,7 @@ export function Tail({ route: { path: parts, query } }: ViewProps) {
 
 function TailOfTask({ id, path, search }: Place) {
   const { state, all, problem } = useTail(addressOf(["tail", id], { path }));
-  /** What was there when the person paused. New lines are taken meanwhile. */
+  /** The rows at the time of the pause. New lines keep accumulating in `all`. */
   const [paused, setPaused] = useState<Rows>();
   const pattern = useMemo(() => searchPattern(search), [search]);
   const { rows } = paused ?? all;
@@ -81,7 +81,7 @@ function TailOfTask({ id, path, search }: Place) {
   );
 }
 
-/** The rows outlast a stream that breaks, and not the right to see them. */
+/** Keeps the rows when the stream breaks, but clears them when permission is revoked. */
 function useTail(address: string) {
   const all = useRef(NO_ROWS);
   const { state, problem } = useTopic<TailState, TailMessage>(address, (_, { state: next, items }) => {

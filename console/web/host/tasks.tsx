@@ -18,7 +18,7 @@ export const TONES: Readonly<Record<Severity, Tone>> = {
   note: "plain",
 };
 
-/** A list and not a table: on a phone the parts of a task stand below one another. */
+/** A list instead of a table, so that a task's fields can stack on a phone. */
 export function Tasks({ host }: { readonly host: HostView }) {
   const { id, tasks, moreTasks, unused, notes, figures } = host;
   const footnotes = [

@@ -6,24 +6,24 @@ import { theme } from "../shell/theme.ts";
 
 export interface Series {
   readonly timesMs: number[];
-  /** Null: a gap. */
+  /** Null marks a gap. */
   readonly values: (number | null)[];
 }
 
 interface Props {
   readonly series: Series;
-  /** What it shows, for who cannot see it. */
+  /** The accessible name. */
   readonly label: string;
-  /** The top of the scale is at least here, so that a trifle stays flat. */
+  /** The minimum top of the y axis, so that small values stay flat. */
   readonly least: number;
-  /** Told which point the pointer is at. Undefined: it has left. */
+  /** Called with the index of the hovered point, or undefined when the pointer leaves. */
   readonly onPoint: (index: number | undefined) => void;
 }
 
-/** A young chart grows from the right into this span. */
+/** The minimum span of the x axis. A new chart fills it from the right. */
 const SPAN_MS_MIN = 20_000;
 
-/** A small chart without axes, from zero up. It has the size and the colour that CSS gives to its box. */
+/** A sparkline with a zero baseline. CSS sets its size and colour. */
 export function Chart(props: Props) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>(undefined);
@@ -42,7 +42,7 @@ export function Chart(props: Props) {
       drawn.destroy();
     };
   }, []);
-  // A canvas does not follow CSS: it is painted again for another theme.
+  // A canvas ignores CSS changes, so repaint when the theme changes.
   useEffect(() => plot.current?.setData([props.series.timesMs, props.series.values]), [props.series, look]);
   return <div ref={box} class="chart" role="img" aria-label={props.label} />;
 }
@@ -50,7 +50,7 @@ export function Chart(props: Props) {
 function optionsOf(element: HTMLElement, latest: { readonly current: Props }): Plot.Options {
   const colour = () => getComputedStyle(element).color;
   const wash = () => colour().replace(/^rgb\((.*)\)$/, "rgba($1, 0.12)");
-  // The newest value has a dot, so that the very first one shows too.
+  // A dot marks the latest value, so that a single sample is visible too.
   const newest = { show: true, size: 5, fill: colour, filter: ({ data }: Plot) => [data[0].length - 1] };
   return {
     ...sizeOf(element),

@@ -1,4 +1,4 @@
-/** Each tone has a shape of its own, so that nothing is told by colour alone. */
+/** Each tone has its own icon, so that colour is never the only cue. */
 export type Tone = "bad" | "warn" | "good" | "busy" | "plain";
 
 const CIRCLE = "M14.25 8a6.25 6.25 0 1 1-12.5 0 6.25 6.25 0 0 1 12.5 0Z";
@@ -14,7 +14,7 @@ const PATHS = {
   up: "M8 13V3M4 7l4-4 4 4",
 } satisfies Record<Tone, string> & Record<string, string>;
 
-/** An ornament: the text beside it says the same. */
+/** Decorative: the adjacent text carries the meaning. */
 export function Icon({ name }: { readonly name: keyof typeof PATHS }) {
   return (
     <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">

@@ -1,4 +1,4 @@
-/** What all views are made of. Their look is in style/parts.css. */
+/** The basic components of all views. Their styles are in style/components.css. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
 import { Icon, type Tone } from "./icon.tsx";
@@ -9,7 +9,7 @@ interface Parent {
   readonly children?: ComponentChildren;
 }
 
-/** The heading of a view, which names the browser's tab too. The children stand beside it, the actions at the right. */
+/** A view's heading, also used as the document title. Children appear beside it, and actions on the right. */
 export function Title({
   text,
   actions,
@@ -27,7 +27,7 @@ export function Title({
   );
 }
 
-/** `isFlush`: for a table, which reaches the edges, and scrolls sideways on a phone. */
+/** `isFlush` removes the padding for a table, which scrolls sideways on a phone. */
 export function Card({
   title,
   actions,
@@ -48,7 +48,7 @@ export function Card({
   );
 }
 
-/** A state, in a word or two. */
+/** A short status label. */
 export function Badge({ tone, children }: Parent & { readonly tone: Tone }) {
   return (
     <span class={`badge ${tone}`}>
@@ -58,7 +58,7 @@ export function Badge({ tone, children }: Parent & { readonly tone: Tone }) {
   );
 }
 
-/** `title` says what is the matter, the children what to do. `isAlert`: a screen reader says it as it appears. */
+/** `title` states the problem and the children give advice. `isAlert` makes screen readers announce it. */
 export function Notice({
   tone,
   title,
@@ -76,7 +76,7 @@ export function Notice({
   );
 }
 
-/** `title` says that there is nothing, the children how something gets there. */
+/** An empty state. The children explain how to get content. */
 export function Empty({ title, children }: Parent & { readonly title: string }) {
   return (
     <div class="empty">
@@ -86,7 +86,7 @@ export function Empty({ title, children }: Parent & { readonly title: string }) 
   );
 }
 
-/** `what`: "the fleet" */
+/** `what` is a noun phrase, such as "the fleet". */
 export function Loading({ what }: { readonly what: string }) {
   return (
     <p class="empty loading" role="status">
@@ -95,12 +95,12 @@ export function Loading({ what }: { readonly what: string }) {
   );
 }
 
-/** A row of {@link Figure}. */
+/** A row of {@link Stat}. */
 export function Figures({ children }: Parent) {
   return <dl class="figures">{children}</dl>;
 }
 
-/** The children are a note below the value. */
+/** The children are a caption below the value. */
 export function Figure({
   label,
   value,
@@ -116,7 +116,7 @@ export function Figure({
   );
 }
 
-/** `share`: from 0 to 1. */
+/** `share` is from 0 to 1. */
 export function Meter({
   label,
   share,

@@ -15,7 +15,7 @@ const TITLES: Readonly<Record<ProblemCode, string>> = {
   failed: "That has failed",
 };
 
-/** Why a topic or an action has failed. Without a problem it is nothing. */
+/** Shows why a feed or an action failed. Renders nothing without a problem. */
 export function ProblemNotice({ problem }: { readonly problem: Problem | undefined }) {
   if (problem === undefined) return null;
   const tone = ["failed", "store-away", "invalid"].includes(problem.code) ? "bad" : "warn";
@@ -26,9 +26,9 @@ export function ProblemNotice({ problem }: { readonly problem: Problem | undefin
   );
 }
 
-/** What a view shows while its topic has no state. `what`: "the fleet" */
+/** A view's placeholder until its feed has state. `what` is a noun phrase, such as "the fleet". */
 export function Pending({ what, problem }: { readonly what: string; readonly problem: Problem | undefined }) {
-  // The top of the page tells of the store.
+  // The banner at the top of the page already reports the outage.
   if (problem?.code === "store-away") return <p class="empty">This shows {what} when the store answers.</p>;
   return problem === undefined ? <Loading what={what} /> : <ProblemNotice problem={problem} />;
 }

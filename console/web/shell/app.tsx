@@ -17,9 +17,9 @@ export interface ViewProps {
 }
 
 export interface View {
-  /** It begins with a `Title`. Its parts are stacked with a gap. It starts anew when the path changes, and not with the query. */
+  /** Starts with a `Title`, and its elements are stacked. Remounted when the path changes, but not when the query does. */
   readonly component: ComponentType<ViewProps>;
-  /** Which tab is lit. */
+  /** The tab to highlight. */
   readonly tab: Tab;
 }
 
@@ -37,7 +37,7 @@ export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
       <main class="stack" tabIndex={-1}>
         {code === "login" ? <LoginForm /> : <Alerts state={state} storeAway={header?.storeAway} />}
         {isLockedOut && code !== "login" && <h1 class="unseen">No access</h1>}
-        {/* It stays behind the login, so that a session that ends takes no draft with it. */}
+        {/* Stays mounted behind the login form, so that an expired session doesn't lose a draft. */}
         <div class={`view stack ${isStale ? "stale" : ""}`} hidden={isLockedOut}>
           <Guarded key={place} component={view?.component ?? NoView} route={route} />
         </div>
@@ -46,7 +46,7 @@ export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
   );
 }
 
-/** Says why what the page shows may be out of date. */
+/** Explains why the page may be stale. */
 function Alerts({ state, storeAway }: { readonly state: Link; readonly storeAway: string | undefined }) {
   const needsReload = useCell(isOutdated);
   if (state.kind === "refused") return <ProblemNotice problem={state.problem} />;
@@ -71,7 +71,7 @@ function Alerts({ state, storeAway }: { readonly state: Link; readonly storeAway
   ) : null;
 }
 
-/** A view that throws leaves the rest of the page at work. */
+/** An error boundary: if a view throws, the rest of the page keeps working. */
 function Guarded({ component: Component, route }: Pick<View, "component"> & ViewProps) {
   const [error] = useErrorBoundary(reportError);
   if (!error) return <Component route={route} />;
@@ -93,7 +93,7 @@ function NoView() {
   );
 }
 
-/** The keyboard and a screen reader begin at the top of a new view, as they do on a new page. */
+/** Moves the focus to the top of a new view, as a page load would. */
 function useFocusAtChange(place: string) {
   const before = useRef(place);
   useLayoutEffect(() => {

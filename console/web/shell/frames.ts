@@ -1,6 +1,6 @@
 import type { Frame } from "../../protocol/wire.ts";
 
-/** Cuts the text of a stream into its frames. A chunk may end anywhere, and each is searched once. */
+/** Parses server-sent events into frames. A chunk may end anywhere, and each is scanned only once. */
 export class FrameReader {
   #begun = "";
 

@@ -1,4 +1,4 @@
-/** How a view talks to the server. */
+/** The hooks through which views talk to the server. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Header } from "../../protocol/header.ts";
 import { ACTIONS_PATH, type Problem } from "../../protocol/wire.ts";
@@ -7,17 +7,17 @@ import { type Answer, post } from "./post.ts";
 import { follow, header } from "./stream.ts";
 
 export interface Followed<State> {
-  /** Undefined: nothing has come yet, or this login may not see it any more. It stays while the stream or the store is away. */
+  /** Undefined before the first message, or after permission is denied. Kept during stream and store outages. */
   readonly state: State | undefined;
-  /** Why the topic has failed. The server tries it again. */
+  /** Why the feed failed. The server retries it. */
   readonly problem: Problem | undefined;
 }
 
 const NOTHING = { state: undefined, problem: undefined } as const;
 
 /**
- * Follows the topic at `address` (see `addressOf()`). A page follows one topic at a time. `reduce` gets no state with the first message
- * of each start, which is the whole. Without `reduce`, each message is the state.
+ * Subscribes to the feed at `address` (see `addressOf()`). A page has one subscription at a time. Whenever the feed
+ * starts, its first message is a full snapshot and `reduce` gets no state. Without `reduce`, each message is the state.
  */
 export function useTopic<State, Message = State>(
   address: string,
@@ -48,12 +48,12 @@ export function useHeader(): Header | undefined {
   return useCell(header);
 }
 
-/** Never rejects. Who aborts the signal ignores the answer. */
+/** Never rejects. A caller that aborts the signal must ignore the result. */
 export function act<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Answer<Output>> {
   return post(ACTIONS_PATH + name, input, signal);
 }
 
-/** An action behind a button. `run` resolves with undefined if it has failed: `problem` then says why. */
+/** An action triggered by the user. On failure, `run` resolves with undefined and `problem` is set. */
 export function useAction<Input, Output>(name: string) {
   const [state, setState] = useState<{ isBusy: boolean; problem?: Problem }>({ isBusy: false });
   const run = async (input: Input): Promise<Output | undefined> => {
@@ -65,7 +65,7 @@ export function useAction<Input, Output>(name: string) {
   return { run, isBusy: state.isBusy, problem: state.problem };
 }
 
-/** The browser's wall clock. The component is drawn again so often. */
+/** The browser's wall clock. Renders the component again every `everyMs`. */
 export function useNow(everyMs = 1_000): number {
   const [, tick] = useState(0);
   useEffect(() => {

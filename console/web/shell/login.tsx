@@ -19,7 +19,7 @@ export function LoginForm() {
     const answer = await post(LOGIN_PATH, login);
     setState(answer.ok ? {} : { problem: answer.problem });
     if (!answer.ok) password.current?.select();
-    // What the page holds was for the one before.
+    // The page still holds the previous user's data.
     else if (header.value !== undefined && header.value.user !== login.user) location.reload();
     else reconnect();
   };
@@ -45,7 +45,7 @@ export function LoginForm() {
   );
 }
 
-/** Takes the secret out of the address, and so out of the browser's history. False: the address has none. */
+/** Also removes the secret from the URL and the browser's history. Returns false if the URL has no secret. */
 export async function logInBySecret(): Promise<boolean> {
   const secret = /^#secret=(.+)$/.exec(location.hash)?.[1];
   if (secret === undefined) return false;
@@ -54,7 +54,7 @@ export async function logInBySecret(): Promise<boolean> {
   return true;
 }
 
-/** The page is loaded anew, so that it keeps nothing of what it has shown. */
+/** Reloads the page to clear the user's data from it. */
 export async function logOut(): Promise<void> {
   await post(LOGOUT_PATH, {});
   location.reload();

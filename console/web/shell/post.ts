@@ -10,7 +10,7 @@ const NO_ANSWER: Problem = {
   message: "The console did not answer. Look whether it was done before you try again.",
 };
 
-/** Never rejects. Who aborts the signal ignores the answer. */
+/** Never rejects. A caller that aborts the signal must ignore the result. */
 export async function post<Value>(path: string, body: unknown, stop?: AbortSignal): Promise<Answer<Value>> {
   try {
     const response = await fetch(path, {
@@ -26,7 +26,7 @@ export async function post<Value>(path: string, body: unknown, stop?: AbortSigna
   }
 }
 
-/** Undefined: the answer is not the console's, but a proxy's. */
+/** Undefined if the response came from a proxy instead of the console. */
 export async function problemIn(response: Response): Promise<Problem | undefined> {
   const body = await response.json().catch(() => undefined);
   return typeof body?.code === "string" && typeof body.message === "string" ? body : undefined;

@@ -1,15 +1,15 @@
-/** The page keeps its place behind the `#`, so that each view has an address: `#/host/10.0.0.7?path=…`. */
+/** Hash routing, which gives each view a URL: `#/host/10.0.0.7?path=…`. */
 import { Cell, useCell } from "./cell.ts";
 
 export interface Route {
-  /** "host" */
+  /** For example "host". */
   readonly view: string;
-  /** What follows the view, decoded: `["10.0.0.7"]`. */
+  /** The decoded segments after the view: `["10.0.0.7"]`. */
   readonly path: readonly string[];
   readonly query: URLSearchParams;
 }
 
-/** What is undefined or empty is left out. */
+/** Undefined and empty values are omitted. */
 export type Query = Readonly<Record<string, string | undefined>>;
 
 const current = new Cell(routeOf(location.hash));
@@ -19,19 +19,19 @@ export function useRoute(): Route {
   return useCell(current);
 }
 
-/** Of `["tail", id], { path }`: `tail/10.0.0.7?path=%2Fa`. A topic has this address. */
+/** A feed's address: `["tail", id], { path }` gives `tail/10.0.0.7?path=%2Fa`. */
 export function addressOf(parts: readonly string[], query: Query = {}): string {
   const given = Object.entries(query).filter((pair): pair is [string, string] => Boolean(pair[1]));
   const search = given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
   return parts.map(encodeURIComponent).join("/") + search;
 }
 
-/** The same for a link. */
+/** The same address as a link. */
 export function hrefOf(parts: readonly string[], query: Query = {}): string {
   return `#/${addressOf(parts, query)}`;
 }
 
-/** `replaces`: Back does not return to where the page was. So it is for each letter of a search. */
+/** `replaces` overwrites the current history entry, as for each keystroke of a search. */
 export function go(href: string, { replaces = false } = {}): void {
   history[replaces ? "replaceState" : "pushState"](null, "", href);
   current.set(routeOf(href));
@@ -43,7 +43,7 @@ function routeOf(hash: string): Route {
   return { view: view || "fleet", path: rest, query: new URLSearchParams(search) };
 }
 
-/** A chat program may cut an address within an escape. */
+/** Tolerates a URL that was cut off inside an escape, as chat programs do. */
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);

@@ -1,4 +1,4 @@
-/** The page's one stream. It carries the header, and the topic of the view that is shown. */
+/** The page's single event stream. It carries the header and the current view's feed. */
 import type { Header } from "../../protocol/header.ts";
 import { BEAT_EVERY_MS, type Frame, HEADER_TOPIC, type Problem, STREAM_PATH } from "../../protocol/wire.ts";
 import { Cell } from "./cell.ts";
@@ -7,28 +7,28 @@ import { problemIn } from "./post.ts";
 
 export interface Follower {
   readonly address: string;
-  /** `isWhole`: it is the first since the topic has started. */
+  /** `isSnapshot` is true for the first message after the feed starts or restarts. */
   readonly onMessage: (message: unknown, isWhole: boolean) => void;
   readonly onProblem: (problem: Problem) => void;
 }
 
 export type Link =
   | { readonly kind: "open" }
-  /** Nothing has come since then, by the browser's clock. */
+  /** `sinceMs` is when data last arrived, by the browser's clock. */
   | { readonly kind: "broken"; readonly sinceMs: number }
   | { readonly kind: "refused"; readonly problem: Problem };
 
 const RETRY = { firstMs: 250, maxMs: 5_000 } as const;
-/** A stream that is back at the second try is not worth a word. */
+/** A stream that recovers on the first retry isn't reported as broken. */
 const QUIET_TRIES = 1;
 const SILENCE_MS_MAX = 3 * BEAT_EVERY_MS;
-/** A browser has six connections to a server for all its tabs, and hosts report faster while a page looks. So a hidden tab lets go. */
+/** Hidden tabs disconnect: all tabs share six connections per server, and an open stream makes hosts report faster. */
 const HIDDEN_MS_MAX = 5_000;
 const OPEN: Link = { kind: "open" };
 
 export const link = new Cell<Link>(OPEN);
 export const header = new Cell<Header | undefined>(undefined);
-/** The server has another build of the page than this one. */
+/** True if the server has a different build of the page. */
 export const isOutdated = new Cell(false);
 
 let follower: Follower | undefined;
@@ -37,7 +37,7 @@ let build: string | undefined;
 let heardAtMs = Date.now();
 let hiddenTimer: number | undefined;
 
-/** Takes the place of who has followed so far. Returns what ends it. */
+/** Replaces the current subscriber. Returns a function that unsubscribes. */
 export function follow(next: Follower): () => void {
   follower = next;
   reconnect();
@@ -48,7 +48,7 @@ export function follow(next: Follower): () => void {
   };
 }
 
-/** Opens a new stream. One view that goes and another that comes cost one request. */
+/** Opens a new stream. Deferred, so that switching views makes only one request. */
 export function reconnect(): void {
   running?.abort();
   running = new AbortController();
@@ -56,7 +56,7 @@ export function reconnect(): void {
   setTimeout(() => void keepOpen(signal));
 }
 
-/** Opens the stream, and keeps it open while the page is visible. */
+/** Opens the stream and keeps it open while the page is visible. */
 export function startStream(): void {
   const look = () => {
     clearTimeout(hiddenTimer);
@@ -81,7 +81,7 @@ async function keepOpen(signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Resolves when the stream has ended, with why the server has refused it, if it has. */
+/** Resolves when the stream ends, with the problem if the server rejected it. */
 async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
   const silent = new AbortController();
   const watch = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX);
@@ -98,7 +98,7 @@ async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
       for (const frame of frames.take(read.value)) take(frame);
     }
   } catch {
-    // A browser tells no reason that a person could use.
+    // Browsers give no useful reason for a network error.
   } finally {
     clearTimeout(timer);
     silent.abort();

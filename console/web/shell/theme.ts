@@ -6,12 +6,12 @@ const STORAGE_KEY = "logagent-theme";
 const system = matchMedia("(prefers-color-scheme: dark)");
 let chosen = inStorage((storage) => storage.getItem(STORAGE_KEY));
 
-/** The system's, unless the person has chosen the other one. */
+/** The system theme, unless the user has chosen the other one. */
 export const theme = new Cell<Theme>("light");
 system.addEventListener("change", apply);
 apply();
 
-/** Who switches back to the system's theme follows the system again. */
+/** Switching back to the system theme clears the override. */
 export function switchTheme(): void {
   const next = theme.value === "dark" ? "light" : "dark";
   chosen = next === systemTheme() ? undefined : next;
@@ -29,7 +29,7 @@ function systemTheme(): Theme {
   return system.matches ? "dark" : "light";
 }
 
-/** A browser that blocks cookies throws at the mere name of its storage. */
+/** If cookies are blocked, merely accessing `localStorage` throws. */
 function inStorage<Result>(use: (storage: Storage) => Result): Result | undefined {
   try {
     return use(localStorage);

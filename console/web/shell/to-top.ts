@@ -1,4 +1,4 @@
-/** For a new view, and after a button that is gone once it has worked: the eye and the keyboard go on at the top. */
+/** Moves the focus and the scroll position to the top: for a new view, or after the focused button disappears. */
 export function toTop(): void {
   document.querySelector("main")?.focus({ preventScroll: true });
   scrollTo(0, 0);

@@ -10,7 +10,7 @@ import { switchTheme, theme } from "./theme.ts";
 const TABS = { fleet: "Fleet", change: "Change", store: "Store" } as const;
 export type Tab = keyof typeof TABS;
 
-/** Without a header it has no tabs: nobody is logged in. */
+/** Shows no tabs without a header, which means that nobody is logged in. */
 export function Top({ tab, header }: { readonly tab: Tab | undefined; readonly header: Header | undefined }) {
   const other = useCell(theme) === "dark" ? "light" : "dark";
   return (
@@ -51,7 +51,7 @@ export function Top({ tab, header }: { readonly tab: Tab | undefined; readonly h
   );
 }
 
-/** What a person should know in each view. */
+/** Fleet-wide alerts, shown in every view. */
 function Signals({ hosts, rollout }: Header) {
   const ofHosts = (state: "down" | "failing") =>
     hosts?.[state] ? (
