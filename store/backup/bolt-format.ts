@@ -1,17 +1,17 @@
 /** The layout of a bbolt file (docs/file-formats.md, "Backups"). Numbers are little-endian. */
 
-/** Id (8 bytes), kind (2), number of elements (2), number of further pages that belong to it (4). */
+/** Page ID (8 bytes), kind (2), element count (2), overflow page count (4). */
 export const PAGE_HEADER_BYTES = 16;
-/** Of a leaf: flags, position, key length, value length (4 bytes each). Of a branch: position, key length (4 each), child (8). */
+/** Leaf: flags, position, key length, value length (4 bytes each). Branch: position, key length (4 each), child (8). */
 export const ELEMENT_BYTES = 16;
-/** A bucket as a value: its root page (8 bytes; 0: a leaf follows in the value), and a counter (8). */
+/** A bucket's value: its root page (8 bytes; 0 for an inline bucket) and a sequence number (8). */
 export const BUCKET_HEADER_BYTES = 16;
 export const PAGE_KIND = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
-/** Flag of a leaf's element whose value is a bucket. */
+/** Marks a leaf element whose value is a bucket. */
 export const BUCKET_FLAG = 0x01;
-/** The first two pages each say where everything is. The one of the later transaction holds. */
+/** The file starts with two meta pages. The one with the higher transaction ID is current. */
 export const META_PAGES = 2;
-/** What is used of a meta page. */
+/** The used part of a meta page. */
 export const META_BYTES = 80;
 
 const MAGIC = 0xed0cdaed;
@@ -29,9 +29,9 @@ const AT = {
 
 export interface BoltMeta {
   readonly pageBytes: number;
-  /** The page at which the list of buckets begins. */
+  /** The root bucket's page. */
   readonly root: number;
-  /** No page at or above this one is in use. */
+  /** The high-water mark: no page at or above it is in use. */
   readonly pages: number;
   readonly transaction: number;
 }
@@ -46,7 +46,7 @@ export function writePageHeader(
   page.writeUInt32LE(header.overflow, 12);
 }
 
-/** A whole meta page. `freelist`: the page that lists the free ones. */
+/** Encodes a full meta page. `freelist` is the ID of the freelist page. */
 export function encodeMeta(meta: BoltMeta & { readonly freelist: number }): Buffer {
   const page = Buffer.alloc(meta.pageBytes);
   writePageHeader(page, { id: meta.transaction % META_PAGES, kind: PAGE_KIND.meta, count: 0, overflow: 0 });
@@ -61,7 +61,7 @@ export function encodeMeta(meta: BoltMeta & { readonly freelist: number }): Buff
   return page;
 }
 
-/** Reads the first {@link META_BYTES} of a meta page; a text says what is wrong with it. */
+/** Decodes the first {@link META_BYTES} of a meta page. Returns a description of the error if it is invalid. */
 export function decodeMeta(page: Buffer): BoltMeta | string {
   const magic = page.readUInt32LE(AT.magic);
   if (magic !== MAGIC) return `magic number 0x${magic.toString(16)}, expected 0x${MAGIC.toString(16)}`;
@@ -77,12 +77,12 @@ export function decodeMeta(page: Buffer): BoltMeta | string {
   };
 }
 
-/** 8 bytes. Only damage makes one that is too large to be exact, and it is then too large for every check. */
+/** Reads a uint64. Only a corrupt value exceeds 2^53, and it then fails every range check despite the rounding. */
 export function readNumber(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
 }
 
-/** FNV-1a with 64 bits, over the fields before the checksum. */
+/** 64-bit FNV-1a over the fields before the checksum. */
 function checksum(page: Buffer): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of page.subarray(AT.magic, AT.sum)) {

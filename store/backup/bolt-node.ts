@@ -1,6 +1,6 @@
 import { BUCKET_FLAG, ELEMENT_BYTES, PAGE_HEADER_BYTES, PAGE_KIND, readNumber } from "./bolt-format.ts";
 
-/** Keys and values are views of the node's bytes. */
+/** Keys and values are views of the node's buffer. */
 export type BoltNode =
   | { readonly kind: "leaf"; readonly elements: readonly LeafElement[] }
   | { readonly kind: "branch"; readonly elements: readonly BranchElement[] };
@@ -13,17 +13,17 @@ export interface LeafElement {
 
 interface BranchElement {
   readonly key: Buffer;
-  /** The page with the keys from this one on. */
+  /** The page of the subtree that starts at this key. */
   readonly child: number;
 }
 
-/** The keys that its parent gives to a node: `from` <= key < `to`. Undefined: no bound. */
+/** The key range that a node's parent assigns to it: `from` <= key < `to`. Undefined means unbounded. */
 export interface KeyBounds {
   readonly from: Buffer | undefined;
   readonly to: Buffer | undefined;
 }
 
-/** Reads a leaf or a branch from bytes that begin with a page header. A text says what is wrong with it. */
+/** Decodes a leaf or branch page. Returns a description of the error if it is invalid. */
 export function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string {
   const kind = bytes.readUInt16LE(8);
   const count = bytes.readUInt16LE(10);
@@ -39,7 +39,7 @@ export function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string 
     const fieldsAt = isLeaf ? at + 4 : at;
     const keyAt = at + bytes.readUInt32LE(fieldsAt);
     const valueAt = keyAt + bytes.readUInt32LE(fieldsAt + 4);
-    // bbolt leaves no gaps. So a wrong count or length shows here, although pages have no checksum.
+    // bbolt leaves no gaps between elements, so this catches a corrupt count or length without a checksum.
     if (keyAt !== dataAt) return `element ${i} at byte ${keyAt}, expected it at ${dataAt}`;
     dataAt = valueAt + (isLeaf ? bytes.readUInt32LE(at + 12) : 0);
     if (dataAt > bytes.length) return `element ${i} up to byte ${dataAt}, expected ${bytes.length} at most`;

@@ -12,11 +12,11 @@ import type { Content } from "./content.ts";
 import { damaged } from "./damaged.ts";
 import type { ReadOnlyFile } from "./read-only-file.ts";
 
-/** bbolt takes the page size of the machine that made the file. */
+/** bbolt uses the page size of the machine that created the file. */
 const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
-/** A node is read whole. It holds a few values, and etcd advises against requests above 10 MiB. */
+/** A node is read into memory at once. It holds a few values, and etcd advises against requests above 10 MiB. */
 const NODE_BYTES_MAX = 256 * 1024 * 1024;
-/** A tree of this depth would have more pages than any disk. A page that leads back to itself ends here. */
+/** Deeper than any real tree. Stops the walk if pages form a cycle. */
 const DEPTH_MAX = 64;
 /** etcd has ten. */
 const BUCKETS_MAX = 1_000;
@@ -28,8 +28,8 @@ interface Bolt {
 }
 
 /**
- * Opens a bbolt file whose buckets hold no further buckets, as etcd's. A walk holds one node for each level in memory, and checks
- * every page that it reads. Throws CodedError EDAMAGED, naming the file and the page.
+ * Opens a bbolt file without nested buckets, such as etcd's. A walk keeps one node per level in memory and validates
+ * every page that it reads. Throws CodedError EDAMAGED with the file and the page.
  */
 export async function openBolt(file: ReadOnlyFile): Promise<Content> {
   const bolt = { file, meta: await readMeta(file) };
@@ -51,7 +51,7 @@ export async function openBolt(file: ReadOnlyFile): Promise<Content> {
   };
 }
 
-/** One meta page may be torn by a crash. The other one then holds, as in bbolt. */
+/** A crash can tear one meta page. Like bbolt, this falls back to the other. */
 async function readMeta(file: ReadOnlyFile): Promise<BoltMeta> {
   const { path, bytes } = file;
   if (bytes < META_BYTES) throw damaged(path, `it has ${bytes} bytes, expected a database of etcd`);
@@ -89,7 +89,7 @@ async function readBuckets(bolt: Bolt): Promise<ReadonlyMap<string, Buffer>> {
   return buckets;
 }
 
-/** A small bucket has no page. Its only leaf is in its value. */
+/** A small bucket is inline: its only leaf is stored in its value. */
 async function* bucketLeaves(
   bolt: Bolt,
   name: string,

@@ -11,18 +11,18 @@ import {
 } from "./bolt-format.ts";
 
 const PAGE_BYTES = 4096;
-/** The list of free pages follows the meta pages. It is empty. */
+/** The freelist follows the meta pages and is empty. */
 const FREELIST_PAGE = META_PAGES;
-/** bbolt fails at a later deletion below a branch with fewer children. */
+/** If a branch has fewer children, bbolt fails on a later deletion under it. */
 const CHILDREN_MIN = 2;
 
 export interface BoltBucket {
   readonly name: string;
-  /** Ascending by key, and the same each time it is called. No key is empty. */
+  /** Must return the same pairs on every call, ascending by key, with no empty keys. */
   pairs(): Iterable<BackendPair>;
 }
 
-/** What the head of a file says of the rest. */
+/** What the meta pages record about the rest of the file. */
 export interface BoltLayout {
   readonly root: number;
   readonly totalBytes: number;
@@ -33,15 +33,15 @@ interface Child {
   readonly id: number;
 }
 
-/** One node of a tree, at its place in the file. `buckets` is a leaf whose values are buckets. */
+/** A tree node and its pages. `buckets` is a leaf whose values are buckets. */
 type Node = { readonly id: number; readonly pages: number } & (
   | { readonly kind: "pairs" | "buckets"; readonly elements: readonly BackendPair[] }
   | { readonly kind: "branch"; readonly elements: readonly Child[] }
 );
 
 /**
- * Finds the layout of the file for these buckets. A file is a stream whose head names its last page, so the pairs are walked
- * twice: here, and by {@link boltPages}. Yields the bytes of each node, so that the caller can take turns with other work.
+ * Computes the file's layout. The file is streamed and its meta pages name its last page, so the pairs are walked
+ * twice: here and in {@link boltPages}. Yields each node's size, so that the caller can yield to the event loop.
  */
 export function* measureBolt(buckets: readonly BoltBucket[]): Generator<number, BoltLayout> {
   let last = { id: 0, pages: 0 };
@@ -52,7 +52,7 @@ export function* measureBolt(buckets: readonly BoltBucket[]): Generator<number, 
   return { root: last.id, totalBytes: (last.id + last.pages) * PAGE_BYTES };
 }
 
-/** The bytes of a bbolt file, a node at a time. It holds one leaf in memory, and one branch for each level above it. */
+/** Yields a bbolt file node by node. Keeps one leaf in memory, plus one branch per level. */
 export function* boltPages(buckets: readonly BoltBucket[], layout: BoltLayout): Generator<Buffer, void> {
   const meta = { root: layout.root, pages: layout.totalBytes / PAGE_BYTES, pageBytes: PAGE_BYTES };
   for (let transaction = 0; transaction < META_PAGES; transaction += 1) {
@@ -64,7 +64,7 @@ export function* boltPages(buckets: readonly BoltBucket[], layout: BoltLayout): 
   for (const node of nodesOf(buckets)) yield encodeNode(node);
 }
 
-/** All nodes in the order of their pages. Children come before their parent, so the last one is the file's root. */
+/** Yields all nodes in page order. Children precede their parent, so the last node is the root. */
 function* nodesOf(buckets: readonly BoltBucket[]): Generator<Node, void> {
   const file = { nextPage: FREELIST_PAGE + 1 };
   const list: BackendPair[] = [];
@@ -76,7 +76,7 @@ function* nodesOf(buckets: readonly BoltBucket[]): Generator<Node, void> {
   yield* new TreeBuilder(file).build("buckets", list);
 }
 
-/** Builds one B+ tree from the leaves up. */
+/** Builds a B+ tree bottom-up. */
 class TreeBuilder {
   readonly #file: { nextPage: number };
   /** For each level above the leaves, the children that have no parent yet. */
@@ -86,13 +86,13 @@ class TreeBuilder {
     this.#file = file;
   }
 
-  /** Returns the root's page. */
+  /** Returns the root's page ID. */
   *build(kind: "pairs" | "buckets", pairs: Iterable<BackendPair>): Generator<Node, number> {
     let elements: BackendPair[] = [];
     let bytes = PAGE_HEADER_BYTES;
     for (const pair of pairs) {
       const more = ELEMENT_BYTES + pair.key.byteLength + pair.value.byteLength;
-      // Two large values share their pages. Alone each could leave half a page empty.
+      // Keep at least two values per leaf: on its own, each large value could waste half a page.
       if (elements.length >= 2 && pagesOf(bytes + more) > pagesOf(bytes)) {
         yield* this.#add({ kind, elements, ...this.#place(bytes) }, 0);
         elements = [];
@@ -117,7 +117,7 @@ class TreeBuilder {
     waiting.children.push({ key, id: node.id });
     waiting.bytes += ELEMENT_BYTES + key.length;
     if (waiting.bytes <= PAGE_BYTES || waiting.children.length < 2 * CHILDREN_MIN) return;
-    // Those that stay behind are enough for the last branch of this level.
+    // Hold back enough children for the last branch of this level.
     const full = waiting.children;
     waiting.children = full.splice(-CHILDREN_MIN);
     waiting.bytes = branchBytes(waiting.children);

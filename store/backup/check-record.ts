@@ -9,9 +9,9 @@ import { AlarmMember } from "../proto/gen/rpc.ts";
 import type { Content } from "./content.ts";
 import { damaged } from "./damaged.ts";
 
-/** A revision as a key, in hexadecimal: two numbers below 2^53, "_" between them, and "t" behind a deletion's. */
+/** A revision key in hex: main and sub revision (below 2^53) separated by "_", followed by "t" for a tombstone. */
 const REVISION = /^00[01][0-9a-f]{13}5f00[01][0-9a-f]{13}(?:74)?$/;
-/** The values of the bucket `auth`, in hexadecimal. */
+/** The valid values in the `auth` bucket, in hex. */
 const AUTH_SETTINGS = new Map([
   ["authEnabled", /^0[01]$/],
   ["authRevision", /^00[01][0-9a-f]{13}$/],
@@ -20,20 +20,20 @@ const KEY_BYTES_SHOWN = 40;
 
 type Source = Pick<Content, "path">;
 
-/** One record of the bucket `key`. */
+/** A record of the `key` bucket. */
 export interface Change {
   readonly revision: number;
-  /** As latin1. */
+  /** Decoded as latin1. */
   readonly key: string;
   readonly isDeletion: boolean;
   readonly lease: bigint;
 }
 
-/** Reads a record of the bucket `key`. These checks throw CodedError EDAMAGED for what the store could not start with. */
+/** Like the other checks here, throws CodedError EDAMAGED for a record that would keep the store from starting. */
 export function checkChange(source: Source, pair: BackendPair): Change {
   const { main, tombstone } = checkRevision(source, pair.key);
   const { key, modRevision, lease } = decoded(source, "key", pair, () => KeyValue.decode(pair.value));
-  // `--bump-revision` leaves an empty record.
+  // `--bump-revision` writes an empty record.
   if (!tombstone && pair.value.byteLength > 0 && modRevision !== main) {
     throw damaged(
       source.path,
@@ -48,7 +48,7 @@ export function checkRevision(source: Source, bytes: Uint8Array): ReturnType<typ
   throw damaged(source.path, `it has the bytes ${shown(bytes)}, expected a revision`);
 }
 
-/** Returns the id of the lease. */
+/** Returns the lease ID. */
 export function checkLease(source: Source, pair: BackendPair): bigint {
   const { id } = decoded(source, "lease", pair, () => decodeLease(pair.value));
   if (encodeLeaseKey(id).equals(pair.key)) return id;
@@ -70,7 +70,7 @@ export function checkRole(source: Source, pair: BackendPair): void {
   decoded(source, "authRoles", pair, () => Role.decode(pair.value));
 }
 
-/** A damaged `authEnabled` would turn logins off without a word. */
+/** A corrupt `authEnabled` would silently disable auth. */
 export function checkAuthSetting(source: Source, { key, value }: BackendPair): void {
   const expected = AUTH_SETTINGS.get(asBuffer(key).toString());
   if (expected === undefined || expected.test(asBuffer(value).toString("hex"))) return;

@@ -1,25 +1,25 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Backend, BackendPair, Bucket } from "../backend/port.ts";
 
-/** Pairs, and their bytes, that are read from a backend in one go: about a millisecond. */
+/** The limits for one synchronous read from a backend, which takes about a millisecond. */
 const BATCH_PAIRS_MAX = 250;
 const BATCH_BYTES_MAX = 256 * 1024;
-/** Behind a key it makes the next possible one. */
+/** Appended to a key, this gives the next possible key. */
 const ZERO = Buffer.from([0]);
 
-/** The buckets of a snapshot or of a database, whichever format its file has. */
+/** Read access to the buckets of a snapshot or database, independent of its file format. */
 export interface Content {
-  /** Of the file, for messages. */
+  /** The file's path, for error messages. */
   readonly path: string;
-  /** The names, ascending. */
+  /** The bucket names, ascending. */
   readonly buckets: readonly string[];
-  /** Bytes of the pages. */
+  /** The total size of the pages. */
   readonly totalBytes: number;
-  /** The pairs in key order, a few at a time; none for a bucket that is not there. Throws CodedError EDAMAGED. */
+  /** Yields the pairs in key order, or nothing if the bucket doesn't exist. Throws CodedError EDAMAGED. */
   batches(bucket: string): AsyncIterable<readonly BackendPair[]>;
 }
 
-/** The pairs of a small bucket, by their keys as latin1 texts. */
+/** Reads a small bucket into a map with latin1 keys. */
 export async function readBucket(content: Content, bucket: string): Promise<ReadonlyMap<string, Buffer>> {
   const pairs = new Map<string, Buffer>();
   for await (const batch of content.batches(bucket)) {
@@ -28,7 +28,7 @@ export async function readBucket(content: Content, bucket: string): Promise<Read
   return pairs;
 }
 
-/** The pairs of a backend's bucket in key order, a few at a time. The event loop may go on between two batches. */
+/** Yields a backend bucket's pairs in key order. The caller may yield to the event loop between batches. */
 export function* backendBatches(
   backend: Pick<Backend, "range">,
   bucket: Bucket,

@@ -16,7 +16,7 @@ import { openReadOnly } from "./read-only-file.ts";
 
 const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
 
-/** The three steps of take-over.ts, for a folder that is etcd's. Throws CodedError with the reason alone. */
+/** Runs the three steps described in take-over.ts. Throws CodedError with only the reason; the caller adds context. */
 export async function convertEtcdFolder(
   dataFolder: string,
   ports: FolderPorts & { readonly walFolder: string },
@@ -24,7 +24,7 @@ export async function convertEtcdFolder(
   const { disk, logger } = ports;
   const unfinished = join(dataFolder, UNFINISHED_FOLDER);
   await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
-  // etcd locks its database for as long as it runs.
+  // etcd holds a lock on its database while it runs.
   if ((await tryFlock(database.fd, "shared")).kind === "taken") {
     throw new CodedError("ELOCKED", "etcd is running on it. Stop etcd first");
   }
@@ -55,7 +55,7 @@ async function readMember(content: Content, walFolder: string, ports: FolderPort
       `its log is of member ${idText(identity.memberId)}, which its database does not list`,
     );
   }
-  // The first leader has term 2. Without one the folder is as etcdutl restored it.
+  // The first leader has term 2, so at term 1 the folder is still as etcdutl restored it.
   const isRestored = position.hardState.term === 1 && position.entries.length === 0;
   const begin = isRestored ? restoredPosition(position.applied.index) : position;
   return { content, identity, roster, position: begin, bumpRevision: 0 };

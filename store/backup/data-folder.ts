@@ -2,13 +2,13 @@ import { join } from "node:path";
 import { errorCode } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 
-/** In a data folder: a member's files, and the same while they are being made. */
+/** Subfolders of the data folder: the member's files, and the same while they are being written. */
 export const MEMBER_FOLDER = "member";
 export const UNFINISHED_FOLDER = "member.part";
-/** etcd's files after they were taken over, as they were. */
+/** etcd's original files, kept unchanged after a takeover. */
 export const KEPT_FOLDER = "member.etcd";
 
-/** Durably, inside `folder`. */
+/** Renames durably within `folder`. */
 export async function rename(
   disk: Disk,
   folder: string,
@@ -18,7 +18,7 @@ export async function rename(
   await disk.syncFolder(folder);
 }
 
-/** None, if there is no such folder. */
+/** Empty if the folder doesn't exist. */
 export async function namesIn(disk: Disk, folder: string): Promise<readonly string[]> {
   try {
     return await disk.list(folder);

@@ -7,14 +7,14 @@ import type { BoltBucket } from "./bolt-writer.ts";
 import { backendBatches } from "./content.ts";
 import { etcdMemberPair } from "./etcd-members.ts";
 
-/** etcd expects these even when they are empty. */
+/** etcd expects these buckets even if they are empty. */
 const AUTH_BUCKETS = ["auth", "authUsers", "authRoles"];
-/** Keys of `meta` that etcd does not have, or has in another encoding. */
+/** The `meta` keys that etcd lacks or encodes differently. */
 const OWN_META = ["formatVersion", "log_id", "confState"];
 
 /**
- * What etcd would have in its database for the state in `backend`, which nobody writes to any more. Every bucket goes over by its
- * name. Only the members and parts of `meta` differ. `version`: of etcd's storage, as "3.7.0".
+ * Maps `backend`, which must no longer be written to, to the buckets of an etcd database. Buckets are copied by name;
+ * only the members and parts of `meta` differ. `version` is etcd's storage version, such as "3.7.0".
  */
 export function etcdBuckets(backend: Backend, version: string): BoltBucket[] {
   const { members, removed } = new MemberTable(backend);

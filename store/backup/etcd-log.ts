@@ -6,29 +6,29 @@ import { RECORD_KIND, type WalRecord } from "./etcd-wal.ts";
 import type { LogPosition } from "./member-folder.ts";
 import { ProtoFields } from "./proto-fields.ts";
 
-/** Entries beyond the database wait in memory. etcd commits its database ten times a second, so there are few. */
+/** Entries after the database's applied index are held in memory. etcd commits every 100 ms, so there are few. */
 const TAIL_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Fields of etcd's InternalRaftRequest. These two only say who asked. */
+/** Field numbers of etcd's InternalRaftRequest. These two are the request ID and the header. */
 const HEADER_FIELDS = [1, 100];
-/** Put, delete, transaction, compaction, grant, revoke and alarm. Our log has the same bytes for them. */
+/** Put, DeleteRange, Txn, Compaction, LeaseGrant, LeaseRevoke and Alarm. Our log encodes them identically. */
 const CLIENT_REQUESTS = [4, 5, 6, 7, 8, 9, 10];
-/** The same holds for a checkpoint of leases and for a member's attributes. These need no rights. */
+/** LeaseCheckpoint and ClusterMemberAttrSet are also encoded identically, and need no permissions. */
 const MEMBER_REQUESTS = [11, 1301];
-/** Reads, a login, and etcd's own version: they change nothing that this store keeps. */
+/** Reads, Authenticate and etcd's version changes. They change no state that this store keeps. */
 const IDLE_REQUESTS = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900];
 
-/** Takes in the records of etcd's log in order, and keeps what lies beyond etcd's database. Throws CodedError EETCDLOG. */
+/** Replays etcd's WAL records, and keeps the entries after the database's applied index. Throws CodedError EETCDLOG. */
 export class EtcdLog {
   readonly #applied: EntryId;
   #identity: WalIdentity | undefined;
   #hardState: HardState = { term: 0, vote: NONE, commit: 0 };
   #tail: Entry[] = [];
   #tailBytes = 0;
-  /** Of the log's entry at the applied index, if it has one. */
+  /** The log's term at the applied index, if the log covers it. */
   #termThere: number | undefined;
 
-  /** `applied`: the last entry that the database holds. */
+  /** `applied` is the last entry applied to the database. */
   constructor(applied: EntryId) {
     this.#applied = applied;
   }
@@ -42,7 +42,7 @@ export class EtcdLog {
     } else if (kind === RECORD_KIND.entry) {
       this.#takeEntry(fields);
     } else if (kind === RECORD_KIND.snapshot && fields.number(1) === this.#applied.index) {
-      // A snapshot from the leader takes the place of a log that differs from it (Raft §7).
+      // A snapshot from the leader replaces a conflicting log (Raft §7).
       if (this.#termThere !== undefined && this.#termThere !== fields.number(2)) this.#dropFrom(0);
       this.#termThere = fields.number(2);
     }
@@ -53,7 +53,7 @@ export class EtcdLog {
     return this.#identity;
   }
 
-  /** The entries keep index and term. So the members decide by Raft which of them are committed, as etcd would have. */
+  /** Entries keep their index and term, so Raft decides which of them are committed, as it would have in etcd. */
   position(database: { readonly hasLogins: boolean }): LogPosition {
     const applied = this.#applied;
     const tail = this.#tail.filter(({ term }) => term >= applied.term);
@@ -63,7 +63,7 @@ export class EtcdLog {
     if (gap !== -1 || commit > last) {
       throw refusal(`its database ends at entry ${applied.index}, and its log lacks entry ${last + 1}`);
     }
-    // etcd writes the hard state behind the entries, and may have ended between the two.
+    // etcd writes the HardState after the entries, and may have crashed in between.
     const newest = Math.max(term, tail.at(-1)?.term ?? applied.term);
     if (!Number.isSafeInteger(newest) || tail.some((entry, i) => entry.term < (tail[i - 1]?.term ?? 0)))
       throw refusal(`the terms of its log behind entry ${applied.index} are out of order or out of range`);
@@ -78,7 +78,7 @@ export class EtcdLog {
     };
   }
 
-  /** An entry replaces the one at its index and all behind it (Raft §5.3). */
+  /** An entry replaces the one at its index and all later ones (Raft §5.3). */
   #takeEntry(fields: ProtoFields): void {
     const [term, index] = [fields.number(2), fields.number(3)];
     this.#dropFrom(index);
@@ -106,7 +106,7 @@ function ownEntry(entry: Entry, { hasLogins }: { readonly hasLogins: boolean }):
   if (!requests.every((field) => CLIENT_REQUESTS.includes(field))) {
     throw refusal(`${beyond}, and changes users, roles or something else that only etcd can apply`);
   }
-  // Rights are checked when an entry is applied. Another verdict than etcd's would lose it, or set the members apart.
+  // Permissions are checked at apply time. Deciding differently from etcd would lose the write or split the members.
   if (hasLogins) throw refusal(`${beyond}, and only etcd can judge the rights of its user`);
   return entry;
 }

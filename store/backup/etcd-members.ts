@@ -4,13 +4,13 @@ import { idText } from "../raft/id-text.ts";
 import { type Content, readBucket } from "./content.ts";
 import { damaged } from "./damaged.ts";
 
-/** Who belongs to a cluster, and who did. */
+/** A cluster's current and removed members. */
 export interface Roster {
   readonly members: readonly Member[];
   readonly removed: ReadonlySet<bigint>;
 }
 
-/** A record of etcd's bucket `members`: the id in hexadecimal, and JSON. */
+/** A record of etcd's `members` bucket: the key is the ID in hex, and the value is JSON. */
 export function etcdMemberPair({ id, name, peerUrls, clientUrls, isLearner }: Member): BackendPair {
   const fields = JSON.stringify({
     peerURLs: peerUrls,
@@ -18,11 +18,11 @@ export function etcdMemberPair({ id, name, peerUrls, clientUrls, isLearner }: Me
     ...(name !== "" && { name }),
     ...(clientUrls.length > 0 && { clientURLs: clientUrls }),
   });
-  // The id is a number with all its 64 bits.
+  // Spliced in by hand, because the ID is a JSON number that needs all 64 bits.
   return { key: Buffer.from(idText(id)), value: Buffer.from(`{"id":${id},${fields.slice(1)}`) };
 }
 
-/** Reads etcd's buckets `members` and `members_removed`. Throws CodedError EDAMAGED. */
+/** Reads etcd's `members` and `members_removed` buckets. Throws CodedError EDAMAGED. */
 export async function readEtcdRoster(content: Content): Promise<Roster> {
   const idOf = (key: string): bigint => {
     if (/^[0-9a-f]{1,16}$/.test(key)) return BigInt(`0x${key}`);

@@ -5,33 +5,33 @@ import { damaged } from "./damaged.ts";
 import { ProtoFields } from "./proto-fields.ts";
 import type { ReadOnlyFile } from "./read-only-file.ts";
 
-/** The kinds of records (etcd server/storage/wal). `crc` begins a file, and hands on the CRC of the one before. */
+/** Record types (etcd's server/storage/wal). `crc` starts a file and carries over the previous file's CRC. */
 export const RECORD_KIND = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
 
-/** Before each record: its length in 7 bytes, little-endian, and a byte that tells the padding behind it. */
+/** Each record's prefix: a 7-byte little-endian length, and one byte with the size of the padding. */
 const LENGTH_BYTES = 8;
-/** Kind, CRC and data. */
+/** Type, CRC and data. */
 const RECORD_FIELDS = 3;
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
-/** A record is read whole. etcd advises against requests above 10 MiB. */
+/** A record is read into memory at once. etcd advises against requests above 10 MiB. */
 const RECORD_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface WalRecord {
   readonly kind: number;
-  /** A view of a larger buffer. Who keeps it copies it. */
+  /** A view of a larger buffer. Copy it to keep it. */
   readonly data: Buffer;
 }
 
-/** Reads the files of etcd's write-ahead log, one after the other, and checks the CRC that runs through all of them. */
+/** Reads etcd's WAL segments in order, and verifies the CRC that is chained across them. */
 export class EtcdWalReader {
   #crc: number | undefined;
-  /** Where the last record begins, if a crash has torn it. It was never acknowledged. */
+  /** The offset of the last record if a crash tore it. Such a record was never acknowledged. */
   tornAt: number | undefined;
 
   /**
-   * Throws CodedError EDAMAGED, naming file and offset. Only the last file may end in a torn record, and only zeros may follow the
-   * end: etcd itself would drop what is behind it without a word.
+   * Throws CodedError EDAMAGED with the file and offset. Only the last file may end in a torn record. Only zeros may
+   * follow the end; etcd itself would silently drop any data there.
    */
   async *records(file: ReadOnlyFile, { isLast }: { readonly isLast: boolean }): AsyncGenerator<WalRecord> {
     const read = readingAhead(file);
@@ -64,7 +64,7 @@ export class EtcdWalReader {
     await requireZeros(file, at);
   }
 
-  /** A length that damage has raised reaches over later records into the zeros. The record itself is then whole. */
+  /** A corrupt length can reach over later records into the zeros and look torn. The record itself is then intact. */
   #beginsWithRecord(bytes: Buffer): boolean {
     const reader = new BinaryReader(bytes);
     try {
@@ -93,7 +93,7 @@ export class EtcdWalReader {
   }
 }
 
-/** Records are small, and are read in order. */
+/** Buffers reads, since records are small and sequential. */
 function readingAhead(file: ReadOnlyFile): (position: number, length: number) => Promise<Buffer> {
   let window: Buffer = Buffer.alloc(0);
   let windowAt = 0;
@@ -113,7 +113,7 @@ async function requireZeros(file: ReadOnlyFile, end: number): Promise<void> {
   }
 }
 
-/** The file is filled with zeros beforehand. A sector that a crash kept from the disk still has them. */
+/** Segments are preallocated with zeros, so an all-zero sector indicates a torn write. */
 function hasZeroSector(bytes: Buffer, position: number): boolean {
   for (let at = 0; at < bytes.length; ) {
     const end = at + SECTOR_BYTES - ((position + at) % SECTOR_BYTES);
@@ -123,7 +123,7 @@ function hasZeroSector(bytes: Buffer, position: number): boolean {
   return false;
 }
 
-/** Each byte equals its neighbour, which a native comparison tells fastest. */
+/** Compares the buffer with itself shifted by one byte, because a native comparison is fastest. */
 function isZero(bytes: Buffer): boolean {
   return bytes[0] === 0 && bytes.compare(bytes, 1, bytes.length, 0, bytes.length - 1) === 0;
 }

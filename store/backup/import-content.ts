@@ -14,26 +14,26 @@ import {
 } from "./check-record.ts";
 import { type Content, readBucket } from "./content.ts";
 
-/** What is written waits in memory up to this, and is then committed. Small records count by their number. */
+/** Writes are committed when either limit is reached. The pair count bounds the overhead of small records. */
 const PENDING_BYTES_MAX = 8 * 1024 * 1024;
 const PENDING_PAIRS_MAX = 20_000;
-/** These tell of the cluster and of the log, which the caller knows. */
+/** These describe the cluster and the log, and the caller writes them. */
 const NOT_COPIED: readonly Bucket[] = ["meta", "members", "members_removed"];
 const SCHEDULED_KEY = "scheduledCompactRev";
 const COMPACTION_KEYS = [SCHEDULED_KEY, "finishedCompactRev"];
-/** The longest time to live that etcd grants. */
+/** etcd's maximum lease TTL. */
 const ENDLESS_TTL_SECONDS = 9_000_000_000;
 const EMPTY = Buffer.alloc(0);
 
 export interface ImportOptions {
-  /** Above 0: the revision goes up by this, and all before it counts as compacted. */
+  /** If positive, the revision is increased by this much, and all earlier revisions are marked as compacted. */
   readonly bumpRevision: number;
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Copies keys with their history, leases, alarms, users and roles into an empty backend, and checks them on the way. Returns the
- * revision. The caller commits. Throws CodedError: EDAMAGED, and ESNAPSHOT for content that this store can't serve.
+ * Validates and copies the keys with their history, leases, alarms, users and roles into an empty backend. Returns the
+ * revision. The caller commits. Throws CodedError EDAMAGED, or ESNAPSHOT for unsupported content.
  */
 export async function importContent(
   content: Content,
@@ -43,7 +43,7 @@ export async function importContent(
   const { bumpRevision, signal } = options;
   await refuseUnknown(content);
   const leases = new Set<bigint>();
-  /** Keys whose newest record so far names a lease that is not there. */
+  /** Keys whose latest record so far refers to a missing lease. */
   const orphans = new Map<string, bigint>();
   let newest = 0;
   const checks: Readonly<Record<string, (pair: BackendPair) => void>> = {
@@ -59,13 +59,13 @@ export async function importContent(
       else orphans.set(key, lease);
     },
   };
-  // The leases come before the keys.
+  // Copy the leases before the keys that refer to them.
   for (const bucket of new Set<Bucket>(["lease", ...BUCKETS])) {
     if (!NOT_COPIED.includes(bucket)) await copyBucket({ content, backend, signal }, bucket, checks[bucket]);
   }
-  // A release without logins may be the first to start on the folder. It must refuse it, and not serve it to everybody.
+  // A release without auth may be the first to open the folder. It must refuse it instead of serving it unprotected.
   if (hasPairs(backend, "authUsers") || hasPairs(backend, "authRoles")) writeUsersFormat(backend);
-  // etcd keeps such keys for ever. Here every key needs its lease.
+  // etcd never expires such keys. This store requires the lease to exist.
   for (const id of new Set(orphans.values())) {
     const lease = encodeLease({ id, ttlSeconds: ENDLESS_TTL_SECONDS, remainingSeconds: 0 });
     backend.put("lease", encodeLeaseKey(id), lease);
@@ -73,12 +73,11 @@ export async function importContent(
   const compacted = await copyCompaction(content, backend);
   const revision = Math.max(newest, compacted);
   if (bumpRevision > 0) return bump(backend, revision + bumpRevision);
-  // Before 3.5.16 etcd compacted the newest record away if it was a deletion. Here that record tells the revision.
+  // etcd before 3.5.16 could compact away the latest tombstone. This store derives its revision from that record.
   if (compacted > Math.max(newest, 1)) backend.put("key", encodeRevisionKey(compacted, 0, true), EMPTY);
   return Math.max(revision, 1);
 }
 
-/** Was `auth enable` in force? */
 export async function hasLogins(content: Content): Promise<boolean> {
   return (await readBucket(content, "auth")).get("authEnabled")?.[0] === 1;
 }
@@ -120,7 +119,7 @@ async function copyBucket(
   }
 }
 
-/** Returns the revision of the last compaction; 0: there was none. */
+/** Returns the revision of the last compaction, or 0. */
 async function copyCompaction(content: Content, backend: Backend): Promise<number> {
   const meta = await readBucket(content, "meta");
   let compacted = 0;
@@ -133,9 +132,9 @@ async function copyCompaction(content: Content, backend: Backend): Promise<numbe
   return compacted;
 }
 
-/** The same two records as etcdutl writes, so that `hashkv` is the same after either restore. */
+/** Writes the same two records as etcdutl, so that `hashkv` is the same after either restore. */
 function bump(backend: Backend, revision: number): number {
-  // Half of the exact numbers are left for the writes to come.
+  // Leave half of the safe integers for future writes.
   if (revision > 2 ** 52) {
     throw new CodedError("ESNAPSHOT", `Cannot bump the revision to ${revision}: expected ${2 ** 52} at most`);
   }

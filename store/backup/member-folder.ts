@@ -14,15 +14,15 @@ import type { Content } from "./content.ts";
 import type { Roster } from "./etcd-members.ts";
 import { type ImportOptions, importContent } from "./import-content.ts";
 
-/** Of the log's first segments. The store goes on with segments of its own size. */
+/** The size of the initial WAL segments. The store uses its own size for later ones. */
 const SEGMENT_BYTES = 1024 * 1024;
 
-/** Where a member stands in the log of its cluster. */
+/** A member's position in the Raft log. */
 export interface LogPosition {
-  /** The content is the state after this entry. */
+  /** The last entry applied to the content. */
   readonly applied: EntryId;
   readonly hardState: HardState;
-  /** Those behind `applied`. */
+  /** The entries after `applied`. */
   readonly entries: readonly Entry[];
 }
 
@@ -40,15 +40,16 @@ export interface NewMember extends ImportOptions {
 }
 
 /**
- * Where a restored cluster begins: one entry behind those that name its members. A member that was started without the backup has
- * only those. So it is behind, and gets the state from the leader. (In etcd it would stay empty, and count as up to date.)
+ * A restored cluster starts one entry after the bootstrap entries that add its members. A member started without the
+ * backup has only those, so it lags and gets a snapshot from the leader. (In etcd it would stay empty and count as up
+ * to date.)
  */
 export function restoredPosition(memberCount: number): LogPosition {
   const applied = { index: memberCount + 1, term: 2 };
   return { applied, hardState: { term: applied.term, vote: NONE, commit: applied.index }, entries: [] };
 }
 
-/** Writes backend and log of a member into a new folder, durably. Returns the revision. Throws as {@link importContent} does. */
+/** Durably writes a member's backend and WAL to a new folder. Returns the revision. Throws like {@link importContent}. */
 export async function writeMemberFolder(
   folder: string,
   member: NewMember,
@@ -81,7 +82,7 @@ function writeRoster(backend: Backend, { members, removed }: Roster): void {
   });
 }
 
-/** Returns the id of the log. */
+/** Returns the log ID. */
 async function writeLog(
   folder: string,
   { identity, position }: NewMember,

@@ -3,7 +3,7 @@ import { BinaryReader, EMPTY_BYTES } from "../proto/binary-reader.ts";
 const VARINT = 0;
 const WITH_LENGTH = 2;
 
-/** The fields of a small protobuf message by their numbers, for messages of etcd that store/proto has no schema of. */
+/** Reads a small protobuf message by field number, for etcd messages that have no schema in store/proto. */
 export class ProtoFields {
   readonly #fields = new Map<number, bigint | Buffer>();
 
@@ -18,7 +18,7 @@ export class ProtoFields {
     }
   }
 
-  /** The numbers of the fields that are there. */
+  /** The numbers of the fields that are set. */
   get present(): number[] {
     return [...this.#fields.keys()];
   }
@@ -32,7 +32,7 @@ export class ProtoFields {
     return Number(this.id(field));
   }
 
-  /** A view of the message. */
+  /** Returns a view of the message, not a copy. */
   bytes(field: number): Buffer {
     const value = this.#fields.get(field);
     return typeof value === "object" ? value : EMPTY_BYTES;

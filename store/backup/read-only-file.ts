@@ -2,11 +2,10 @@ import { open } from "node:fs/promises";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { damaged } from "./damaged.ts";
 
-/** A file that is only read. */
 export interface ReadOnlyFile {
   readonly path: string;
   readonly bytes: number;
-  /** Exactly `length` bytes, in a buffer that is the caller's. */
+  /** Reads exactly `length` bytes into a buffer that the caller owns. */
   read(position: number, length: number): Promise<Buffer>;
 }
 
@@ -14,7 +13,7 @@ export interface OpenedFile extends ReadOnlyFile, AsyncDisposable {
   readonly fd: number;
 }
 
-/** Needs no right to write, unlike a `Disk`: a backup may lie on a read-only medium. Throws CodedError with the system's code. */
+/** Unlike `Disk`, needs no write access, so a backup may be on read-only media. Throws CodedError with the errno code. */
 export async function openReadOnly(path: string): Promise<OpenedFile> {
   const failed = (error: unknown): never => {
     throw new CodedError(errorCode(error) ?? "EIO", `Cannot read ${path}: ${errorMessage(error)}`, {

@@ -13,18 +13,18 @@ import { restoredPosition, writeMemberFolder } from "./member-folder.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
 
 export interface RestoreOptions {
-  /** The snapshot. */
+  /** The snapshot file. */
   readonly path: string;
-  /** Absent or empty. */
+  /** Must be missing or empty. */
   readonly dataFolder: string;
   /** --wal-dir. */
   readonly walDir?: string | undefined;
-  /** The new cluster, and which of its members this one is. */
+  /** The new cluster, and this member's place in it. */
   readonly cluster: NewClusterConfig;
   readonly skipHashCheck: boolean;
-  /** Is told of damage that `skipHashCheck` lets pass. Without it, such a file is refused. */
+  /** Reports corruption that `skipHashCheck` lets through. Without this callback, such a file is rejected. */
   readonly onDamage?: (sentence: string) => void;
-  /** Above 0: the revision goes up by this, and all before it counts as compacted. */
+  /** If positive, the revision is increased by this much, and all earlier revisions are marked as compacted. */
   readonly bumpRevision: number;
   readonly signal: AbortSignal;
 }
@@ -34,8 +34,8 @@ export interface Restored extends BootstrapIdentity {
 }
 
 /**
- * Makes the data folder of one member of a new cluster from a snapshot. The folder has no member until all is durable, and is
- * empty again after a failure. Throws CodedError.
+ * Creates the data folder for one member of a new cluster from a snapshot. `member` appears only once everything is
+ * durable, and the folder is left empty on failure. Throws CodedError.
  */
 export async function restoreSnapshot(options: RestoreOptions): Promise<Restored> {
   const { dataFolder, signal } = options;
@@ -47,14 +47,14 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   await using _lock = await lockFolder(dataFolder);
   const unfinished = join(dataFolder, UNFINISHED_FOLDER);
   try {
-    // From now on no store starts on this folder as if it were new.
+    // From here on, no store will bootstrap in this folder.
     await nodeDisk.makeFolder(unfinished);
     const revision = await writeRestored(unfinished, identity, options);
     await placeLog(join(unfinished, "wal"), { walDir: options.walDir, disk: nodeDisk, random: systemRandom });
     await nodeDisk.rename(unfinished, join(dataFolder, MEMBER_FOLDER));
     await nodeDisk.syncFolder(dataFolder);
     await nodeDisk.syncFolder(dirname(resolve(dataFolder))).catch((error: unknown) => {
-      // A folder that may not be read was made by somebody else, and so was the data folder in it.
+      // If the parent is unreadable, we didn't create it or the data folder, so there is nothing to sync.
       if (errorCode(error) !== "EACCES") throw error;
     });
     return { ...identity, revision };
@@ -80,7 +80,7 @@ async function writeRestored(
     bumpRevision,
     signal,
   };
-  // A log that is new has nothing to warn of.
+  // Opening a new WAL produces no warnings.
   const logger = pino({ enabled: false });
   return await writeMemberFolder(folder, member, { disk: nodeDisk, random: systemRandom, logger });
 }

@@ -17,18 +17,18 @@ const READ_BYTES = 1024 * 1024;
 export interface SnapshotFile extends Content, AsyncDisposable {}
 
 export interface SnapshotFileOptions {
-  /** What the SHA-256 at the file's end counts for. */
+  /** How to treat the trailing SHA-256. */
   readonly hash: "required" | "checkedIfThere" | "ignored";
-  /** A file of the first release is opened as a copy, in a new folder in this one. */
+  /** A snapshot from the first release is copied into a new subfolder of this one and opened there. */
   readonly scratchFolder: string;
-  /** With it, a backend file whose hash is ignored may have records that differ from its seal. It gets a sentence about them. */
+  /** If set and the hash is ignored, an LMDB snapshot that doesn't match its seal is reported here instead of rejected. */
   readonly onDamage?: ((sentence: string) => void) | undefined;
   readonly signal: AbortSignal;
 }
 
 /**
- * Opens a snapshot that a client saved: etcd's format, or the backend file that the first release sent. The file is only read.
- * Throws CodedError: EDAMAGED, ESNAPSHOT, and the system's codes.
+ * Opens a saved snapshot read-only: a bbolt file, or the LMDB file that the first release sent. Throws CodedError
+ * EDAMAGED, ESNAPSHOT or an errno code.
  */
 export async function openSnapshotFile(path: string, options: SnapshotFileOptions): Promise<SnapshotFile> {
   await using opened = new AsyncDisposableStack();
@@ -46,7 +46,7 @@ export async function openSnapshotFile(path: string, options: SnapshotFileOption
   return { ...content, [Symbol.asyncDispose]: () => held.disposeAsync() };
 }
 
-/** The hash is right behind `file`. */
+/** The hash starts at `file.bytes`. */
 async function checkHash(file: ReadOnlyFile, options: SnapshotFileOptions): Promise<void> {
   const hash = createHash("sha256");
   for await (const chunk of chunksOf(file, options)) hash.update(chunk);

@@ -1,7 +1,7 @@
-/** A snapshot ends with the SHA-256 of all that is before it. */
+/** A snapshot ends with the SHA-256 of the preceding bytes. */
 export const HASH_BYTES = 32;
 
-/** A database is whole sectors. So the length of a file tells whether a hash follows. */
+/** A database's size is a multiple of 512, so the file size shows whether a hash is appended. */
 export function hasHash(fileBytes: number): boolean {
   return fileBytes % 512 === HASH_BYTES;
 }

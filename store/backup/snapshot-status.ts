@@ -3,20 +3,20 @@ import { checkChange } from "./check-record.ts";
 import { readBucket } from "./content.ts";
 import { openSnapshotFile, type SnapshotFileOptions } from "./snapshot-file.ts";
 
-/** What `etcdutl snapshot status` tells. */
+/** The fields of `etcdutl snapshot status`. */
 export interface SnapshotStatus {
   /** CRC-32C over the names, keys and values of all buckets. */
   readonly hash: number;
-  /** Of the newest record; 0: there is none. */
+  /** The latest record's revision, or 0. */
   readonly revision: number;
-  /** Keys that are not deleted. */
+  /** The number of live keys. */
   readonly totalKey: number;
   readonly totalSize: number;
-  /** Of etcd's storage; empty before etcd 3.6, and in a file of our first release. */
+  /** etcd's storage version. Empty before etcd 3.6 and for our first release. */
   readonly version: string;
 }
 
-/** Reads a whole snapshot, and holds the names of its keys in memory. Unlike etcdutl it checks the SHA-256 too. Throws CodedError. */
+/** Reads the whole snapshot, keeping all keys in memory. Unlike etcdutl, also verifies the SHA-256. Throws CodedError. */
 export async function snapshotStatus(
   path: string,
   options: Omit<SnapshotFileOptions, "hash">,

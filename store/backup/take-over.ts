@@ -10,18 +10,18 @@ const LET_ETCD_FINISH =
   "Or restore a snapshot with `logctl snapshot restore`";
 
 export interface TakeOverOptions extends FolderPorts {
-  /** Where etcd has its log, if not in the data folder. */
+  /** etcd's WAL folder, if it is outside the data folder. */
   readonly walDir?: string | undefined;
 }
 
 /**
- * Makes a data folder that etcd or etcdutl wrote one of this store, and does nothing to any other. The caller has locked it.
+ * Converts a data folder written by etcd or etcdutl, and leaves any other alone. The caller must hold its lock.
  *
- * 1. The new files are written into `member.part`. After a crash they are written anew, for etcd may have run meanwhile.
- * 2. `member` is renamed to `member.etcd`. After a crash the next start goes on with step 3.
- * 3. `member.part` is renamed to `member`.
+ * 1. Write the new files to `member.part`. After a crash this starts over, since etcd may have run in between.
+ * 2. Rename `member` to `member.etcd`. After a crash, the next start resumes at step 3.
+ * 3. Rename `member.part` to `member`.
  *
- * etcd's files are only read. Throws CodedError ETAKEOVER with what to do, and EFOLDER for a restore that did not end.
+ * etcd's files are never modified. Throws CodedError ETAKEOVER with advice, or EFOLDER for an unfinished restore.
  */
 export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOptions): Promise<void> {
   const { disk } = ports;
@@ -42,10 +42,10 @@ export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOption
         `${KEPT_FOLDER} is there from an earlier time. Move it out of the folder`,
       );
     }
-    // Other starts do not wait for the code that reads etcd's files.
+    // Loaded lazily, so that a normal start doesn't pay for the etcd readers.
     const { convertEtcdFolder } = await import("./convert-etcd-folder.ts");
     const inside = join(dataFolder, MEMBER_FOLDER, "wal");
-    // A restore without --wal-dir leaves its log here, and --wal-dir may still have that of the lost cluster.
+    // A restore without --wal-dir writes its WAL here, while --wal-dir may still hold the lost cluster's.
     const isInside = (await namesIn(disk, inside)).some((name) => name.endsWith(".wal"));
     const walFolder = isInside ? inside : (ports.walDir ?? inside);
     await convertEtcdFolder(dataFolder, { ...ports, walFolder });
@@ -62,7 +62,7 @@ async function isOfEtcd(disk: Disk, folder: string): Promise<boolean> {
   const snapshots = await namesIn(disk, join(folder, "snap"));
   if (!snapshots.some((name) => name === "db" || name.endsWith(".snap"))) return false;
   if (!(await disk.list(folder)).includes("db")) return true;
-  // An etcd that was started on our folder by mistake leaves an empty database, which the start removes. Beside a log that is
-  // not ours it may be the real one, so the start is refused before that.
+  // Starting etcd on our folder by mistake leaves an empty database, which startup removes. If the WAL isn't ours, that
+  // database may be the real one, so refuse to start before it is removed.
   return (await readWalStart({ disk, folder: join(folder, "wal") })) === undefined;
 }

@@ -4,15 +4,15 @@ import { decodeCall, type PeerCall, writeAnswer } from "./peer-call.ts";
 import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** Answers calls of other members. What it throws as a CodedError goes to the caller, code and words. */
+/** Handles calls from other members. A thrown CodedError is returned to the caller with its code and message. */
 export type CallHandler = (call: PeerCall, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
 
-/** Calls that are answered at a time; more are closed at once. */
+/** The limit on concurrent calls. Further connections are closed at once. */
 const CALLS_MAX = 64;
-/** From the handshake to the question. */
+/** The time allowed between the handshake and the request. */
 const QUESTION_MS = 3_000;
 
-/** The connections on which others ask this member. */
+/** Serves incoming call connections. */
 export class CallServer {
   readonly #context: Pick<PeerContext, "logger">;
   readonly #handler: CallHandler;
@@ -51,7 +51,7 @@ export class CallServer {
     try {
       const call = decodeCall(await channel.read());
       clearTimeout(timer);
-      // A handler that does not look at its signal holds nothing up.
+      // Don't wait for a handler that ignores its signal.
       const isGone = channel.closed.then((reason) => Promise.reject(reason));
       writeAnswer(channel, await Promise.race([this.#handler(call, gone), isGone]));
     } catch (error) {

@@ -1,6 +1,6 @@
 import { PeerError } from "./peer-error.ts";
 
-/** Runs work whose signal aborts with the caller's, or with EPEERTIMEOUT and `lateText` after `ms`. */
+/** Runs `work` with a signal that aborts with the caller's, or with EPEERTIMEOUT after `ms`. */
 export async function withDeadline<T>(
   work: (signal: AbortSignal) => Promise<T>,
   options: { readonly ms: number; readonly lateText: string; readonly signal: AbortSignal },

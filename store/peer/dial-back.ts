@@ -7,7 +7,7 @@ import { CONNECTION_KINDS, type ConnectionKind, PeerRefusal } from "./handshake.
 import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** A bit of a ping's first byte: its sender dials back when it is asked to. The first release does not look at it. */
+/** A flag in a ping's first byte: the sender dials back on request. The first release ignores it. */
 const OFFERS_DIAL_BACK = 1;
 export const OFFERING_PING = encodeFrame(FRAME_TYPE.ping, (target) => target.uint8(OFFERS_DIAL_BACK));
 
@@ -15,7 +15,7 @@ export function offersDialBack(ping: Frame): boolean {
   return ((ping.body[0] ?? 0) & OFFERS_DIAL_BACK) !== 0;
 }
 
-/** The kind of connection that a peer asks for. Throws PeerError EPEERMESSAGE. */
+/** Returns the kind of connection that the peer requests. Throws PeerError EPEERMESSAGE. */
 export function decodeDialBack(frame: Frame): ConnectionKind {
   const source = new FieldReader(frame.body, "a peer's request to dial back");
   const code = source.uint8();
@@ -30,16 +30,16 @@ interface Request extends PromiseWithResolvers<FrameChannel> {
 }
 
 /**
- * Gets connections to a peer that cannot be dialled. The peer is asked, on the connection for its own messages, to open another
- * one. This member then uses that as if it had dialled it.
+ * Obtains connections to a peer that cannot be dialled. A request on the peer's inbound message connection asks it to
+ * open another one, which this member then uses as an outbound connection.
  */
 export class DialBack {
   readonly #id: bigint;
   readonly #limits: PeerContext["limits"];
-  /** Oldest first. Connections of one kind are alike, so the oldest request gets the one that comes. */
+  /** Oldest first. Connections of one kind are interchangeable, so the oldest request gets the next one. */
   readonly #requests = new Set<Request>();
   #offered: FrameChannel | undefined;
-  /** The last connection was dialled back. The next is asked for first, because a firewall lets each dial run out of time. */
+  /** Set if the last connection was dialled back. That is then tried first, because a firewall makes dials time out. */
   isPreferred = false;
 
   constructor(id: bigint, { limits }: Pick<PeerContext, "limits">) {
@@ -47,7 +47,7 @@ export class DialBack {
     this.#limits = limits;
   }
 
-  /** The peer takes requests on this connection for as long as it stands. */
+  /** Records the connection on which the peer accepts dial-back requests. */
   offeredOn(channel: FrameChannel): void {
     this.#offered = channel;
   }
@@ -56,7 +56,7 @@ export class DialBack {
     return this.#offered !== undefined && this.#offered.failure === undefined;
   }
 
-  /** A connection by `dial` or by the peer, the way that worked last first. Rejects as the first way did. */
+  /** Connects by `dial` or by dial-back, starting with the one that worked last. Rejects with the first error. */
   async open(
     kind: ConnectionKind,
     dial: () => Promise<FrameChannel>,
@@ -75,7 +75,7 @@ export class DialBack {
     }
   }
 
-  /** A connection that the peer opens. Rejects with a PeerError, or with the signal's reason. */
+  /** Asks the peer to open a connection. Rejects with a PeerError or the signal's reason. */
   async ask(kind: ConnectionKind, { signal }: { readonly signal: AbortSignal }): Promise<FrameChannel> {
     const { dialMs: ms, dialBacksMax, unreadPongBytesMax } = this.#limits;
     const cannot = `Cannot be dialled back by ${idText(this.#id)}`;
@@ -94,7 +94,7 @@ export class DialBack {
     return this.#oldest(kind) !== undefined;
   }
 
-  /** The peer has opened a connection that {@link awaits} waits for. */
+  /** Hands a dialled-back connection to the oldest request for its kind. */
   take(kind: ConnectionKind, channel: FrameChannel): void {
     const request = this.#oldest(kind);
     if (request === undefined) channel.destroy(new PeerError("EPEERCLOSED", "Nobody waits for it"));
@@ -124,7 +124,7 @@ export class DialBack {
   }
 }
 
-/** The peer was reached and has refused. "cluster" and "target" are said by somebody else who has its address now. */
+/** Whether the peer itself refused. "cluster" and "target" come from another process that now has its address. */
 export function isPeersOwnWord(error: unknown): boolean {
   return error instanceof PeerRefusal && error.reason !== "cluster" && error.reason !== "target";
 }

@@ -5,7 +5,7 @@ import type { PeerContext } from "./peer-context.ts";
 import type { ByteMeter } from "./peer-counters.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** Connects to a peer. `isDialBack`: the peer has asked for the connection. Rejects as {@link openChannel} does. */
+/** Connects to a peer. `isDialBack` means that the peer requested it. Rejects like {@link openChannel}. */
 export function dialPeer(
   context: PeerContext,
   peer: { readonly id: bigint; readonly url: string; readonly kind: ConnectionKind },
@@ -23,7 +23,7 @@ export function dialPeer(
   });
 }
 
-/** At the first of the URLs that answers. Rejects as the last one did, or with the signal's reason. */
+/** Tries the URLs in order. Rejects with the last error or the signal's reason. */
 export async function dialAny(
   urls: readonly string[],
   dial: (url: string) => Promise<FrameChannel>,

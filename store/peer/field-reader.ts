@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { readSafeUint64 } from "../wal/format.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** Reads what a FieldWriter wrote. Throws PeerError EPEERMESSAGE where the bytes are something else; `what` names them. */
+/** Reads what a FieldWriter wrote. Throws PeerError EPEERMESSAGE on malformed input, which `what` names. */
 export class FieldReader {
   readonly #what: string;
   readonly #source: Buffer;
@@ -13,7 +13,6 @@ export class FieldReader {
     this.#what = what;
   }
 
-  /** Bytes that are left. */
   get remaining(): number {
     return this.#source.length - this.#at;
   }
@@ -51,7 +50,7 @@ export class FieldReader {
     return this.#source.readBigUInt64LE(this.#advance(8));
   }
 
-  /** A part of the source itself. */
+  /** Returns a view of the source, not a copy. */
   bytes(length: number): Buffer {
     const at = this.#advance(length);
     return this.#source.subarray(at, at + length);
@@ -63,7 +62,7 @@ export class FieldReader {
     return bytes.toString("utf8");
   }
 
-  /** A count, that what follows can hold: `eachBytes` is the least that one takes. */
+  /** Reads an element count and checks that the remaining bytes can hold it, at `eachBytes` or more per element. */
   count(limits: { readonly max: number; readonly eachBytes: number }): number {
     const count = this.uint32();
     const max = Math.min(limits.max, Math.floor(this.remaining / limits.eachBytes));
@@ -71,7 +70,7 @@ export class FieldReader {
     return count;
   }
 
-  /** To be called behind the last field. */
+  /** Call after the last field to reject trailing bytes. */
   end(): void {
     if (this.remaining > 0) throw this.malformed(`${this.remaining} bytes are left over at byte ${this.#at}`);
   }

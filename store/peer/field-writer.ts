@@ -2,16 +2,16 @@ import { crc32c } from "@node-rs/crc32";
 import { writeSafeUint64 } from "../wal/format.ts";
 
 const SCRATCH_BYTES = 16 * 1024;
-/** What is longer leaves in the scratch itself, which saves a copy. */
+/** Above this, `take()` gives the scratch buffer away instead of copying it. */
 const COPIED_BYTES_MAX = 64 * 1024;
 
-/** Lays fields one behind another, little-endian, in memory that grows with them. */
+/** Appends little-endian fields to a growing buffer. */
 export class FieldWriter {
   readonly #scratchBytes: number;
   #scratch = Buffer.alloc(0);
   #at = 0;
 
-  /** `scratchBytes`: what fits without a growth, which would copy what is there. */
+  /** `scratchBytes` is the initial capacity. */
   constructor({ scratchBytes = SCRATCH_BYTES }: { readonly scratchBytes?: number } = {}) {
     this.#scratchBytes = scratchBytes;
   }
@@ -21,7 +21,7 @@ export class FieldWriter {
     return this.#at;
   }
 
-  /** All that was written, in memory that is the caller's; the writer starts again. */
+  /** Returns the written bytes in a buffer that the caller owns, and resets the writer. */
   take(): Buffer {
     const written = this.#scratch.subarray(0, this.#at);
     this.#at = 0;
@@ -49,7 +49,7 @@ export class FieldWriter {
     this.#at = this.#scratch.writeUInt32LE(value, this.#at);
   }
 
-  /** A safe integer, in 64 bits. */
+  /** Writes a safe integer as 64 bits. */
   safeUint64(value: number): void {
     this.#reserve(8);
     writeSafeUint64(this.#scratch, value, this.#at);
@@ -61,26 +61,26 @@ export class FieldWriter {
     this.#at = this.#scratch.writeBigUInt64LE(value, this.#at);
   }
 
-  /** The bytes alone; who reads them knows how many they are. */
+  /** Writes raw bytes, without a length prefix. */
   bytes(value: Uint8Array): void {
     this.#reserve(value.byteLength);
     this.#scratch.set(value, this.#at);
     this.#at += value.byteLength;
   }
 
-  /** UTF-8 behind its length in 16 bits. */
+  /** Writes UTF-8 with a 16-bit length prefix. */
   string(value: string): void {
     const encoded = Buffer.from(value, "utf8");
     this.uint16(encoded.length);
     this.bytes(encoded);
   }
 
-  /** Writes over 32 bits that are there. */
+  /** Overwrites 32 bits that were already written. */
   patchUint32(value: number, at: number): void {
     this.#scratch.writeUInt32LE(value, at);
   }
 
-  /** CRC32C of what was written from `at` on. */
+  /** The CRC32C of the bytes written from `at` on. */
   crcFrom(at: number, seed: number): number {
     return crc32c(this.#scratch.subarray(at, this.#at), seed);
   }

@@ -14,13 +14,13 @@ export interface ChannelOptions {
 }
 
 /**
- * Frames over one socket, whose owner it is. Frames are read one at a time, and the socket waits while nobody reads; or all
- * of them go to a function. Until {@link open} only frames of a handshake's size are taken.
+ * Owns a socket and exchanges frames on it. Frames are either pulled with `read()`, with the socket paused between
+ * reads, or pushed to a `consume()` callback. Until {@link open}, frames are limited to the size of a handshake.
  */
 export class FrameChannel {
-  /** Address and port of the other side, for logs. */
+  /** The remote address and port, for logs. */
   readonly remote: string;
-  /** Resolves with the failure when the socket is gone. */
+  /** Resolves with the failure once the socket has closed. */
   readonly closed: Promise<Error>;
   readonly #socket: Socket;
   readonly #options: ChannelOptions;
@@ -30,7 +30,7 @@ export class FrameChannel {
   #sink: ((frame: Frame) => void) | undefined;
   #reader: PromiseWithResolvers<Frame> | undefined;
   #failure: Error | undefined;
-  /** Bytes taken in since others had a turn. */
+  /** Bytes received since the channel last yielded to the event loop. */
   #turnBytes = 0;
   #resting = false;
   #readings = 0;
@@ -53,33 +53,33 @@ export class FrameChannel {
     });
   }
 
-  /** The handshake is over: frames of any size that there is are taken, and bytes are counted. */
+  /** Ends the handshake phase: accepts full-size frames and starts counting bytes. */
   open(meter: ByteMeter): void {
     this.#decoder.payloadBytesMax = FRAME_PAYLOAD_BYTES_MAX;
     this.#meter = meter;
   }
 
-  /** Why the channel is of no more use; undefined while it is. */
+  /** Why the channel is unusable, or undefined while it works. */
   get failure(): Error | undefined {
     return this.#failure;
   }
 
-  /** How often bytes came in: it does not change while the other side is silent. */
+  /** The number of chunks received. It stops growing when the remote side is idle. */
   get readings(): number {
     return this.#readings;
   }
 
-  /** The first bytes that were not understood. */
+  /** The first undecoded bytes. */
   get head(): Buffer {
     return this.#decoder.head;
   }
 
-  /** Bytes that the socket holds because the network does not take them. */
+  /** The bytes in the socket's write buffer. */
   get waitingBytes(): number {
     return this.#socket.writableLength;
   }
 
-  /** The next frame. One call at a time. Rejects with the channel's failure, or EPEERFRAME, behind which nothing comes. */
+  /** Reads the next frame, one call at a time. Rejects with the channel's failure, or with EPEERFRAME, which is final. */
   read(): Promise<Frame> {
     invariant(this.#reader === undefined && this.#sink === undefined, "one reader at a time has a channel");
     const reader = Promise.withResolvers<Frame>();
@@ -88,14 +88,14 @@ export class FrameChannel {
     return reader.promise;
   }
 
-  /** From now on each frame goes to `sink`, which may throw a PeerError: that is the channel's failure. */
+  /** Passes every further frame to `sink`. A PeerError that it throws fails the channel. */
   consume(sink: (frame: Frame) => void): void {
     invariant(this.#reader === undefined && this.#sink === undefined, "one reader at a time has a channel");
     this.#sink = sink;
     this.#deliver();
   }
 
-  /** Whatever comes from now on is left alone. A read that waits rejects with `reason`. */
+  /** Ignores all further frames. A pending read rejects with `reason`. */
   discard(reason: Error): void {
     this.#reader?.reject(reason);
     this.#reader = undefined;
@@ -104,8 +104,8 @@ export class FrameChannel {
   }
 
   /**
-   * Sends bytes, which must not change from now on. `onSent`: the network has taken them. What is not sent when the channel
-   * fails is lost without a word.
+   * Sends `bytes`, which must not be modified afterwards. `onSent` runs once the kernel has accepted them. Unsent bytes
+   * are silently dropped if the channel fails.
    */
   write(bytes: Uint8Array, onSent?: () => void): void {
     if (this.#failure !== undefined) return;
@@ -115,7 +115,7 @@ export class FrameChannel {
     });
   }
 
-  /** Resolves when the network takes more; rejects with the channel's failure. */
+  /** Resolves when the write buffer has drained. Rejects with the channel's failure. */
   drained(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (!this.#socket.writableNeedDrain) return Promise.resolve();
@@ -125,8 +125,8 @@ export class FrameChannel {
   }
 
   /**
-   * Sends what is buffered, and closes when the other side does; at the latest after `lingerMs`. To close at once, with
-   * something unread, would take back what the other side has not read yet.
+   * Flushes and half-closes, then waits up to `lingerMs` for the remote side to close. Closing at once with unread
+   * input would send a TCP reset, which can discard data that the remote side hasn't read yet.
    */
   end(): void {
     this.#break(new PeerError("EPEERCLOSED", `Connection with ${this.remote} was closed here`));
@@ -137,12 +137,12 @@ export class FrameChannel {
     this.#socket.once("close", () => clearTimeout(timer));
   }
 
-  /** Closes at once. `reason` becomes the failure, unless there is one. */
+  /** Closes at once. `reason` becomes the failure unless there already is one. */
   destroy(reason: Error): void {
     this.#fail(reason);
   }
 
-  /** {@link destroy} with the signal's reason, when it aborts before what this returns is called. */
+  /** Destroys the channel when the signal aborts. Returns a function that cancels this. */
   destroyOn(signal: AbortSignal): () => void {
     const onAbort = () => this.destroy(signal.reason);
     if (signal.aborted) onAbort();
@@ -159,7 +159,7 @@ export class FrameChannel {
     this.#deliver();
   }
 
-  /** Hands out what is whole, and lets the socket go on as far as somebody wants more. */
+  /** Delivers complete frames, then pauses or resumes the socket according to demand. */
   #deliver(): void {
     try {
       while (this.#sink !== undefined || this.#reader !== undefined) {
@@ -185,7 +185,7 @@ export class FrameChannel {
     reader?.resolve(frame);
   }
 
-  /** Who reads may have something to say to that before it closes; a sink has not. */
+  /** A reader may want to reply before closing, so only its read is rejected. With a sink, the channel fails. */
   #misread(error: PeerError): void {
     if (this.#reader === undefined) {
       this.#fail(error);
@@ -210,7 +210,7 @@ export class FrameChannel {
     }
   }
 
-  /** Others get a turn before more is taken in. */
+  /** Yields to the event loop before reading more. */
   #rest(): void {
     this.#resting = true;
     this.#socket.pause();
@@ -231,7 +231,7 @@ export class FrameChannel {
     return this.#break(reason);
   }
 
-  /** Nothing comes or goes any more. Returns the first reason there was. */
+  /** Marks the channel as failed and rejects all waiters. Returns the first failure. */
   #break(reason: Error): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = reason;

@@ -2,9 +2,9 @@ import { crc32c } from "@node-rs/crc32";
 import { FieldWriter } from "./field-writer.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** What a frame is; the first byte of its payload. A code is never given to another type. */
+/** The first byte of a frame's payload. Codes are never reused. */
 export const FRAME_TYPE = {
-  /** The dialler's first frame, and the listener's answer to it. */
+  /** The dialler's first frame, and the listener's response. */
   hello: 1,
   answer: 2,
   message: 3,
@@ -18,30 +18,30 @@ export const FRAME_TYPE = {
   call: 11,
   callAnswer: 12,
   messagePart: 13,
-  /** Only to a dialler that has offered it: the first release ends the connection. */
+  /** Sent only to a dialler that offered it, because the first release closes the connection on this type. */
   dialBack: 14,
 } as const;
 export type FrameType = (typeof FRAME_TYPE)[keyof typeof FRAME_TYPE];
 
-/** A frame as it came: its type may be one that nobody knows. */
+/** A received frame. Its type may be unknown. */
 export interface Frame {
   readonly type: number;
-  /** A part of memory that nobody writes to again. */
+  /** A view of a buffer that is never written again. */
   readonly body: Buffer;
 }
 
 /**
- * Before a frame's payload: its length in 32 bits, and its CRC32C, seeded with the length. These eight bytes are the same in
- * every format version, so that two programs can tell each other their versions.
+ * The header is the payload's 32-bit length and its CRC32C, seeded with the length. It is the same in every format
+ * version, so that members can always exchange their versions.
  */
 export const FRAME_HEADER_BYTES = 8;
-/** The longest payload of a frame, in bytes: what is longer leaves in several, so that none holds up others for long. */
+/** Longer messages are split into several frames, which limits head-of-line blocking. */
 export const FRAME_PAYLOAD_BYTES_MAX = 1024 * 1024;
 export const FRAME_TYPE_BYTES = 1;
-/** Chunks that wait to be joined; each costs more than its bytes. */
+/** Pending chunks are joined at this count, to bound the per-chunk overhead. */
 const CHUNKS_MAX = 1_024;
 
-/** Writes one frame behind what `target` holds; `writeBody` writes what is in it. Returns the frame's bytes. */
+/** Appends one frame to `target`, with the body that `writeBody` writes. Returns the frame's size. */
 export function writeFrame(
   target: FieldWriter,
   type: FrameType,
@@ -58,42 +58,42 @@ export function writeFrame(
   return target.length - start;
 }
 
-/** One frame, in memory of its own. */
+/** Encodes one frame into a new buffer. */
 export function encodeFrame(type: FrameType, writeBody?: (target: FieldWriter) => void): Buffer {
   const target = new FieldWriter();
   writeFrame(target, type, writeBody);
   return target.take();
 }
 
-/** Finds frames in chunks as a socket gives them. It holds what arrived of one frame, and the frames not yet taken. */
+/** Splits a socket's chunks into frames. Buffers a partial frame and any frames not yet read. */
 export class FrameDecoder {
-  /** The longest payload that is taken, in bytes; may be set at any time. */
+  /** The largest accepted payload. May be changed at any time. */
   payloadBytesMax: number;
-  /** Bytes that are looked at, and the place of the next frame in them. */
+  /** The buffer being parsed, and the offset of the next frame in it. */
   #front: Buffer = Buffer.alloc(0);
   #at = 0;
-  /** What came behind them. */
+  /** Chunks received after `#front`. */
   #behind: Buffer[] = [];
   #behindBytes = 0;
-  /** Bytes from #at on without which the next frame is not whole. */
+  /** The bytes needed from `#at` on before the next frame can be complete. */
   #needed = FRAME_HEADER_BYTES;
 
   constructor(payloadBytesMax: number) {
     this.payloadBytesMax = payloadBytesMax;
   }
 
-  /** Bytes held, of frames that were not taken. */
+  /** Buffered bytes that haven't been returned as frames. */
   get heldBytes(): number {
     return this.#front.length - this.#at + this.#behindBytes;
   }
 
-  /** The first bytes that are held, at most 16, for a message about bytes that are no frame. */
+  /** Up to 16 of the first buffered bytes, for diagnosing input that isn't a frame. */
   get head(): Buffer {
     this.#join();
     return this.#front.subarray(this.#at, this.#at + 16);
   }
 
-  /** The chunk must not change from now on. */
+  /** The chunk must not be modified afterwards. */
   push(chunk: Buffer): void {
     if (chunk.length === 0) return;
     if (this.#at === this.#front.length && this.#behindBytes === 0) {
@@ -106,7 +106,7 @@ export class FrameDecoder {
     if (this.#behind.length >= CHUNKS_MAX) this.#join();
   }
 
-  /** The next whole frame. Throws PeerError EPEERFRAME; there is nothing to be found behind that. */
+  /** Returns the next complete frame. Throws PeerError EPEERFRAME, from which the stream cannot recover. */
   next(): Frame | undefined {
     if (this.heldBytes < this.#needed) return undefined;
     if (this.#front.length - this.#at < this.#needed) this.#join();

@@ -4,37 +4,37 @@ import type { FieldWriter } from "./field-writer.ts";
 import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** The newest version of what members say to each other, and the only one so far. */
+/** The latest version of the peer protocol. */
 export const PEER_VERSION = 1;
-/** The longest hello or answer, in bytes. */
+/** The maximum size of a hello or its response. */
 export const HANDSHAKE_BYTES_MAX = 16 * 1024;
 const PEER_URLS_MAX = 32;
 const MAGIC = Buffer.from("logspeer", "latin1");
 
 /**
- * What a connection carries. "call": one question, that anybody may ask who speaks this protocol: a member that joins
- * does so before it knows the cluster's id, or its own; the ids of its hello are 0.
+ * What a connection carries. A "call" is a single request, open to anyone who speaks the protocol. The IDs in its hello
+ * are 0, because a joining member calls before it knows the cluster's ID or its own.
  */
 export type ConnectionKind = "messages" | "snapshot" | "call";
-/** Codes on the wire are the places in this list. */
+/** The index is the wire code. */
 export const CONNECTION_KINDS: readonly ConnectionKind[] = ["messages", "snapshot", "call"];
-/** Added to the kind's code in the hello of a connection that is dialled back. */
+/** Set in the hello's kind code on a dialled-back connection. */
 const DIAL_BACK_BIT = 0x80;
 
-/** What a dialler says first. */
+/** The dialler's first frame. */
 export interface Hello {
   readonly kind: ConnectionKind;
   readonly clusterId: bigint;
   readonly from: bigint;
-  /** Whom it wants to talk with. */
+  /** The member that the dialler expects to reach. */
   readonly to: bigint;
-  /** Where `from` listens, for a member that has not heard of it yet. */
+  /** The dialler's peer URLs, for a listener that doesn't know it yet. */
   readonly peerUrls: readonly string[];
-  /** The listener has asked for this connection. Behind the handshake the two change roles. */
+  /** The listener requested this connection. The two sides swap roles after the handshake. */
   readonly isDialBack?: true;
 }
 
-/** Why a member does not talk with one that dialled it. Codes on the wire are the places in this list. */
+/** Why a listener rejects a connection. The wire code is the index plus 1; 0 means accepted. */
 const REFUSALS = [
   "malformed",
   "version",
@@ -47,10 +47,10 @@ const REFUSALS = [
 ] as const;
 export type Refusal = (typeof REFUSALS)[number];
 
-/** What a listener answers. */
+/** The listener's response to a hello. */
 export interface Answer {
   readonly refusal: Refusal | undefined;
-  /** The listener's own. */
+  /** The listener's own IDs and version. */
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly version: number;
@@ -69,7 +69,7 @@ export function encodeHello(hello: Hello): Buffer {
   });
 }
 
-/** Throws PeerError: EPEERVERSION for a version that is newer than ours, else EPEERMESSAGE. */
+/** Throws PeerError: EPEERVERSION for a newer version, EPEERMESSAGE otherwise. */
 export function decodeHello(frame: Frame): Hello {
   const source = startOf(frame, FRAME_TYPE.hello, "a peer's hello");
   const version = source.uint16();
@@ -101,7 +101,7 @@ export function encodeAnswer(answer: Omit<Answer, "version">): Buffer {
   });
 }
 
-/** Throws PeerError EPEERMESSAGE. What a newer version has behind the fields that we know is left alone. */
+/** Throws PeerError EPEERMESSAGE. Ignores trailing fields from a newer version. */
 export function decodeAnswer(frame: Frame): Answer {
   const source = startOf(frame, FRAME_TYPE.answer, "a peer's answer");
   const version = source.uint16();
@@ -113,7 +113,7 @@ export function decodeAnswer(frame: Frame): Answer {
   return answer;
 }
 
-/** What the dialler makes of a refusal: etcd's words where it has them. `reason` is the refusal itself. */
+/** A rejected handshake, as the dialler sees it. Uses etcd's messages where they exist. */
 export class PeerRefusal extends PeerError {
   readonly reason: Refusal;
 

@@ -3,11 +3,11 @@ import { PART_HEADER_BYTES } from "./message-parts.ts";
 import { PeerError } from "./peer-error.ts";
 
 /**
- * Lays the parts of a message one behind another; a connection carries one such message at a time. The memory for it is taken
- * when its first part is there, and given out with its last.
+ * Reassembles a message from its parts. A connection carries one split message at a time. The buffer is allocated at
+ * the first part and handed over at the last.
  *
- * Entries of the message are views into that memory, so that one of them keeps all of it. An append is longer than what the
- * core puts together (`appendBytes`, 1 MiB) only when it has one entry, so a small entry keeps no more than that.
+ * Decoded entries are views of that buffer, so any one of them retains all of it. An append exceeds the Raft core's
+ * batch limit (`appendBytes`, 1 MiB) only if it has a single entry, so a small entry never retains more than that.
  */
 export class MessageAssembler {
   readonly #messageBytesMax: number;
@@ -18,14 +18,14 @@ export class MessageAssembler {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** Bytes of memory that are taken for a message that is not whole. */
+  /** The bytes allocated for the incomplete message. */
   get heldBytes(): number {
     return this.#message?.length ?? 0;
   }
 
   /**
-   * Takes the body of a part's frame. The message when it is whole, in memory that is the caller's. Throws PeerError EPEERFRAME
-   * where the part is not the next one; nothing can be made of what comes behind that.
+   * Adds the body of a part frame. After the last part, returns the message in a buffer that the caller owns. Throws
+   * PeerError EPEERFRAME if the part is out of sequence, from which the stream cannot recover.
    */
   add(body: Buffer): Buffer | undefined {
     if (body.length <= PART_HEADER_BYTES) {

@@ -4,19 +4,19 @@ import type { ConfState, Entry, EntryId, EntryKind, SnapshotMeta } from "../raft
 import { FieldReader } from "./field-reader.ts";
 import type { FieldWriter } from "./field-writer.ts";
 
-/** Ids in one list of a configuration; a cluster has some, never thousands. */
+/** The limit for each ID list of a ConfState, far above any real cluster's size. */
 const CONF_STATE_IDS_MAX = 1_024;
-/** Entries in one append, of which what the core puts together (`appendBytes`, 1 MiB) has far fewer. */
+/** The limit on entries per append. The Raft core's batches (`appendBytes`, 1 MiB) have far fewer. */
 const ENTRIES_MAX = 16 * 1024 * 1024;
-/** Before an entry's data: its kind, their length, its term. */
+/** An entry's header: kind, data length and term. */
 export const ENTRY_START_BYTES = 13;
-/** Before the entries of an append, and the data of a proposal. */
+/** The header sizes of an append and a proposal. */
 const APPEND_START_BYTES = 53;
 const PROPOSAL_START_BYTES = 34;
 
 const ENTRY_KINDS: readonly EntryKind[] = ["normal", "confChange"];
 
-/** The first byte of a message; a code is never given to another kind. */
+/** The first byte of a message. Codes are never reused. */
 const CODE = {
   append: 1,
   appendAccepted: 2,
@@ -35,14 +35,13 @@ const CODE = {
   transferLeader: 15,
 } as const;
 
-/** What has no size of its own; every other message is small. */
+/** The messages that can be large. All others are small. */
 export type EntryMessage = AppendMessage | ProposeMessage;
 
 export function carriesEntries(message: Message): message is EntryMessage {
   return message.kind === "append" || message.kind === "propose";
 }
 
-/** How long a message is when it is encoded. */
 export function encodedBytes(message: EntryMessage): number {
   if (message.kind === "propose") return PROPOSAL_START_BYTES + message.entry.data.byteLength;
   return message.entries.reduce(
@@ -51,7 +50,7 @@ export function encodedBytes(message: EntryMessage): number {
   );
 }
 
-/** Writes a message; {@link decodeMessage} reads it. Integers are little-endian. */
+/** The inverse of {@link decodeMessage}. Integers are little-endian. */
 export function encodeMessage(message: Message, target: FieldWriter): void {
   encodeStart(message, target);
   if (message.kind === "propose") target.bytes(message.entry.data);
@@ -64,7 +63,7 @@ export function encodeMessage(message: Message, target: FieldWriter): void {
   }
 }
 
-/** All of a message but the entries of an append, and the data of a proposal, which come behind it. */
+/** Encodes everything except an append's entries and a proposal's data, which follow. */
 export function encodeStart(message: Message, target: FieldWriter): void {
   target.uint8(codeOf(message));
   target.uint64(message.from);
@@ -120,7 +119,7 @@ export function encodeStart(message: Message, target: FieldWriter): void {
   }
 }
 
-/** What is before the data of an append's entry. Its index is that behind the one before it, and is not written. */
+/** Encodes the header of an append's entry. Indexes are consecutive, so they aren't written. */
 export function encodeEntryStart(entry: Entry, index: number, target: FieldWriter): void {
   invariant(entry.index === index, `entry ${entry.index} in an append is the one behind ${index - 1}`);
   target.uint8(ENTRY_KINDS.indexOf(entry.kind));
@@ -128,10 +127,7 @@ export function encodeEntryStart(entry: Entry, index: number, target: FieldWrite
   target.safeUint64(entry.term);
 }
 
-/**
- * The message in `bytes`; the data of its entries are parts of `bytes`, which must not change while the message lives.
- * Throws PeerError EPEERMESSAGE.
- */
+/** Entry data are views of `bytes`, which must not be modified while the message is in use. Throws PeerError EPEERMESSAGE. */
 export function decodeMessage(bytes: Buffer): Message {
   const source = new FieldReader(bytes, "a peer's message");
   const code = source.uint8();

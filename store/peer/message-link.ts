@@ -11,20 +11,20 @@ import { SilenceWatch } from "./silence-watch.ts";
 const PING = encodeFrame(FRAME_TYPE.ping);
 
 /**
- * One standing connection to a peer, on which messages leave. Answers to pings come back on it, and requests to dial back;
- * when nothing comes it is closed.
+ * An established outbound message connection. Only pongs and dial-back requests come back on it. It is closed if the
+ * peer stops responding.
  */
 export class MessageLink {
   readonly outbox: Outbox;
   readonly channel: FrameChannel;
-  /** Resolves with the reason when the connection is gone. */
+  /** Resolves with the reason once the connection has closed. */
   readonly ended: Promise<Error>;
   readonly #context: PeerContext;
   readonly #counters: PeerCounters;
   readonly #onDialBack: ((kind: ConnectionKind) => void) | undefined;
   #pingedAtMs: number | undefined;
 
-  /** `onRoom`: see {@link Outbox}. With `onDialBack` the peer is told that it may ask for connections. */
+  /** For `onRoom`, see {@link Outbox}. If `onDialBack` is set, the first ping offers to dial back. */
   constructor(
     channel: FrameChannel,
     options: {

@@ -9,15 +9,15 @@ import {
   encodeStart,
 } from "./message-codec.ts";
 
-/** Before a part's bytes: how long the message is, and where in it they belong. */
+/** A part's header: the message's total length and the part's offset. */
 export const PART_HEADER_BYTES = 16;
 const FRAME_START_BYTES = FRAME_HEADER_BYTES + FRAME_TYPE_BYTES + PART_HEADER_BYTES;
-/** A message's start must fit into its first part. */
+/** A message's header must fit in its first part. */
 const PART_BYTES_MIN = 64;
 
 /**
- * A message on its way out in several frames, each of which is encoded only when it is asked for; so an entry's bytes are copied
- * once, into the frame that leaves. Laid one behind another, the parts are what encodeMessage() writes.
+ * Splits a message into frames. Each is encoded on demand, so entry data is copied only once, into the outgoing frame.
+ * The concatenated parts equal the output of encodeMessage().
  */
 export class MessageParts {
   readonly #bytes: number;
@@ -25,7 +25,7 @@ export class MessageParts {
   readonly #fields: Generator<undefined, void>;
   #at = 0;
 
-  /** `partBytes`: of the message in one part, at most; from 64 on. The entries must not change until the last one. */
+  /** `partBytes` is the most message bytes per part, at least 64. The entries must not be modified until the last part. */
   constructor(message: EntryMessage, { partBytes }: { readonly partBytes: number }) {
     invariant(partBytes >= PART_BYTES_MIN, `parts of ${partBytes} bytes have at least ${PART_BYTES_MIN}`);
     const frameBytes = FRAME_START_BYTES + partBytes;
@@ -34,12 +34,12 @@ export class MessageParts {
     this.#fields = writeUpTo(frameBytes, message, this.#writer);
   }
 
-  /** Bytes of the message that are in no part yet. */
+  /** The message bytes not yet encoded. */
   get remainingBytes(): number {
     return this.#bytes - this.#at;
   }
 
-  /** The frame with the next part, in memory that is the caller's. Only while bytes remain. */
+  /** Returns the next part's frame in a buffer that the caller owns. Call only while bytes remain. */
   next(): Buffer {
     invariant(this.remainingBytes > 0, "there is another part");
     let isLast = false;
@@ -55,7 +55,7 @@ export class MessageParts {
   }
 }
 
-/** Yields whenever `target` holds `endBytes`, or would with the next fields; it is to be emptied by then. */
+/** Yields when `target` reaches `endBytes` or the next header wouldn't fit. The caller must empty it before resuming. */
 function* writeUpTo(
   endBytes: number,
   message: EntryMessage,

@@ -12,8 +12,8 @@ import { SilenceWatch } from "./silence-watch.ts";
 const PONG = encodeFrame(FRAME_TYPE.pong);
 
 /**
- * Gives what a peer sends on its connection to the member, until the connection is gone: the peer's own messages to this
- * member, and nothing else. Resolves with the reason. `onOffer`: the peer dials back when it is asked to on this connection.
+ * Passes a peer's inbound messages to the handler, and resolves with the reason when the connection closes. Accepts
+ * only messages from that peer to this member. Calls `onOffer` if the peer offers to dial back.
  */
 export async function receiveMessages(
   channel: FrameChannel,

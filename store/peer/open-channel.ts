@@ -8,8 +8,8 @@ import type { PeerLimits } from "./peer-limits.ts";
 import { connectTo, type DialOptions, secureFor } from "./peer-socket.ts";
 
 /**
- * Connects to a member at one of its URLs and says hello. Rejects with a PeerError (a PeerRefusal, when the other side does not
- * want to talk), or with the signal's reason.
+ * Connects to a peer URL and performs the handshake. Rejects with a PeerError (a PeerRefusal if the remote side
+ * refuses) or the signal's reason.
  */
 export async function openChannel(
   url: string,

@@ -9,20 +9,20 @@ import { OutgoingEntries } from "./outgoing-entries.ts";
 import type { PeerCounters } from "./peer-counters.ts";
 import type { PeerLimits } from "./peer-limits.ts";
 
-/** How many messages; those with entries, and the others, have limits of their own. */
+/** Message counts. Messages with entries and those without have separate limits. */
 interface Count {
   entries: number;
   others: number;
 }
 
 /**
- * Messages on their way into one connection: those of an event loop's turn leave in one write. When the network is slower
- * than that, messages with entries wait here for the socket, and long ones leave in parts; the others (heartbeats, votes,
- * answers) leave at once, so that they never wait behind entries for longer than `socketBytesMax` of them take.
+ * The send queue of one connection. Messages from one event loop turn are batched into one write. If the network is
+ * slower, messages with entries queue here, and large ones are split into parts. The others (heartbeats, votes,
+ * responses) skip the queue, so they wait behind at most about `socketBytesMax` of entries.
  *
- * That these overtake is nothing new to the core, to which a network may reorder anything: a heartbeat's commit is no more
- * than what the peer is known to hold, and each message bears its term. Appends stay in order among themselves, even empty
- * ones: one that came before those that it is built on would be rejected, and all of them sent again.
+ * Raft tolerates this reordering: a heartbeat's commit index never exceeds the peer's match index, and every message
+ * carries its term. Appends stay in order, even empty ones, because an append that overtook its predecessors would be
+ * rejected and all of them would be resent.
  */
 export class Outbox {
   readonly #channel: FrameChannel;
@@ -30,20 +30,20 @@ export class Outbox {
   readonly #later: Later;
   readonly #counters: PeerCounters;
   readonly #onRoom: () => void;
-  /** Whole frames, to be written in this turn. */
+  /** Complete frames to write in this turn. */
   readonly #frames = new FieldWriter();
   #framed: Count = { entries: 0, others: 0 };
   readonly #queue = new OutgoingEntries();
-  /** The queue's first message, while it leaves. */
+  /** The queue's first message, while it is being sent in parts. */
   #parts: MessageParts | undefined;
-  /** All that were taken here and not yet by the network. */
+  /** Messages that were accepted but not yet written to the kernel. */
   readonly #waiting: Count = { entries: 0, others: 0 };
   #writtenBytes = 0;
   #isScheduled = false;
   readonly #gone: Promise<void>;
   #flushed: PromiseWithResolvers<void> | undefined;
 
-  /** `onRoom`: half of the buffer, or more, is free again after a write. */
+  /** `onRoom` is called after each write that leaves the outbox at most half full. */
   constructor(
     channel: FrameChannel,
     options: {
@@ -61,15 +61,15 @@ export class Outbox {
     this.#gone = channel.closed.then(() => this.#drop());
   }
 
-  /** Bytes that wait, here or in the socket. */
+  /** The bytes queued here or in the socket. */
   get bytes(): number {
     const partlySent = this.#parts === undefined ? 0 : this.#queue.firstBytes - this.#parts.remainingBytes;
     return this.#frames.length + this.#queue.bytes - partlySent + this.#writtenBytes;
   }
 
   /**
-   * Takes a message, or says why not: no room for it now, or larger than any that a peer takes. Entries must not change
-   * from now on.
+   * Queues a message, unless the outbox is full or the message exceeds `messageBytesMax`. Its entries must not be
+   * modified afterwards.
    */
   offer(message: Message): "taken" | "full" | "tooLarge" {
     if (!carriesEntries(message)) {
@@ -81,7 +81,7 @@ export class Outbox {
     }
     const bytes = encodedBytes(message);
     if (bytes > this.#limits.messageBytesMax) return "tooLarge";
-    // While a long message leaves, answers to heartbeats may make the core send it again.
+    // While a large append is being sent, heartbeat responses can make Raft send it again.
     if (this.#queue.has(message)) return "taken";
     if (this.#isFullFor(message, bytes)) return "full";
     this.#waiting.entries += 1;
@@ -92,7 +92,7 @@ export class Outbox {
     return "taken";
   }
 
-  /** Resolves when the socket has all that was taken, or the connection is gone. */
+  /** Resolves when everything queued has been written to the socket, or the connection has closed. */
   flushed(): Promise<void> {
     this.#leave();
     if (this.#isEmpty) return Promise.resolve();
@@ -100,7 +100,7 @@ export class Outbox {
     return Promise.race([this.#flushed.promise, this.#gone]);
   }
 
-  /** An append without entries only shows the core what arrives: it passes as long as there are not too many messages. */
+  /** An empty append is only a probe, so it is exempt from the byte limit. */
   #isFullFor(message: EntryMessage, bytes: number): boolean {
     const { outgoingMessagesMax, outgoingBytesMax } = this.#limits;
     if (this.#waiting.entries === 0) return false;
@@ -128,7 +128,7 @@ export class Outbox {
     this.#framed[kind] += 1;
   }
 
-  /** One stretch of encoding and writing a turn. */
+  /** Flushes at most once per event loop turn. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -152,7 +152,7 @@ export class Outbox {
     if (this.#isEmpty) this.#flushed?.resolve();
   }
 
-  /** What was framed is older, or small. */
+  /** Already framed messages go first: they are older or carry no entries. */
   #writePart(message: EntryMessage): void {
     this.#writeFrames();
     this.#parts ??= new MessageParts(message, this.#limits);
@@ -172,7 +172,7 @@ export class Outbox {
     this.#write(this.#frames.take(), framed);
   }
 
-  /** `ended`: messages of which these are the last bytes. */
+  /** `ended` counts the messages that these bytes complete. */
   #write(bytes: Buffer, ended: Readonly<Count>): void {
     this.#writtenBytes += bytes.length;
     this.#counters.sentMessages += ended.entries + ended.others;
@@ -185,7 +185,7 @@ export class Outbox {
     });
   }
 
-  /** The connection is gone, and with it what had not left; of a message that had left in part, the peer keeps nothing. */
+  /** Drops the unsent messages after the connection closes. The peer discards a partly received one. */
   #drop(): void {
     this.#counters.droppedMessages += this.#queue.length + this.#framed.entries + this.#framed.others;
     this.#queue.clear();

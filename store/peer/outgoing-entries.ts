@@ -6,12 +6,12 @@ interface Queued {
   readonly bytes: number;
 }
 
-/** Messages with entries that wait for room in a socket, in order. Who adds them bounds them. */
+/** A FIFO queue of messages with entries that wait for the socket. The caller enforces its limits. */
 export class OutgoingEntries {
   #queued: Queued[] = [];
   #bytes = 0;
 
-  /** Of all of them, encoded. */
+  /** The total encoded size. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -28,12 +28,12 @@ export class OutgoingEntries {
     return this.#queued[0]?.message;
   }
 
-  /** 0: there is none. */
+  /** 0 if the queue is empty. */
   get firstBytes(): number {
     return this.#queued[0]?.bytes ?? 0;
   }
 
-  /** Whether an append with the very same entries waits. */
+  /** Whether an append with the same entries is queued. */
   has(message: EntryMessage): boolean {
     if (message.kind !== "append" || message.entries.length === 0) return false;
     return this.#queued.some((queued) => queued.message.kind === "append" && isSame(queued.message, message));
@@ -54,7 +54,7 @@ export class OutgoingEntries {
   }
 }
 
-/** A leader never has two entries of one index in one term (Raft §5.3), so that places say it all. */
+/** A leader creates at most one entry per index in a term (Raft §5.3), so comparing positions is enough. */
 function isSame(one: AppendMessage, other: AppendMessage): boolean {
   return (
     one.term === other.term &&

@@ -10,24 +10,23 @@ import { PeerError } from "./peer-error.ts";
 import { PEER_LIMITS } from "./peer-limits.ts";
 import type { DialOptions } from "./peer-socket.ts";
 
-/** What one member asks another, beside the log: one question and one answer on a connection of their own. */
+/** An RPC between members, outside the Raft log: one request and one response on a dedicated connection. */
 export interface PeerCall {
   readonly method: string;
-  /** With the method no more than {@link QUESTION_BYTES_MAX}. */
+  /** Together with the method, at most {@link REQUEST_BYTES_MAX}. */
   readonly body: Uint8Array;
 }
 
 const DONE = 0;
 const REFUSED = 1;
-/** Type of the frame, length of the method. */
+/** The frame type and the method's length. */
 const QUESTION_START_BYTES = FRAME_TYPE_BYTES + 2;
-/** Type of the frame, outcome. */
+/** The frame type and the outcome. */
 const ANSWER_START_BYTES = FRAME_TYPE_BYTES + 1;
-/** Method and argument, in bytes: who is asked takes no longer frame from one that it does not know. */
+/** The limit for method plus body. A listener accepts only handshake-sized frames from an unknown caller. */
 export const QUESTION_BYTES_MAX = HANDSHAKE_BYTES_MAX - QUESTION_START_BYTES;
-/** Longest answer, in bytes. */
 export const ANSWER_BYTES_MAX = FRAME_PAYLOAD_BYTES_MAX - ANSWER_START_BYTES;
-/** Of a refusal's code and words, in characters. */
+/** Error codes and messages are truncated to this many characters. */
 const REFUSAL_LENGTH_MAX = 10_000;
 
 export interface PeerCallOptions extends DialOptions {
@@ -36,21 +35,20 @@ export interface PeerCallOptions extends DialOptions {
 }
 
 /**
- * Asks the member that listens at a URL, whichever it is, and resolves with its answer. Rejects with a PeerError
- * (EPEERTOOLARGE: the question), with the signal's reason, or with a CodedError whose code and words are the member's
- * (EPEERTOOLARGE: its answer).
+ * Calls whichever member listens at `url`. Rejects with a PeerError (EPEERTOOLARGE if the request is too large), the
+ * signal's reason, or the member's own CodedError (EPEERTOOLARGE if the response is too large).
  */
 export function callPeer(url: string, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
   return callOver({ name: url, open: (signal) => dialForCall(url, { ...options, signal }) }, call, options);
 }
 
-/** Whom a call goes to. `name` is for errors. */
+/** The target of a call. `name` is for error messages. */
 export interface Callee {
   readonly name: string;
   open(signal: AbortSignal): Promise<FrameChannel>;
 }
 
-/** {@link callPeer} on a connection that `callee` makes. */
+/** Like {@link callPeer}, on a connection that `callee` opens. */
 export async function callOver(callee: Callee, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
   const { timeoutMs: ms } = options;
   const questionBytes = Buffer.byteLength(call.method) + call.body.byteLength;
@@ -64,14 +62,14 @@ export async function callOver(callee: Callee, call: PeerCall, options: PeerCall
   return withDeadline((signal) => ask(callee, call, signal), { ...options, ms, lateText });
 }
 
-/** Connects for one call. Rejects as {@link openChannel} does. */
+/** Opens a connection for one call. Rejects like {@link openChannel}. */
 export function dialForCall(
   url: string,
   { signal, later, tls }: Omit<PeerCallOptions, "timeoutMs">,
 ): Promise<FrameChannel> {
   return openChannel(
     url,
-    // It asks before it knows whom it talks with, or what its own id is.
+    // The caller may not know the cluster's ID, the callee's or its own yet.
     { kind: "call", clusterId: 0n, from: 0n, to: 0n, peerUrls: [] },
     {
       limits: PEER_LIMITS,
@@ -109,7 +107,7 @@ export function decodeCall(frame: Frame): PeerCall {
   return { method: source.string(), body: source.bytes(source.remaining) };
 }
 
-/** What is longer than {@link ANSWER_BYTES_MAX} is said to be so, instead. */
+/** Sends EPEERTOOLARGE instead of a response larger than {@link RESPONSE_BYTES_MAX}. */
 export function writeAnswer(channel: FrameChannel, whole: Uint8Array | CodedError): void {
   const answer = whole instanceof CodedError ? whole : answerOrRefusal(whole);
   const frame = encodeFrame(FRAME_TYPE.callAnswer, (target) => {

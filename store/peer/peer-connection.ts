@@ -13,25 +13,25 @@ import type { PeerContext } from "./peer-context.ts";
 import type { PeerCounters } from "./peer-counters.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** How an attempt to talk with the peer ended. */
+/** The outcome of one connection attempt. */
 interface Attempt {
   readonly url: string;
-  /** How long the connection stood; undefined: there was none. */
+  /** How long the connection lasted. Undefined if it was never established. */
   readonly stoodMs: number | undefined;
   readonly error: unknown;
 }
 
-/** What a connection shares with the others of its peer. */
+/** State shared by all connections of one peer. */
 interface PeerParts {
   readonly counters: PeerCounters;
   readonly dialBack: DialBack;
-  /** The peer asks for a connection. It was reached at `url`. */
+  /** Called when the peer, reached at `url`, requests a dial-back. */
   readonly onDialBack: (kind: ConnectionKind, url: string) => void;
 }
 
 /**
- * The way to one peer, for messages: a connection that this member dials, and dials again whenever it is lost. When no URL of the
- * peer answers, the peer is asked to dial back.
+ * The outbound message connection to one peer, redialled whenever it is lost. If none of the peer's URLs is reachable,
+ * the peer is asked to dial back.
  */
 export class PeerConnection {
   readonly #id: bigint;
@@ -42,11 +42,11 @@ export class PeerConnection {
   readonly #logLimits: LogLimits;
   #urls: readonly string[];
   #urlTurn = 0;
-  /** Dials in a row that have failed. */
+  /** Consecutive failed dials. */
   #failedDials = 0;
   #link: MessageLink | undefined;
   #linkedAtMs = 0;
-  /** The member knows that the peer is unreachable. */
+  /** Whether the handler has been notified that the peer is unreachable. */
   #isTold = false;
   #resting = new AbortController();
   #running: Promise<void> | undefined;
@@ -65,7 +65,7 @@ export class PeerConnection {
     this.#logLimits = new LogLimits({ clock, intervalMs: limits.troubleLogMs });
   }
 
-  /** Begins to dial. Idempotent. */
+  /** Starts dialling. Idempotent. */
   start(): void {
     this.#running ??= this.#run();
   }
@@ -78,17 +78,16 @@ export class PeerConnection {
     return this.#link?.isActive ?? false;
   }
 
-  /** The connection has stood for so long, or longer. */
+  /** Whether the connection has been up for at least `ms`. */
   isActiveFor(ms: number): boolean {
     return this.isActive && this.#context.clock.monotonicMs() - this.#linkedAtMs >= ms;
   }
 
-  /** Bytes that wait to be sent. */
   get waitingBytes(): number {
     return this.#link?.outbox.bytes ?? 0;
   }
 
-  /** Takes a message, or drops it. Never waits. */
+  /** Queues or drops a message. Never blocks. */
   send(message: Message): void {
     const outcome = this.#link?.isActive ? this.#link.outbox.offer(message) : undefined;
     if (outcome === "taken") return;
@@ -98,7 +97,7 @@ export class PeerConnection {
     this.#tell();
   }
 
-  /** The peer's addresses from now on; when they are others than before, it is dialled anew. */
+  /** Reconnects if the URLs have changed. */
   setUrls(urls: readonly string[]): void {
     if (urls.length === this.#urls.length && urls.every((url, index) => url === this.#urls[index])) return;
     this.#urls = urls;
@@ -108,12 +107,12 @@ export class PeerConnection {
     this.wake();
   }
 
-  /** The peer has shown that it lives: the next attempt is made now. */
+  /** Cuts the backoff short. Called when the peer is known to be alive. */
   wake(): void {
     this.#resting.abort();
   }
 
-  /** Sends what is buffered, for as long as the limit lets it, and closes. Idempotent. */
+  /** Flushes for up to `closeMs`, then closes. Idempotent. */
   async close(): Promise<void> {
     const link = this.#link;
     this.#stopping.abort();
@@ -143,7 +142,7 @@ export class PeerConnection {
     }
   }
 
-  /** One connection, from its dialling to its end. */
+  /** Runs one connection from dial to close. */
   async #attempt(signal: AbortSignal): Promise<Attempt> {
     const urls = this.#urls;
     const url = urls[this.#urlTurn % urls.length] ?? "";
@@ -153,7 +152,7 @@ export class PeerConnection {
       this.#parts.dialBack.isPreferred = isDialledBack;
       if (isDialledBack) this.#log("warn", DIALLED_BACK, { url, reason: dialError, remote: channel.remote });
       else this.#log("info", "established connection with peer", { url });
-      // What changed while it was dialled.
+      // The URLs may have changed during the dial.
       if (isDialledBack ? urls !== this.#urls : !this.#urls.includes(url))
         channel.destroy(new PeerError("EPEERCLOSED", "The peer's URLs have changed"));
       const error = await this.#serve(channel, isDialledBack ? undefined : url);
@@ -163,7 +162,7 @@ export class PeerConnection {
     }
   }
 
-  /** `dialError`: why the peer had to dial back. Rejects as the dial did. */
+  /** `dialError` is set if the peer had to dial back. Rejects with the dial's error. */
   async #connect(
     url: string,
     signal: AbortSignal,
@@ -184,7 +183,7 @@ export class PeerConnection {
     }
   }
 
-  /** `url`: where this member has dialled the peer. Without one it cannot offer to dial back. */
+  /** `url` is where this member dialled the peer. Without one, it cannot offer to dial back. */
   async #serve(channel: FrameChannel, url: string | undefined): Promise<Error> {
     const link = new MessageLink(channel, {
       context: this.#context,
@@ -223,7 +222,7 @@ export class PeerConnection {
     this.#context.logger[level]({ peer: idText(this.#id), ...fields, suppressed }, message);
   }
 
-  /** In a later turn: the member that sends is in the middle of its work. */
+  /** Deferred, so that `send()` doesn't re-enter its caller. */
   #tell(): void {
     if (this.#isTold) return;
     this.#isTold = true;

@@ -5,14 +5,14 @@ import type { TlsDialer } from "../tls/types.ts";
 import type { PeerLimits } from "./peer-limits.ts";
 import type { PeerHandler } from "./transport.ts";
 
-/** Who this member is to others, and what each of its connections works with. */
+/** This member's identity, and the dependencies that all of its connections share. */
 export interface PeerContext {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** Where it listens for members as of now: told to those that have not heard of it. */
+  /** This member's current peer URLs, sent in each hello for peers that don't know it yet. */
   readonly peerUrls: () => readonly string[];
   readonly handler: PeerHandler;
-  /** A peer says that this member has been removed from the cluster. May be called more than once. */
+  /** Called when a peer reports that this member was removed from the cluster. May be called more than once. */
   readonly onRemoved: () => void;
   readonly clock: Clock;
   readonly random: Random;

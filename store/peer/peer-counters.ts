@@ -1,24 +1,23 @@
-/** Bytes that went through connections. */
 export interface ByteMeter {
   sentBytes: number;
   receivedBytes: number;
 }
 
-/** What has passed between this member and one other since it is known here; each only grows, but for the last two. */
+/** Traffic with one peer since it was added. The last two fields are gauges, and the others are counters. */
 export interface PeerCounters extends ByteMeter {
   sentMessages: number;
   receivedMessages: number;
-  /** Not sent: the peer was away or went away, or its buffer was full. */
+  /** Not sent because the peer was disconnected or its outbox was full. */
   droppedMessages: number;
-  /** Connections for messages that were lost, in either direction. */
+  /** Lost message connections, inbound and outbound. */
   disconnects: number;
   snapshotsSent: number;
   snapshotSendFailures: number;
   snapshotsReceived: number;
   snapshotReceiveFailures: number;
-  /** Connections that stand now, of both directions and kinds. */
+  /** Open message and snapshot connections, inbound and outbound. */
   activeConnections: number;
-  /** How long the last ping took, in milliseconds; 0: none was answered yet. */
+  /** The last ping's round-trip time, or 0 before the first pong. */
   roundTripMs: number;
 }
 

@@ -1,11 +1,15 @@
 import { CodedError } from "../../base/errors.ts";
 
 /**
- * What can go wrong between two members. EPEERMESSAGE: bytes that are no message. EPEERFRAME: bytes that are no frame.
- * EPEERVERSION: a format version that this program does not know. EPEERREFUSED: the other side does not talk with us.
- * EPEERTIMEOUT: it is silent for too long. EPEERCLOSED: the connection is gone. EPEERURL: a peer URL that cannot be
- * dialled. EPEERSNAPSHOT: a snapshot was not taken. EPEERTOOLARGE: a question or an answer that the other side would not
- * take.
+ * - EPEERMESSAGE: a malformed message.
+ * - EPEERFRAME: a malformed or unexpected frame.
+ * - EPEERVERSION: an unsupported protocol version.
+ * - EPEERREFUSED: the peer rejected the connection or the call.
+ * - EPEERTIMEOUT: the peer didn't respond in time.
+ * - EPEERCLOSED: the connection failed or was closed.
+ * - EPEERURL: an unusable peer URL.
+ * - EPEERSNAPSHOT: a snapshot transfer failed.
+ * - EPEERTOOLARGE: a call's request or response is too large.
  */
 export type PeerErrorCode =
   | "EPEERMESSAGE"

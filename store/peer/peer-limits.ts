@@ -1,55 +1,55 @@
 import type { BackoffLimits } from "../../base/async/backoff.ts";
 
-/** The bounds of what members give each other and wait for. */
+/** The size limits and timeouts of the peer transport. */
 export interface PeerLimits {
-  /** From the first try to connect to a URL until the handshake is answered. */
+  /** The timeout for the TCP connect, and again for the TLS and protocol handshakes together. */
   readonly dialMs: number;
-  /** For a connection that came in: until it has said who it is. */
+  /** How long an inbound connection has to send its hello. */
   readonly helloMs: number;
-  /** Connections that came in and have not said who they are; above that the oldest makes room. */
+  /** Inbound connections that haven't completed the handshake. Above this, the oldest is closed. */
   readonly strangersMax: number;
-  /** Between two attempts to reach a peer, and after a refusal. */
+  /** The backoff between connection attempts. */
   readonly backoff: BackoffLimits;
-  /** A connection that stood this long was a good one: the back-off begins anew behind it. */
+  /** A connection that lasts this long resets the backoff. */
   readonly steadyMs: number;
-  /** Between two pings, and between two looks at whether the other side said anything. */
+  /** The interval between pings, and between idle checks. */
   readonly pingIntervalMs: number;
-  /** Looks in a row that found nothing, after which a connection counts as dead (etcd: 5 s). */
+  /** Consecutive idle checks after which a connection is considered dead (etcd's timeout is 5 s). */
   readonly silentLooksMax: number;
-  /** Answers to pings that a peer has not read, in bytes; above that it gets no more of them. */
+  /** No more pongs are sent while this many bytes are waiting for the peer to read them. */
   readonly unreadPongBytesMax: number;
-  /** Longest message, in bytes; to be more than the largest request and one append of the core. */
+  /** The largest message. Must exceed both the largest client request and Raft's append batch. */
   readonly messageBytesMax: number;
-  /** A longer message leaves in parts of up to so many bytes, between which others leave. From 64 bytes to 1 MiB less 32. */
+  /** Larger messages are split into parts of this size, so that others can interleave. From 64 to 1 MiB minus 32. */
   readonly partBytes: number;
   /**
-   * Bytes of one connection that its socket may hold before messages with entries wait; so about the most that a turn
-   * encodes, and that a heartbeat waits behind on this side of the network.
+   * Messages with entries wait while the socket buffers this much. It roughly bounds the encoding work per turn, and
+   * the data that a heartbeat queues behind in this process.
    */
   readonly socketBytesMax: number;
-  /** Bytes that wait to be sent to one peer; entries that come then are dropped. A single message may be larger. */
+  /** Bytes queued for one peer. Beyond this, messages with entries are dropped. A single message may be larger. */
   readonly outgoingBytesMax: number;
-  /** Messages that wait to be sent to one peer: with entries, and as many without; what comes then is dropped. */
+  /** Messages queued for one peer, counted separately for those with and without entries. Further ones are dropped. */
   readonly outgoingMessagesMax: number;
-  /** Bytes taken in from one connection before the rest of the process gets a turn. */
+  /** Bytes read from one connection before yielding to the event loop. */
   readonly receiveBytesPerTurn: number;
-  /** Members that are not in the table yet and may be answered: those of which a member that lags has not heard. */
+  /** Peers that are served although this member's (possibly stale) member list lacks them. */
   readonly remotesMax: number;
-  /** Connections that one peer is asked to open at a time, and that are being opened for one; further requests fail. */
+  /** Concurrent dial-backs per peer, in each direction. Further requests fail. */
   readonly dialBacksMax: number;
-  /** A piece of a snapshot in one frame. */
+  /** Snapshot bytes per frame. */
   readonly snapshotChunkBytes: number;
-  /** A snapshot of which nothing moves for so long has failed. */
+  /** A snapshot transfer fails after this long without progress. */
   readonly snapshotStallMs: number;
-  /** From a snapshot's last byte until the receiver has taken it. */
+  /** How long the receiver has to install a snapshot after its last byte. */
   readonly snapshotTakeMs: number;
-  /** Between two equal lines of the log about strangers on the port. */
+  /** The minimum interval between identical log messages about rejected inbound connections. */
   readonly strangerLogMs: number;
-  /** Between two equal lines of the log about one peer that refuses, or cannot be reached. */
+  /** The minimum interval between identical log messages about one peer's connection errors. */
   readonly troubleLogMs: number;
-  /** How long a connection that is closed here may take to send what is buffered, and the other side to close it too. */
+  /** How long a locally closed connection may take to flush and to see the remote side close. */
   readonly lingerMs: number;
-  /** How long what is buffered may take to leave when the transport closes. */
+  /** How long queued messages may take to flush when the transport closes. */
   readonly closeMs: number;
 }
 

@@ -10,21 +10,21 @@ import { PeerError } from "./peer-error.ts";
 import { listen, type PeerAddress } from "./peer-socket.ts";
 import { describeStranger, HTTP_REFUSAL, isHttp } from "./stranger.ts";
 
-/** Who decides about connections that came in, and has them from then on. */
+/** Validates inbound connections and takes over the accepted ones. */
 export interface PeerGate {
-  /** Undefined: welcome. */
+  /** Returns undefined to accept the connection. */
   judge(hello: Hello): Refusal | undefined;
-  /** Behind the handshake; the channel is its own to close. */
+  /** Called after the handshake. Takes ownership of the channel. */
   admit(hello: Hello, channel: FrameChannel): void;
 }
 
-/** The ports that members dial. */
+/** Listens on the peer ports and performs the listener's side of the handshake. */
 export class PeerListener {
   readonly #context: PeerContext;
   readonly #gate: PeerGate;
   readonly #servers: Server[] = [];
   readonly #acceptors: TlsAcceptor[] = [];
-  /** Connections that have not said who they are, or were refused. */
+  /** Connections that haven't sent a hello yet, or were refused. */
   readonly #strangers = new Set<FrameChannel>();
   readonly #logLimits: LogLimits;
   #isClosed = false;
@@ -36,10 +36,10 @@ export class PeerListener {
     this.#logLimits = new LogLimits({ clock, intervalMs: limits.strangerLogMs });
   }
 
-  /** Listens and resolves with the port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
+  /** Resolves with the bound port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
   async listen(address: PeerAddress): Promise<number> {
     const { server, port } = await listen(address, (socket) => this.#accept(socket));
-    // Out of file descriptors, say: it goes on listening.
+    // For example EMFILE. The server keeps listening.
     server.on("error", (error) =>
       this.#logStranger("the peer port could not take a connection", { reason: errorMessage(error) }),
     );
@@ -48,7 +48,7 @@ export class PeerListener {
     return port;
   }
 
-  /** Idempotent. Connections that were admitted are not its own. */
+  /** Idempotent. Doesn't close the connections that were handed over. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const closed = this.#servers
@@ -66,8 +66,8 @@ export class PeerListener {
       socket.destroy();
       return;
     }
-    // The one that had the longest time to speak makes room. Were the newest refused instead, a few that say nothing would
-    // keep the members out, who say who they are at once.
+    // Evict the oldest. If the newest were refused instead, a few idle connections could lock out real members, which
+    // send their hello at once.
     const oldest = this.#strangers.values().next().value;
     if (oldest !== undefined && this.#strangers.size >= limits.strangersMax) {
       this.#strangers.delete(oldest);
@@ -103,7 +103,7 @@ export class PeerListener {
     channel.end();
   }
 
-  /** Of what went wrong before there was a hello. A bug is not held back. */
+  /** Handles a failure before a valid hello. Anything but a PeerError is a bug and is rethrown. */
   #reject(channel: FrameChannel, error: unknown): void {
     if (!(error instanceof PeerError)) throw error;
     const { head, remote } = channel;
@@ -113,7 +113,7 @@ export class PeerListener {
     channel.end();
     if (this.#isClosed) return;
     if (error.code === "EPEERCLOSED" && head.length === 0) {
-      // A port probe, most often.
+      // Usually a port probe.
       this.#context.logger.debug(
         { remote },
         "connection on the peer port was closed before it said anything",
@@ -152,7 +152,7 @@ export class PeerListener {
   }
 }
 
-/** etcd's words where it has them. */
+/** Uses etcd's messages where they exist. */
 const REFUSING: Readonly<Record<Refusal, string>> = {
   cluster: "request cluster ID mismatch",
   removed: "rejected connection from remote peer because it was removed",

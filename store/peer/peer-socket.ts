@@ -6,22 +6,22 @@ import { listenOn } from "../../base/net/listen.ts";
 import type { TlsAcceptor, TlsDialer } from "../tls/types.ts";
 import { PeerError } from "./peer-error.ts";
 
-/** Where sockets between members are made, and secured. */
+/** TCP, Unix socket and TLS setup for peer connections. */
 
-/** TCP keep-alive finds a machine that is gone on a connection that nobody pings. */
+/** TCP keep-alive detects a dead host on connections that have no pings. */
 const KEEPALIVE_IDLE_MS = 30_000;
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 
-/** An address to listen on. Port 0 is any that is free. */
+/** An address to listen on. Port 0 picks a free port. */
 export type PeerAddress = SocketAddress & { readonly tls?: TlsAcceptor | undefined };
 
 export interface DialOptions {
-  /** For URLs with https:// or unixs://. */
+  /** Required for https:// and unixs:// URLs. */
   readonly tls?: TlsDialer | undefined;
   readonly signal: AbortSignal;
 }
 
-/** Opens the TCP connection to a peer URL. Rejects with PeerError EPEERURL, EPEERTIMEOUT or EPEERCLOSED, or the signal's reason. */
+/** Connects to a peer URL. Rejects with PeerError EPEERURL, EPEERTIMEOUT or EPEERCLOSED, or the signal's reason. */
 export async function connectTo(
   url: string,
   { tls, timeoutMs, signal }: DialOptions & { readonly timeoutMs: number },
@@ -37,7 +37,7 @@ export async function connectTo(
   }
 }
 
-/** Adds TLS if the URL asks for it. Rejects with PeerError EPEERCLOSED, or the signal's reason. */
+/** Upgrades to TLS if the URL requires it. Rejects with PeerError EPEERCLOSED or the signal's reason. */
 export async function secureFor(url: string, socket: Socket, { tls, signal }: DialOptions): Promise<Socket> {
   if (!isSecure(url) || tls === undefined) return socket;
   try {
@@ -48,7 +48,7 @@ export async function secureFor(url: string, socket: Socket, { tls, signal }: Di
   }
 }
 
-/** Listens, and gives each connection to `onSocket`. Rejects with Node's error (EADDRINUSE, EACCES, …). */
+/** Passes each accepted connection to `onSocket`. Rejects with Node's error (EADDRINUSE, EACCES, …). */
 export async function listen(
   address: PeerAddress,
   onSocket: (socket: Socket) => void,
@@ -61,7 +61,7 @@ export async function listen(
 
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_IDLE_MS };
 
-/** The name that the other side's certificate must have. A socket that is not called `<host>:<port>` is this machine's. */
+/** The name that the peer's certificate must have. For a Unix socket not named `<host>:<port>`, it is localhost. */
 function certifiedHost(url: string): string {
   const address = addressOf(url);
   return "host" in address ? address.host : (/^([^/:]+):\d+$/.exec(address.path)?.[1] ?? "localhost");

@@ -19,10 +19,10 @@ import type { SnapshotContent } from "./transport.ts";
 const LOST = "closed connection from peer";
 const NOT_DIALLED_BACK = "cannot open a connection that a peer has asked for";
 
-/** Takes a connection that was opened for the peer, as if the peer had dialled it. */
+/** Serves a dialled-back connection as if the peer had dialled it. */
 type OnDialledBack = (kind: ConnectionKind, channel: FrameChannel) => void;
 
-/** All there is between this member and one other: the connections of either direction. */
+/** All of this member's connections with one peer, inbound and outbound. */
 export class PeerState {
   readonly id: bigint;
   readonly connection: PeerConnection;
@@ -32,10 +32,10 @@ export class PeerState {
   readonly #onDialledBack: OnDialledBack;
   readonly #logLimits: LogLimits;
   readonly #leaving = new AbortController();
-  /** What came in. A peer has one connection of a kind. */
+  /** Inbound connections, at most one per kind. */
   readonly #incoming = new Map<ConnectionKind, FrameChannel>();
   readonly #sending = new Set<Promise<void>>();
-  /** Connections that the peer has asked for, while they are dialled. */
+  /** Dial-backs in progress that the peer requested. */
   readonly #diallingBack = new Set<Promise<void>>();
   #isRemote: boolean;
 
@@ -63,7 +63,7 @@ export class PeerState {
     this.connection.start();
   }
 
-  /** It named itself, and is in no table of this member's yet; it is known for as long as it is heard. */
+  /** True if the peer connected but isn't in the member list yet. It is dropped when its last connection closes. */
   get isRemote(): boolean {
     return this.#isRemote;
   }
@@ -76,17 +76,17 @@ export class PeerState {
     return this.#incoming.has("snapshot");
   }
 
-  /** It is in the table, with these URLs. */
+  /** Marks the peer as a known member with these URLs. */
   become(peerUrls: readonly string[]): void {
     this.#isRemote = false;
     this.connection.setUrls(peerUrls);
   }
 
-  /** Takes what comes on a connection until it is gone. */
+  /** Serves an inbound connection until it closes. */
   async serve(kind: Exclude<ConnectionKind, "call">, channel: FrameChannel): Promise<void> {
     const { counters } = this;
     channel.open(counters);
-    // The peer would not dial while its last connection stands.
+    // The peer redials only after it has given up on its previous connection.
     this.#incoming.get(kind)?.destroy(new PeerError("EPEERCLOSED", "The peer has made a new connection"));
     this.#incoming.set(kind, channel);
     this.connection.wake();
@@ -103,7 +103,7 @@ export class PeerState {
     }
   }
 
-  /** Opens a connection that the peer has asked for. When that fails, the peer's wait runs out. */
+  /** Opens a connection that the peer requested. On failure, the peer's request times out. */
   async #dialForPeer(kind: ConnectionKind, url: string): Promise<void> {
     const { signal } = this.#leaving;
     const options = { meter: this.counters, signal, isDialBack: true } as const;
@@ -118,7 +118,7 @@ export class PeerState {
     else this.#onDialledBack(kind, channel);
   }
 
-  /** A connection that was simply closed is no news: this member's own to that peer tells of it. */
+  /** Skips a plain close, which the outbound connection to that peer already logs. */
   #logLoss({ remote }: FrameChannel, error: Error): void {
     if (error instanceof PeerError && error.code === "EPEERCLOSED") return;
     this.#warn(LOST, { remote, reason: error.message });
@@ -146,7 +146,7 @@ export class PeerState {
     return this.dialBack.open(kind, () => dialAny(this.connection.urls, dial, { signal }), { signal });
   }
 
-  /** See {@link sendSnapshot}; ends with the peer too. */
+  /** See {@link sendSnapshot}. Also aborts when the peer is closed. */
   async sendSnapshot(
     message: SnapshotMessage,
     content: SnapshotContent,

@@ -1,13 +1,13 @@
 /**
- * Finds out that the other side of a connection has gone silent, by looks in a row that found nothing new. It does not
- * compare times, so that a process that was stopped for a while does not blame its peers.
+ * Detects an idle connection by counting consecutive checks without activity. It doesn't compare timestamps, so a
+ * process that was suspended doesn't time out its peers on resuming.
  */
 export class SilenceWatch {
   readonly #timer: NodeJS.Timeout;
   #seen: number;
   #silentLooks = 0;
 
-  /** `signs` changes with every sign of life. `onLook` is called at each look but the last, at which `onSilent` is. */
+  /** `activity` must change with any activity. `onCheck` runs at every check but the last, which calls `onIdle`. */
   constructor(
     signs: () => number,
     options: {

@@ -12,10 +12,10 @@ import { SilenceWatch } from "./silence-watch.ts";
 import { SNAPSHOT_LOOKS } from "./snapshot-sender.ts";
 
 const PING = encodeFrame(FRAME_TYPE.ping);
-/** A refusal's reason, in characters. */
+/** A refusal's reason is truncated to this many characters. */
 const REASON_LENGTH_MAX = 1_000;
 
-/** Gives the snapshot that comes on a connection to the member, and tells the sender what became of it. */
+/** Passes an inbound snapshot to the handler and reports the outcome to the sender. */
 export async function receiveSnapshot(
   channel: FrameChannel,
   from: bigint,
@@ -52,7 +52,7 @@ export async function receiveSnapshot(
   }
 }
 
-/** Reads on until the sender has closed: bytes left unread would take the answer with them. */
+/** Drains until the sender closes. Closing with unread input would reset the connection and lose the response. */
 async function linger(channel: FrameChannel, limitMs: number): Promise<void> {
   channel.discard(new PeerError("EPEERCLOSED", "The snapshot's transfer is over"));
   const timer = setTimeout(() => channel.end(), limitMs);
@@ -60,7 +60,7 @@ async function linger(channel: FrameChannel, limitMs: number): Promise<void> {
   clearTimeout(timer);
 }
 
-/** The frames of one snapshot. */
+/** Reads the frames of one snapshot. */
 class SnapshotBody {
   readonly #channel: FrameChannel;
   #bytes = 0;
@@ -71,13 +71,13 @@ class SnapshotBody {
     this.#channel = channel;
   }
 
-  /** Stands still only while something is wanted of the sender and nothing comes. */
+  /** Stops changing only while a read is pending and nothing arrives, so a slow handler isn't taken for a stall. */
   get signs(): number {
     if (!this.#isReading) this.#ownPauses += 1;
     return this.#channel.readings + this.#ownPauses;
   }
 
-  /** The description, which comes first. */
+  /** Reads the first frame, which has the snapshot's size and its Raft message. */
   async start(expected: { readonly from: bigint; readonly to: bigint }): Promise<SnapshotMessage> {
     const frame = await this.#read();
     if (frame.type !== FRAME_TYPE.snapshotStart) throw unexpected(frame);
@@ -95,7 +95,7 @@ class SnapshotBody {
     return message;
   }
 
-  /** Throws when the connection is lost before the end. */
+  /** Throws if the connection is lost before the end. */
   async *content(): AsyncGenerator<Uint8Array> {
     let received = 0;
     for (;;) {

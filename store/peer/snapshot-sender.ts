@@ -11,11 +11,11 @@ import { PeerError } from "./peer-error.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import type { SnapshotContent } from "./transport.ts";
 
-/** In how many looks a stall is found. */
+/** The number of idle checks that `snapshotStallMs` is divided into. */
 export const SNAPSHOT_LOOKS = 5;
 
 interface SendOptions {
-  /** Makes the connection; ends with `signal`. */
+  /** Opens the connection. Aborts with `signal`. */
   readonly open: () => Promise<FrameChannel>;
   readonly context: PeerContext;
   readonly counters: PeerCounters;
@@ -23,9 +23,8 @@ interface SendOptions {
 }
 
 /**
- * Sends a snapshot on a connection of its own. Resolves when the receiver has taken it. Rejects with PeerError EPEERSNAPSHOT,
- * which says why, or with the signal's reason; the body is then closed, or will be as soon as it has given what it was
- * asked for.
+ * Sends a snapshot on a dedicated connection, and resolves once the receiver has installed it. Rejects with PeerError
+ * EPEERSNAPSHOT or the signal's reason. The body is then closed, at the latest when its pending read completes.
  */
 export async function sendSnapshot(
   message: SnapshotMessage,
@@ -57,7 +56,7 @@ export async function sendSnapshot(
   }
 }
 
-/** One snapshot over one connection. */
+/** Sends one snapshot over one connection. */
 class Transfer {
   readonly #channel: FrameChannel;
   readonly #context: PeerContext;
@@ -71,7 +70,7 @@ class Transfer {
 
   async run(message: SnapshotMessage, bytes: number, body: AsyncIterator<Uint8Array>): Promise<void> {
     const { snapshotStallMs, snapshotTakeMs } = this.#context.limits;
-    // First that the receiver takes what it is sent; then that it says it is still there.
+    // While sending, progress means that chunks drain. Afterwards it means that the receiver's pings arrive.
     const signs = () => (this.#isSent ? this.#channel.readings : this.#piecesSent);
     const watch = new SilenceWatch(signs, {
       intervalMs: snapshotStallMs / SNAPSHOT_LOOKS,
@@ -119,7 +118,7 @@ class Transfer {
     this.#channel.write(encodeFrame(FRAME_TYPE.snapshotChunk, (target) => target.bytes(piece)));
     await this.#channel.drained();
     this.#piecesSent += 1;
-    // A network that takes everything at once would keep the rest of the process waiting.
+    // Yield, or a fast network would starve the event loop.
     await new Promise<void>((resolve) => this.#context.later(resolve));
   }
 
@@ -146,11 +145,11 @@ class Transfer {
   }
 }
 
-/** A body that is in the middle of a step closes behind it, however long that takes. */
+/** A body with a pending read closes only after that read, so this waits at most `limitMs`. */
 async function closeBody(body: AsyncIterator<Uint8Array>, limitMs: number): Promise<void> {
   const limit = Promise.withResolvers<void>();
   const timer = setTimeout(limit.resolve, limitMs);
-  // How it ended is known by now, and a file that does not close changes nothing in that.
+  // The outcome is already decided, and a failure to close the file doesn't change it.
   const closed = Promise.resolve(body.return?.()).catch(() => undefined);
   await Promise.race([closed, limit.promise]);
   clearTimeout(timer);

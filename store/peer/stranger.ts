@@ -1,4 +1,4 @@
-/** What can be said about bytes on the peer port that are no member's. `head` is where they begin. */
+/** Guesses from its first bytes what kind of client connected to the peer port. */
 export function describeStranger(head: Buffer): string {
   const text = head.toString("latin1");
   if (text.startsWith("PRI * HTTP/2"))
@@ -13,7 +13,7 @@ export function isHttp(head: Buffer): boolean {
   return /^(?:GET|POST|PUT|HEAD|DELETE|OPTIONS|PATCH|CONNECT|TRACE) /.test(head.toString("latin1"));
 }
 
-/** What a person who points a browser or `curl` at the port is told. */
+/** The response to a browser or `curl` on the peer port. */
 export const HTTP_REFUSAL = Buffer.from(
   [
     "HTTP/1.1 400 Bad Request",

@@ -21,28 +21,28 @@ import type { Peer, PeerHandler, PeerTransport, SnapshotContent } from "./transp
 export interface TcpTransportOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** Where this member listens for members, as of now: told to one that has not heard of it, so that it can answer. */
+  /** This member's current peer URLs, sent in each hello so that a peer that doesn't know it can respond. */
   readonly peerUrls: () => readonly string[];
   readonly handler: PeerHandler;
-  /** Whether a member was in the cluster once and is not any more. */
+  /** Whether the ID belongs to a removed member. */
   readonly isRemoved: (id: bigint) => boolean;
-  /** Another member says that this one was removed from the cluster for good. Called once at most. */
+  /** Called at most once, when a peer reports that this member was permanently removed. */
   readonly onRemoved: () => void;
-  /** Answers what others ask beside the log; each call is refused when there is nobody to. */
+  /** Handles calls from other members. Without it, every call is refused. */
   readonly onCall?: CallHandler;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly later?: Later;
-  /** For peer URLs with https://. */
+  /** Required for https:// peer URLs. */
   readonly tls?: TlsDialer | undefined;
-  /** Those that differ from PEER_LIMITS. */
+  /** Overrides of PEER_LIMITS. */
   readonly limits?: Partial<PeerLimits>;
 }
 
 /**
- * Members' messages over TCP: each member dials each other one, so that two of them share one connection for either
- * direction, and one more while a snapshot is under way. Where only one of the two can dial, it opens the other's connections too.
+ * Raft messages over TCP. Every member dials every other, so a pair has one connection per direction, plus one for each
+ * running snapshot or call. If only one of the two can dial, it opens the other's connections too.
  */
 export class TcpTransport implements PeerTransport, AsyncDisposable {
   readonly #context: PeerContext;
@@ -73,7 +73,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     });
   }
 
-  /** Listens and resolves with the port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
+  /** Resolves with the bound port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
   listen(address: PeerAddress): Promise<number> {
     return this.#listener.listen(address);
   }
@@ -95,7 +95,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     await peer.sendSnapshot(message, content, options);
   }
 
-  /** Asks a peer beside the log, whichever of the two can dial. Rejects as `callPeer` does. */
+  /** Calls a peer, by dial-back if necessary. Rejects like `callPeer`. */
   async call(id: bigint, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
     const peer = this.#peers.get(id);
     if (peer === undefined) throw new PeerError("EPEERURL", `Cannot ask member ${idText(id)}: it is unknown`);
@@ -119,17 +119,17 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     return this.#peers.get(id)?.connection.isActive ?? false;
   }
 
-  /** The connection to a peer has stood for so long, or longer. */
+  /** Whether the connection to the peer has been up for at least `ms`. */
   isActiveFor(id: bigint, ms: number): boolean {
     return this.#peers.get(id)?.connection.isActiveFor(ms) ?? false;
   }
 
-  /** Bytes that wait to be sent to a peer. */
+  /** The bytes queued for a peer. */
   waitingBytes(id: bigint): number {
     return this.#peers.get(id)?.connection.waitingBytes ?? 0;
   }
 
-  /** What has passed between this member and each peer that it knows now. The numbers go on changing. */
+  /** The live counters of each known peer. */
   counters(): ReadonlyMap<bigint, Readonly<PeerCounters>> {
     return new Map([...this.#peers].map(([id, { counters }]) => [id, counters]));
   }
@@ -162,7 +162,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     this.#leaving.add(leaving);
   }
 
-  /** In etcd's order. */
+  /** The checks run in the same order as etcd's. */
   #judge(hello: Hello): Refusal | undefined {
     const { id, clusterId, limits } = this.#context;
     if (hello.kind === "call" && !hello.isDialBack) return undefined;
@@ -178,8 +178,8 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
   }
 
   /**
-   * One of which this member has not heard is served all the same, at the URLs that it names: it may lead a cluster that
-   * has changed while this member was away, and only from it can the change be learned (etcd's "remotes").
+   * An unknown member is served anyway, at the URLs in its hello (etcd's "remotes"). It may have joined and become
+   * leader while this member was offline, and only the leader can send that membership change.
    */
   #admit(hello: Hello, channel: FrameChannel): void {
     if (this.#closed !== undefined) {

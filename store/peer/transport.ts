@@ -1,47 +1,47 @@
 import type { Message, SnapshotMessage } from "../raft/message.ts";
 
-/** How a member's messages reach the others. What is lost on the way is the core's to notice and to send again. */
+/** Delivers Raft messages to other members, best effort. The Raft core detects losses and resends. */
 export interface PeerTransport {
   /**
-   * Sends each message to its addressee; those with entries to one addressee arrive in order, the others may overtake
-   * them. A message to a peer that is away, unknown, or slower than its buffer allows is dropped. Entries must not change
-   * from now on. Never waits, never throws.
+   * Sends each message to its recipient. Messages with entries arrive in order per recipient, and others may overtake
+   * them. A message is dropped if the peer is offline or unknown, or its buffer is full. Entries must not be modified
+   * afterwards. Never blocks or throws.
    */
   send(messages: readonly Message[]): void;
   /**
-   * Sends a snapshot on a connection of its own, beside the messages. Resolves when the receiver has taken it durably and
-   * has stepped the message; rejects when it has not, and the body is then closed.
+   * Sends a snapshot on a dedicated connection. Resolves once the receiver has stored it durably and stepped the
+   * message. Otherwise rejects and closes the body.
    */
   sendSnapshot(
     message: SnapshotMessage,
     content: SnapshotContent,
     options: { readonly signal: AbortSignal },
   ): Promise<void>;
-  /** Whom this member talks with from now on, by id; connections to others are closed. */
+  /** Replaces the set of peers, and closes the connections to all others. */
   setPeers(peers: ReadonlyMap<bigint, Peer>): void;
-  /** Connection state for status and metrics; undefined: unknown peer. */
+  /** Whether the peer is connected, for status and metrics. False for an unknown peer. */
   isActive(id: bigint): boolean;
   /** Idempotent. */
   close(): Promise<void>;
 }
 
 export interface Peer {
-  /** Where it listens for members, as `http://host:port`; any of them will do. */
+  /** The peer's URLs, such as `http://host:port`. Any of them may be used. */
   readonly peerUrls: readonly string[];
 }
 
-/** A snapshot's content: the backend's file. */
+/** A snapshot's content: the backend file. */
 export interface SnapshotContent {
   readonly bytes: number;
   readonly body: AsyncIterable<Uint8Array>;
 }
 
-/** What a transport gives to its member. */
+/** The transport's callbacks into the member. */
 export interface PeerHandler {
-  /** A message from a peer, addressed to this member. Never throws. */
+  /** Handles a message addressed to this member. Must not throw. */
   receive(message: Message): void;
-  /** Takes a snapshot's content durably and steps its message; rejects when it cannot. */
+  /** Stores a snapshot durably and steps its message. Rejects on failure. */
   receiveSnapshot(message: SnapshotMessage, body: AsyncIterable<Uint8Array>): Promise<void>;
-  /** A message to this peer could not be delivered; told at most once until it is reachable again. */
+  /** Reports that a message couldn't be delivered. Called at most once until the peer is reachable again. */
   unreachable(id: bigint): void;
 }
