@@ -7,12 +7,12 @@ import { problem } from "../../conf/diagnostics/problems.ts";
 import type { Condition } from "../control/status/agent-view.ts";
 import { keyOf } from "./checkpoints/record.ts";
 
-/** How often it is checked that the locked folder is still the one at the path. */
+/** How often to check that the path still leads to the locked folder. */
 const CHECK_MS = 5_000;
-/** A weak lock is taken anew after so many checks: somebody may have installed `flock`. */
+/** A weak lock is retaken after this many checks, in case `flock` has been installed since. */
 const WEAK_CHECKS_MAX = 12;
 
-/** Keeps the lock on the agent's data folder. The folder may be made late, on a full disk, or anew after somebody has removed it. */
+/** Holds the lock on the data folder. Creates the folder later if the disk is full, and again if it is deleted. */
 export class DataFolder implements AsyncDisposable {
   readonly #path: string;
   #held: { readonly lock: FolderLock; readonly ino: string | undefined } | undefined;
@@ -34,7 +34,6 @@ export class DataFolder implements AsyncDisposable {
     return folder;
   }
 
-  /** Undefined: there is nothing to say. */
   get warning(): string | undefined {
     const owner = statSync(this.#path, { throwIfNoEntry: false })?.uid;
     return rootInForeignFolder({ user: process.geteuid?.(), owner });
@@ -45,7 +44,7 @@ export class DataFolder implements AsyncDisposable {
     return reason === undefined ? [] : [problem("folder-lock-weak", { folder: this.#path, reason })];
   }
 
-  /** Resolves when the signal is aborted. Rejects with CodedError "ELOCKED" if another agent has taken a new folder first. */
+  /** Runs until the signal is aborted. Rejects with CodedError "ELOCKED" if another agent locks a recreated folder first. */
   async guard(signal: AbortSignal): Promise<void> {
     for (let checks = 1; ; checks += 1) {
       await sleepUnlessAborted(clock, untilGridMs(clock, CHECK_MS), { signal });
@@ -54,7 +53,7 @@ export class DataFolder implements AsyncDisposable {
         const mayImprove = this.#held?.lock.weakness !== undefined && checks % WEAK_CHECKS_MAX === 0;
         if (mayImprove || this.#held === undefined || this.#held.ino !== this.#inode()) await this.#lock();
       } catch (error) {
-        // The checkpoints report a folder that can't be written.
+        // An unwritable folder is reported by the checkpoint store.
         if (error instanceof CodedError) throw error;
       }
     }
@@ -77,7 +76,7 @@ export class DataFolder implements AsyncDisposable {
   }
 }
 
-/** Root can use any folder, and leaves files in it that its owner's agent can't open. Undefined: that is not the case. */
+/** Returns a warning if root runs in another user's folder, where it leaves files that user's agent cannot open. */
 export function rootInForeignFolder({
   user,
   owner,

@@ -1,39 +1,39 @@
 /**
- * What became of the bytes of one content, from where its reading began. At every moment
- * `seen = acked + lost + held`, where held is the record's `seen - offset`; and `acked <= framed <= read`.
+ * Byte accounting for one checkpoint, from the offset where reading began. Invariants: `acked <= framed <= read`, and
+ * `seen = acked + lost + held`, where held is the checkpoint's `seen - offset`.
  */
 export interface FileAccount {
-  /** Bytes that were there at a look; those that came where others were cut off count as well. */
+  /** Bytes observed in the file, including bytes written over a truncated range. */
   seen: number;
-  /** Bytes looked through for lines; those that are looked through again count again. */
+  /** Bytes scanned for lines. Rescanned bytes count again. */
   read: number;
-  /** Bytes given to the destination; those that are sent again after a crash count again. */
+  /** Bytes handed to the sink. Bytes resent after a crash count again. */
   framed: number;
-  /** Bytes settled: acknowledged, kept as dead letters, or in lines that the rules leave out. */
+  /** Bytes settled: acknowledged, dead-lettered, or dropped by rules. */
   acked: number;
   /** Bytes in loss records. */
   lost: number;
   /** Loss records of unknown extent. */
   lossesUnknown: number;
-  /** Records that the rules left out. */
+  /** Records dropped by rules. */
   linesDropped: number;
   /** Bytes of truncated lines that were not shipped. */
   bytesTruncated: number;
-  /** Bytes of lines that the destination refused for good, which the dead letters keep. */
+  /** Bytes of lines that the sink rejected permanently. They are kept as dead letters. */
   bytesRefused: number;
 }
 
-/** Sums over the contents that no checkpoint is kept of any more. */
+/** Totals over the checkpoints that have been removed. */
 export interface RemovedSums extends FileAccount {
   files: number;
 }
 
-/** Of a content that is read from `offset` on, and of which `seen` bytes are there. */
+/** An account for a file of `seen` bytes that is read from `offset`. */
 export function newAccount(seen: number, offset: number): FileAccount {
   return { ...NOTHING, seen: seen - offset };
 }
 
-/** Of a record that an agent without accounts wrote: as if it had been read from its start. */
+/** Format version 1 has no accounts, so assume that the file was read from the start. */
 export function accountOfOld({
   seen,
   offset,
@@ -44,7 +44,7 @@ export function accountOfOld({
   return { ...NOTHING, seen, read: offset, framed: offset, acked: offset };
 }
 
-/** As read from JSON, where a figure that is 0 may be left out. */
+/** Restores the zero counters that {@link shortAccount} omits. */
 export function fullAccount(written: Partial<FileAccount>): FileAccount {
   return { ...NOTHING, ...written };
 }
@@ -53,7 +53,6 @@ export function newRemovedSums(): RemovedSums {
   return { ...NOTHING, files: 0 };
 }
 
-/** Enters a content of which no checkpoint is kept any more. */
 export function addRemoved(removed: RemovedSums, account: FileAccount): void {
   addAccount(removed, account);
   removed.files += 1;
@@ -65,12 +64,11 @@ export function takeFromRemoved(removed: RemovedSums, account: FileAccount): voi
   removed.files -= 1;
 }
 
-/** Adds the figures of one account to those of another. */
 export function addAccount(to: FileAccount, other: FileAccount): void {
   for (const figure of FIGURES) to[figure] += other[figure];
 }
 
-/** The figures that are not 0. */
+/** Omits the counters that are 0. */
 export function shortAccount<Account extends FileAccount>(account: Account): Partial<Account> {
   const short: Partial<Account> = {};
   for (const figure in account) if (account[figure] !== 0) short[figure] = account[figure];

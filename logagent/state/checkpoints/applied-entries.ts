@@ -1,13 +1,13 @@
 import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
 
-/** The entries that run now, and as many of before. */
+/** Room for the current entries and as many former ones. */
 export const APPLIED_ENTRIES_MAX = 2 * ENTRIES_MAX;
 
-/** Which entries were ever applied, by their `path`, and when last. Of too many, those that were applied longest ago are forgotten. */
+/** When each config entry was last applied, by its `path`. Evicts the least recently applied when full. */
 export class AppliedEntries {
   /** Oldest first; milliseconds since the Unix epoch. */
   readonly #atMs: Map<string, number>;
-  /** One copy for all tasks that a config starts. */
+  /** Cached, so that all tasks started by one config share a copy. */
   #snapshot: ReadonlyMap<string, number> | undefined;
 
   constructor(entries: ReadonlyMap<string, number>) {
@@ -22,7 +22,7 @@ export class AppliedEntries {
     return this.#atMs.get(entryPath);
   }
 
-  /** All of them; what is applied from now on is not in it. */
+  /** Returns a snapshot that later calls to `mark` do not change. */
   all(): ReadonlyMap<string, number> {
     this.#snapshot ??= new Map(this.#atMs);
     return this.#snapshot;

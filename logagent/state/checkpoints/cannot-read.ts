@@ -1,6 +1,6 @@
 import { CodedError, fileProblem } from "../../../base/errors.ts";
 
-/** A file of the data folder that cannot be read, and is not damaged: the disk's own error names neither it nor what is expected. */
+/** Wraps an I/O error (not corruption) with the path and kind of the file, which the system error lacks. */
 export function cannotRead(
   what: "checkpoints" | "loss records",
   path: string,

@@ -4,18 +4,17 @@ import { accountOfOld, fullAccount, newRemovedSums, type RemovedSums, shortAccou
 import type { Grave } from "./graves.ts";
 import type { CheckpointRecord } from "./record.ts";
 
-/** All that is kept: how far each file is shipped, and which entries have been applied before (`from: end` asks). */
+/** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
 export interface CheckpointContent {
   readonly records: readonly CheckpointRecord[];
-  /** `path` of an entry → when it was applied last, milliseconds since the Unix epoch. */
+  /** Entry `path` → when it was last applied, in milliseconds since the Unix epoch. */
   readonly entries: ReadonlyMap<string, number>;
-  /** Of the files that are not among the records any more. */
   readonly removed: RemovedSums;
-  /** Absent: there are none. */
+  /** Stored as `graves`, and omitted if empty. */
   readonly graves?: readonly Grave[];
-  /** Number of the last loss record that the accounts know; 0: there was none. */
+  /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
-  /** The agent ended in peace: nothing was sent since they were written, and records are sure unless they say otherwise. */
+  /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
   readonly isClosed: boolean;
 }
 
@@ -29,22 +28,22 @@ interface Header {
   readonly isClosed?: boolean;
 }
 
-/** Lines that are encoded before the event loop may have its turn. */
+/** Lines encoded between yields to the event loop. */
 const LINES_PER_STEP = 250;
 
-/** As everything is now. What is encoded later, in many turns, must not mix two moments: sums and records belong together. */
+/** Encoding spans many event loop turns, so it needs a copy in which totals and checkpoints are consistent. */
 export function snapshotOf(
   content: Omit<CheckpointContent, "records"> & { readonly records: Iterable<CheckpointRecord> },
 ): CheckpointContent {
   const records: CheckpointRecord[] = [];
-  // What else a record holds is replaced as a whole, and never changed.
+  // The other nested fields are replaced, never mutated.
   for (const record of content.records) records.push({ ...record, account: { ...record.account } });
   return { ...content, records, entries: new Map(content.entries), removed: { ...content.removed } };
 }
 
 /**
- * Text, for people with `less` and `jq`: a line of header with the CRC of the rest, a line with the entries, a line with the
- * sums over files long gone, and a line for each file. 64-bit numbers are strings. Gives the bytes in parts.
+ * Encodes as JSON Lines, readable with `less` and `jq`: a header with the CRC of the rest, the applied entries, the
+ * totals of removed files, then one line per checkpoint. 64-bit numbers are strings.
  */
 export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
   const { losses, removed, records, entries, isClosed, graves = [] } = content;
@@ -66,7 +65,7 @@ function linesOf(lines: readonly string[]): Buffer {
 function encodeRecord(record: CheckpointRecord): string {
   const { dev, ino, birthtimeNs } = record;
   const seen = Math.min(record.seen, toldTo(record));
-  // A later life that sees the rest of it counts it then.
+  // Bytes that no hash covers are counted by the next run, when it sees them.
   const account = shortAccount({ ...record.account, seen: record.account.seen - (record.seen - seen) });
   return JSON.stringify({
     ...record,
@@ -78,14 +77,14 @@ function encodeRecord(record: CheckpointRecord): string {
   });
 }
 
-/** A later life can tell whether the bytes before it are still the same. */
+/** The offset up to which a later run can verify, by the stored hashes, that the file is unchanged. */
 export function toldTo({ offset, fingerprint, furthest }: CheckpointRecord): number {
   return Math.max(offset, fingerprint.length, furthest?.to ?? 0);
 }
 
 /**
- * Reads what {@link encodeInSteps} wrote. Throws CodedError "ECHECKPOINT_VERSION" for a newer version, and
- * "ECHECKPOINT_DAMAGED" for anything that is not whole. `name` is for the message.
+ * Inverse of {@link encodeInSteps}. Throws CodedError "ECHECKPOINT_VERSION" for a newer format, and
+ * "ECHECKPOINT_DAMAGED" for corrupt or incomplete data. `name` is used in error messages.
  */
 export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointContent {
   const newline = bytes.indexOf(10);
@@ -131,7 +130,7 @@ function parseSums(line = "{}"): {
 
 function parseRecord(line: string): CheckpointRecord {
   const raw = JSON.parse(line) as CheckpointRecord & Record<"dev" | "ino" | "birthtimeNs", string>;
-  // Version 1 had none.
+  // Format version 1 has no accounts.
   const account = raw.account === undefined ? accountOfOld(raw) : fullAccount(raw.account);
   return {
     ...raw,

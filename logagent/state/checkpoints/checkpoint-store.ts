@@ -24,17 +24,18 @@ import { writeNewest } from "./write-newest.ts";
 export type { CheckpointStoreOptions };
 
 /**
- * Keeps the shipping progress of each file, in memory and on disk. The task that holds a file changes its record in place, and calls
- * `touch()`. Writes are batched. A failed write stops nothing: it is logged, shown by `failure`, and retried.
+ * Keeps the shipping progress of each file, in memory and on disk. The task that owns a file mutates its checkpoint and
+ * calls `touch()`. Writes are batched. A failed write does not stop shipping: it is logged, exposed as `failure`, and
+ * retried.
  */
 export class CheckpointStore implements AsyncDisposable {
-  /** Since the start. */
+  /** Since the agent started. */
   readonly lossesWithoutTask = { bytesLost: 0, lossesUnknown: 0 };
-  /** Checkpoints existed, but none was usable. Every file then counts as never read, also with `from: end`. */
+  /** Checkpoint files existed, but all were corrupt. Every file is then read from the start, even with `from: end`. */
   readonly lostEverything: boolean;
-  /** The run before this one did not close the checkpoints that were found. */
+  /** The previous run did not shut down cleanly. */
   readonly wereLeftOpen: boolean;
-  /** Hears of each record that is added, changed or removed, and of the path of each entry that is applied. */
+  /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: CheckpointRecord | string) => void) | undefined;
   readonly graves: Graves;
   readonly #options: CheckpointStoreOptions;
@@ -72,8 +73,8 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /**
-   * Reads the newest checkpoints that are whole. Throws CodedError "ECHECKPOINT_VERSION" or "ELOSSES_VERSION" when they are
-   * of a newer version, and "EUNREADABLE" when they cannot be read at all.
+   * Loads the newest intact checkpoint file. Throws CodedError "ECHECKPOINT_VERSION" or "ELOSSES_VERSION" for a newer
+   * format, and "EUNREADABLE" for an I/O error.
    */
   static async open(options: CheckpointStoreOptions): Promise<CheckpointStore> {
     await options.disk.makeFolder(options.folder).catch(ignoreDiskFull);
@@ -82,12 +83,12 @@ export class CheckpointStore implements AsyncDisposable {
     return new CheckpointStore(options, { content, isLost, losses });
   }
 
-  /** The folder of the checkpoints. Other modules may keep files in it. */
+  /** Other modules may keep their files in this folder too. */
   get folder(): string {
     return this.#options.folder;
   }
 
-  /** The error of the last write, as a sentence. */
+  /** The error message of the last write, if it failed. */
   get failure(): string | undefined {
     return this.#writer.failure;
   }
@@ -100,30 +101,33 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#records.get(id);
   }
 
-  /** Adds a record whose id is durable elsewhere. */
+  /** Adds a checkpoint whose id is already durable elsewhere. */
   adopt(record: CheckpointRecord): void {
     this.#records.add(record);
     this.touch(record);
   }
 
-  /** Returns the records of the files that this entry shipped last. */
+  /** The checkpoints of the files that this entry was the last to ship. */
   recordsOf(entryPath: string): Iterable<CheckpointRecord> {
     return this.#records.ofEntry(entryPath);
   }
 
-  /** An entry ships the file from now on. */
+  /** Hands the file over to an entry. */
   assign(record: CheckpointRecord, { entry, topic }: Pick<CheckpointRecord, "entry" | "topic">): void {
     this.#records.assign(record, entry);
     record.topic = topic;
     this.touch(record);
   }
 
-  /** Returns the records with this inode and birth time. Those of the same device come first. */
+  /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
     return this.#records.find(identity);
   }
 
-  /** Adds a record under a new id. Nothing may be sent under it until `isDurable()`. Large checkpoints wait for `writeNewIds()`. */
+  /**
+   * Adds a checkpoint with a new id. Send nothing under that id until `isDurable()`. A large store defers the write
+   * until `writeNewIds()`.
+   */
   mint(fields: Omit<CheckpointRecord, "id" | "account">): CheckpointRecord {
     const account = newAccount(fields.seen, fields.offset);
     const record = {
@@ -139,66 +143,64 @@ export class CheckpointStore implements AsyncDisposable {
     return record;
   }
 
-  /** Starts to write new records. If a waiting file is rotated while no agent runs, only its record leads to it. */
+  /** Starts writing new checkpoints. Without one, a waiting file that is rotated while the agent is down is missed. */
   writeNewIds(): void {
     if (this.#fresh.size > 0) void this.persisted();
   }
 
-  /** Are the id of a record and its first fingerprint on disk, or has their write failed? If not, wait for `persisted()`. */
+  /** True once the write of the id and first fingerprint has finished, or failed. Otherwise await `persisted()`. */
   isDurable(record: CheckpointRecord): boolean {
     return !this.#fresh.has(record);
   }
 
-  /** The first fingerprint is on disk before a line is sent, like the id: a record without one matches any content. */
+  /** Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content. */
   setFingerprint(record: CheckpointRecord, fingerprint: BytesHash): void {
     if (record.fingerprint.length === 0) this.#fresh.add(record, this.#writer.version + 1);
     record.fingerprint = fingerprint;
     this.touch(record);
   }
 
-  /** Applies an event to a record. */
   note(record: CheckpointRecord, event: LifeEvent): void {
     if (applyEvent(record, event)) this.touch(record);
   }
 
-  /** Raises the seen size to `size`. */
   saw(record: CheckpointRecord, size: number): void {
     if (see(record, size)) this.touch(record);
   }
 
-  /** Lowers the seen size to `size`. The bytes after it are preallocated, and not written yet. */
+  /** Lowers the seen size, because the bytes after `size` are preallocated and not written yet. */
   unwritten(record: CheckpointRecord, size: number): void {
     if (unsee(record, size)) this.touch(record);
   }
 
-  /** Skips all seen bytes. `tail` is the hash of the last ones. */
+  /** Moves the offset past all seen bytes without shipping them. `tail` is the hash of the last ones. */
   passOver(record: CheckpointRecord, tail: BytesHash): void {
     passOver(record, tail);
     this.touch(record);
   }
 
-  /** Records a size that was seen while the content could not be compared. */
+  /** Stores a size that was observed while the content could not be verified. */
   doubted(record: CheckpointRecord, size: number): void {
     if (doubt(record, size)) this.touch(record);
   }
 
-  /** Counts the doubted size as seen. Call this when the file is gone. */
+  /** Counts the unverified size as seen. Call this when the file is gone. */
   believe(record: CheckpointRecord): void {
     this.saw(record, record.doubted ?? 0);
     delete record.doubted;
   }
 
-  /** Records the folder in which a file was found, under any name. */
+  /** Stores the folder in which the file was found, under any name. */
   foundIn(record: CheckpointRecord, folder: string): void {
     if (changeFolder(record, folder)) this.touch(record);
   }
 
-  /** Records that a file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
+  /** The file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
   reached(record: CheckpointRecord, to: number, tail: BytesHash): void {
     if (reach(record, to, tail)) this.touch(record);
   }
 
-  /** Records that a file has shrunk to `size`. The bytes up to `read` are unchanged. */
+  /** The file was truncated to `size`. The bytes up to `read` are unchanged. */
   cutBack(record: CheckpointRecord, size: number, read: Pick<CheckpointRecord, "offset" | "tail">): void {
     if (cutBack(record, size, read)) this.touch(record);
   }
@@ -208,32 +210,32 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#losses.newest;
   }
 
-  /** Records a loss. The loss record reaches the disk before any checkpoint that counts it. */
+  /** The loss record reaches the disk before any checkpoint that counts it. */
   lost(record: CheckpointRecord, loss: Loss): LossRecord {
     this.touch(record);
     return this.#losses.note(record, loss, this.#options.clock.wallMs());
   }
 
-  /** As {@link lost}, for a file that belongs to no task. No task's counters have this loss, so it is counted here. */
+  /** Like {@link recordLoss}, for a file that no task owns. No task counts such a loss, so the store does. */
   lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord {
     this.lossesWithoutTask.bytesLost += lostBytes(loss);
     if (loss.to === "unknown") this.lossesWithoutTask.lossesUnknown += 1;
     return this.lost(record, loss);
   }
 
-  /** Hides a record from `find` while its replaced content waits for acknowledgements. */
+  /** Hides a checkpoint from `find` while its replaced content waits for acknowledgements. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     this.#records.setReplaced(record, isReplaced);
   }
 
-  /** The content is in a file with this identity from now on. */
+  /** The content has moved to the file with this identity. */
   reidentify(record: CheckpointRecord, file: FileIdentity): void {
     this.#records.reidentify(record, file);
     applyEvent(record, { kind: "found" });
     this.touch(record);
   }
 
-  /** Forgets a file that is gone, or whose content was replaced. */
+  /** Removes the checkpoint of a file that is gone, or whose content was replaced. */
   remove(record: CheckpointRecord): void {
     if (!this.#records.remove(record)) return;
     addRemoved(this.#removed, record.account);
@@ -242,23 +244,22 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch(record);
   }
 
-  /** Gives every record a new id. Offsets stay. No task may run meanwhile. */
+  /** Gives every checkpoint a new id, and keeps the offsets. No task may be running. */
   renewIds(): void {
     this.#records.rekey((record) => renewId(record, mintFileId(this.#options.random), this.#removed));
     this.touch();
   }
 
-  /** Has an entry with this path been applied before? */
   wasApplied(entryPath: string): boolean {
     return this.lostEverything || this.#applied.has(entryPath);
   }
 
-  /** The last time that an agent applied the entry, in milliseconds since the Unix epoch. */
+  /** When the entry was last applied, in milliseconds since the Unix epoch. */
   appliedAtMs(entryPath: string): number | undefined {
     return this.#applied.atMs(entryPath);
   }
 
-  /** Returns a snapshot of all applied entries, each with its last time. */
+  /** A snapshot of all applied entries, each with the time it was last applied. */
   appliedEntries(): ReadonlyMap<string, number> {
     return this.#applied.all();
   }
@@ -268,13 +269,13 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch(entryPath);
   }
 
-  /** Schedules a write after a change. It follows within a second, or later if there are thousands of records. */
+  /** Schedules a write. It follows within a second, or later if there are thousands of checkpoints. */
   touch(changed?: CheckpointRecord | string): void {
     this.#writer.touch();
     if (changed !== undefined) this.onChange?.(changed);
   }
 
-  /** Resolves when a record, or everything changed so far, is durable or could not be written (see `failure`). Never rejects. */
+  /** Resolves when a new checkpoint, or else all changes so far, are durable or the write has failed. Never rejects. */
   persisted(record?: CheckpointRecord): Promise<void> {
     return this.#writer.persisted(record && this.#fresh.versionOf(record));
   }
@@ -299,7 +300,7 @@ export class CheckpointStore implements AsyncDisposable {
       isClosed: how.isLast,
     });
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content));
-    // Somebody may have removed the folder while the agent runs.
+    // The folder may have been deleted while the agent was running.
     if (how.isRepeated) await disk.makeFolder(folder);
     await this.#losses.flush();
     return await writeNewest(disk, folder, parts);

@@ -4,24 +4,24 @@ import type { Logger } from "../../../base/log/logger.ts";
 import { CHECKPOINT_RETRY_MS, CheckpointPace } from "./checkpoint-pace.ts";
 
 export interface CheckpointWriterOptions {
-  /** Of the file, for messages. */
+  /** For messages only. */
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Before each write; what it changes is written. */
+  /** Runs before each write. Its changes are included in that write. */
   readonly prepare: () => Promise<void>;
   /**
-   * Writes everything as it is when it is called, and gives the bytes. `isLast`: the writer is closing; `isRepeated`: the write
-   * before failed. Throws what the disk throws.
+   * Writes the current state and returns its size in bytes. `isLast`: the writer is closing. `isRetry`: the previous
+   * write failed. Throws on I/O errors.
    */
   readonly write: (how: { readonly isLast: boolean; readonly isRepeated: boolean }) => Promise<number>;
-  /** A write of this version has ended, also when it failed. */
+  /** Called when the write of this version has finished or failed. */
   readonly ended: (version: number) => void;
 }
 
 /**
- * When checkpoints are written: one write at a time, with everything changed until it begins, no more often than their pace
- * allows. One that fails stops nothing: it is logged, shown by `failure`, and tried again.
+ * Schedules checkpoint writes: one at a time, rate limited, each covering all changes made before it starts. A failed
+ * write is logged, exposed as `failure`, and retried.
  */
 export class CheckpointWriter {
   readonly #options: CheckpointWriterOptions;
@@ -29,7 +29,7 @@ export class CheckpointWriter {
   readonly #closing = new AbortController();
   #version = 0;
   #durableVersion = 0;
-  /** Of the write that is running; 0: none is. */
+  /** The version being written; 0 if no write is running. */
   #writingVersion = 0;
   #running: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
@@ -41,28 +41,28 @@ export class CheckpointWriter {
     this.#pace = new CheckpointPace(options.clock);
   }
 
-  /** Goes up with every change. */
+  /** Incremented by every change. */
   get version(): number {
     return this.#version;
   }
 
-  /** What the last write failed with, as a sentence. */
+  /** The error message of the last write, if it failed. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
-  /** Something has changed: it is on disk within a second, or more where there is much to write. */
+  /** Schedules a write within a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
     void this.#schedule(this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS);
   }
 
-  /** Starts a write now, if that is cheap. A scan of thousands of new files would else keep the writer busy, so it asks at its end. */
+  /** Writes now if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
   hurry(): void {
     if (this.#pace.isSmall) void this.persisted();
   }
 
-  /** Resolves when a version is durable, or could not be written (see `failure`). Never rejects. */
+  /** Resolves when a version is durable, or its write has failed (see `failure`). Never rejects. */
   persisted(version = this.#version): Promise<void> {
     if (this.#durableVersion >= version) return Promise.resolve();
     if (this.#writingVersion >= version) return this.#running;
@@ -70,7 +70,7 @@ export class CheckpointWriter {
     return this.#queued;
   }
 
-  /** Writes once more. Idempotent. */
+  /** Does a final write. Idempotent. */
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return this.persisted();
     this.#closing.abort();
@@ -83,7 +83,7 @@ export class CheckpointWriter {
     this.#scheduled = true;
     await sleepUnlessAborted(this.#options.clock, afterMs, this.#closing);
     this.#scheduled = false;
-    // close() writes by itself.
+    // close() does its own write.
     if (!this.#closing.signal.aborted) await this.persisted();
   }
 
@@ -115,7 +115,7 @@ export class CheckpointWriter {
       void this.#schedule(CHECKPOINT_RETRY_MS);
     }
     this.#writingVersion = 0;
-    // Also when it failed: shipping goes on, at the price of other ids after a crash.
+    // Even after a failure: shipping continues, at the cost of different ids after a crash.
     ended(version);
   }
 }

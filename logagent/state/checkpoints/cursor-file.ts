@@ -8,13 +8,13 @@ const VERSION = 1;
 const count = z.int().min(0);
 const cursor = z.string();
 const storedSchema = z.object({
-  /** The path of the entry. */
+  /** The `path` of the config entry. */
   entry: z.string(),
   directory: z.string().optional(),
   place: z
     .object({
       cursor: cursor.optional(),
-      /** When the entry at the cursor was written. It is there for people. */
+      /** Timestamp of the journal entry at the cursor. Informational only. */
       at: z.string().optional(),
       earlier: z.array(cursor),
       history: z.record(z.string(), count),
@@ -31,10 +31,10 @@ const storedSchema = z.object({
   }),
 });
 
-/** How far an entry has shipped the systemd journal, and what it has lost. journal/place.ts says what the fields of the place mean. */
+/** An entry's position in the systemd journal, and its losses. The journal input defines the fields of `place`. */
 export type StoredCursor = z.output<typeof storedSchema>;
 
-/** The file lies beside the checkpoints of files. An agent that knows no journal leaves it alone. */
+/** Stored next to the checkpoint file. Agents without a journal input ignore it. */
 export function cursorFileName(entry: string): string {
   return `cursor-${createHash("sha256").update(entry).digest("hex").slice(0, 32)}.json`;
 }

@@ -1,21 +1,21 @@
 import { type DecodedLosses, decodeLosses, type JournaledLoss } from "./loss-line.ts";
 
-/** The two files of a loss journal, as they were read; one that is not there is empty. */
+/** The raw bytes of the loss journal's two files. A missing file is empty. */
 export interface JournalFiles {
   readonly previous: JournalFile;
   readonly current: JournalFile;
 }
 
 export interface JournalFile {
-  /** For messages. */
+  /** For messages only. */
   readonly path: string;
   readonly bytes: Buffer;
 }
 
 /**
- * Both files of a journal. `durable`: number of the last loss that the checkpoints know of, 0 for none. What was written after
- * it may never have reached the disk whole, in any order of its blocks: where it cannot be read, that is what a power cut left,
- * and no damage. `tornFrom` is where that begins in the current file. Throws as `decodeLosses`.
+ * Decodes both files. `durable` is the number of the last loss that the checkpoints include, or 0. Later lines may have
+ * reached the disk partly and out of order, so an unreadable one is a torn write, not corruption. `tornFrom` is the
+ * offset of the first such line in the current file. Throws like `decodeLosses`.
  */
 export function decodeJournal(
   { previous, current }: JournalFiles,
@@ -38,7 +38,7 @@ export function decodeJournal(
   };
 }
 
-/** Behind the line of a loss; one to which others were added stands there again. */
+/** The offset after the last line with this number. A loss that absorbed others is written more than once. */
 function endOf({ losses, ends }: DecodedLosses, number: number): number | undefined {
   return ends[losses.findLastIndex((loss) => loss.number === number)];
 }

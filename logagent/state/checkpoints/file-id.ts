@@ -1,10 +1,10 @@
 import type { Random } from "../../../base/random.ts";
 
-/** 72 random bits: among 10^9 files of a fleet, the chance that two share an id is one in 9,000. */
+/** Among 10^9 files in a fleet, the probability of any collision is about 1 in 9,000. */
 const RANDOM_BITS = 72n;
 const ID_LENGTH = 14;
 
-/** A new file id: 14 characters of 0-9 a-z, unique in the fleet without asking anybody. */
+/** A random id of 14 base-36 characters, unique in the fleet without coordination. */
 export function mintFileId(random: Random): string {
   const bits = ((random.uint64() << 64n) | random.uint64()) & ((1n << RANDOM_BITS) - 1n);
   return bits.toString(36).padStart(ID_LENGTH, "0");

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { CodedError } from "../../../base/errors.ts";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
-/** A disk that takes every write and keeps none: checkpoints of a run that must leave no trace. */
+/** Discards all writes, like /dev/null. For runs that must not persist checkpoints. */
 export const forgetfulDisk: Disk = {
   open: async (path, { create }) => {
     if (!create) throw new CodedError("ENOENT", `Cannot open ${path}: nothing is kept here`);
@@ -15,7 +15,7 @@ export const forgetfulDisk: Disk = {
   syncFolder: async () => undefined,
 };
 
-/** The same, and it shows the real files: for a look into the data folder of an agent that may be running. */
+/** Reads the real files and discards writes. For inspecting the data folder of an agent that may be running. */
 export const readOnlyDisk: Disk = {
   ...forgetfulDisk,
   open: async (path, { create }) => fileWith(create ? Buffer.alloc(0) : await readFile(path)),

@@ -1,8 +1,8 @@
 import type { CheckpointRecord } from "./record.ts";
 
-/** Records that were minted, or fingerprinted for the first time, and are not yet on disk as they are. */
+/** Checkpoints whose id or first fingerprint is not on disk yet. */
 export class FreshRecords {
-  /** Record → the version of the checkpoints that has it. */
+  /** Checkpoint → the first store version that includes it. */
   readonly #versions = new Map<CheckpointRecord, number>();
 
   get size(): number {
@@ -13,12 +13,12 @@ export class FreshRecords {
     return this.#versions.has(record);
   }
 
-  /** The version of the checkpoints that makes it durable. 0: it is durable. */
+  /** The store version that makes it durable; 0 if it already is. */
   versionOf(record: CheckpointRecord): number {
     return this.#versions.get(record) ?? 0;
   }
 
-  /** Also when it was there: what is new of it now is not in a write that has begun. */
+  /** Overwrites an older version, because a write that has already started lacks the latest change. */
   add(record: CheckpointRecord, version: number): void {
     this.#versions.set(record, version);
   }
@@ -27,7 +27,7 @@ export class FreshRecords {
     this.#versions.delete(record);
   }
 
-  /** A write of this version has ended. */
+  /** Call this when the write of a version has finished or failed. */
   written(version: number): void {
     for (const [record, since] of this.#versions) if (since <= version) this.#versions.delete(record);
   }

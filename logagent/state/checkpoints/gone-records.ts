@@ -3,14 +3,14 @@ import type { FolderInodes, Folders, FoundInode } from "./inodes-in.ts";
 import type { CheckpointRecord } from "./record.ts";
 import { isParted } from "./record.ts";
 
-/** The folders in which the file of a record was found. */
+/** The folders in which the checkpoint's file has been found. */
 export function foldersOf({ path, folder }: CheckpointRecord): readonly string[] {
   return folder === undefined ? [dirname(path)] : [dirname(path), folder];
 }
 
 /**
- * Those whose file is no longer in the folders it was found in, under whatever name. A folder that is gone takes its files
- * with it; one that cannot be read keeps them.
+ * The checkpoints whose inode is no longer in any of their folders, under any name. Files in a missing folder count as
+ * gone; files in an unreadable one do not.
  */
 export async function goneRecords(
   records: readonly CheckpointRecord[],
@@ -29,7 +29,7 @@ export async function goneRecords(
   return [...gone];
 }
 
-/** Whether births are known changes with the kernel, or a container's seccomp profile. */
+/** A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile. */
 function mayBe(file: FoundInode, { birthtimeNs }: CheckpointRecord): boolean {
   return file.birthtimeNs === birthtimeNs || file.birthtimeNs === 0n || birthtimeNs === 0n;
 }

@@ -4,14 +4,14 @@ import type { CheckpointRecord } from "./record.ts";
 export type Grave = Pick<CheckpointRecord, "id" | "mirrored" | "account">;
 
 /**
- * Exactly once: what stays of removed records until the deletion of their positions is committed. Without it the next session would
- * take such a record from the topic again, and report its losses twice.
+ * Exactly-once delivery: marks removed checkpoints until the deletion of their positions is committed. Otherwise the
+ * next session would restore them from the topic and report their losses twice.
  */
 export class Graves {
   readonly #byId: Map<string, Grave>;
   readonly #removed: RemovedSums;
 
-  /** `removed` has the accounts of all graves. */
+  /** `removed` already includes the accounts of all tombstones. */
   constructor(graves: readonly Grave[], removed: RemovedSums) {
     this.#byId = new Map(graves.map((grave) => [grave.id, grave]));
     this.#removed = removed;
@@ -25,17 +25,17 @@ export class Graves {
     return this.#byId.get(id);
   }
 
-  /** A record that no session has known needs none. */
+  /** A checkpoint that no session has mirrored needs no tombstone. */
   add({ id, mirrored, account }: CheckpointRecord): void {
     if (mirrored !== undefined) this.#byId.set(id, { id, mirrored, account: { ...account } });
   }
 
-  /** The topic has no position with this id. */
+  /** Call this once the topic has no position with this id. */
   delete(id: string): void {
     this.#byId.delete(id);
   }
 
-  /** Another run has gone on with the content. Returns its account, which leaves the sums of the removed ones. */
+  /** Another run kept shipping the file. Returns its account, and subtracts it from the removed totals. */
   reopen(id: string): FileAccount | undefined {
     const grave = this.#byId.get(id);
     if (grave === undefined) return undefined;

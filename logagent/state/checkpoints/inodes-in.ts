@@ -5,41 +5,41 @@ import { errorCode } from "../../../base/errors.ts";
 import { statFile } from "../../../base/fs/file-stats.ts";
 import { readFolder } from "../../../base/fs/read-folder.ts";
 
-/** The event loop gets its turn after so many names. */
+/** Names processed between yields to the event loop. */
 const NAMES_PER_TURN = 1_000;
-/** Names of one folder that are looked at: each of a regular file is kept. */
+/** Bounds memory, because the path of every regular file is kept. */
 export const NAMES_PER_FOLDER_MAX = 100_000;
 
-/** Names that come, go or change while a folder is read make it be read so many times; then what was found has to do. */
+/** A folder that changes during the listing is read up to this many times. The last result is used as it is. */
 const TRIES_MAX = 3;
 
 export interface FoundInode {
   readonly path: string;
   readonly dev: bigint;
   readonly birthtimeNs: bigint;
-  /** In the same folder: hard links, and symbolic ones to it. */
+  /** Hard links and symlinks to it in the same folder. */
   readonly otherPaths?: readonly string[];
 }
 
 export interface FolderInodes {
   /** Regular files, by inode. */
   readonly files: ReadonlyMap<bigint, FoundInode>;
-  /** The paths of folders in it. */
+  /** Paths of the subfolders. */
   readonly folders: readonly string[];
-  /** False: the folder or a name in it could not be looked at, or has too many, so that a file that is not in `files` may be there. */
+  /** False if the folder or one of its names was unreadable, or there were too many names. `files` may then lack some. */
   readonly isComplete: boolean;
-  /** The paths that were listed, and had gone when they were looked at. */
+  /** Paths that were listed, but gone by the time of the stat. */
   readonly vanished?: readonly string[];
 }
 
-/** Where files are looked for, as far as that may be touched: FolderIndex, which asks the mounts. */
+/** Lists folders. The agent's implementation, FolderIndex, checks the mount table first. */
 export interface Folders {
   list(folder: string): Promise<FolderInodes>;
 }
 
 /**
- * The files of a folder, under whatever name. A folder that is not there has none. It is read again while names change under
- * the eye: a file may have gone from a name that was not yet looked at to one that was, or that was not there.
+ * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
+ * because a concurrent rename can hide a file from it.
  */
 export async function inodesIn(folder: string, options: LookOptions = {}): Promise<FolderInodes> {
   for (let tries = 1; ; tries += 1) {
@@ -49,9 +49,9 @@ export async function inodesIn(folder: string, options: LookOptions = {}): Promi
 }
 
 export interface LookOptions {
-  /** Asked before a symbolic link is looked behind; absent: each may be. */
+  /** Decides whether to follow a symlink. By default all are followed. */
   readonly mayFollow?: (path: string) => boolean;
-  /** NAMES_PER_FOLDER_MAX unless told. */
+  /** Defaults to NAMES_PER_FOLDER_MAX. */
   readonly namesMax?: number;
 }
 
@@ -70,7 +70,7 @@ async function readOnce(
     if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await nextTurn();
     const path = join(folder, entry.name);
     if (entry.isSymbolicLink() && mayFollow?.(path) === false) continue;
-    // Not looked at by itself: another file system may be mounted there, and may hang.
+    // Do not stat a subfolder: it may be the mount point of a filesystem that hangs.
     if (entry.isDirectory()) folders.push(path);
     if (entry.isDirectory()) continue;
     try {
@@ -79,7 +79,7 @@ async function readOnce(
       else if (stats?.isDirectory()) folders.push(path);
       else if (stats === undefined && !entry.isSymbolicLink()) vanished.push(path);
     } catch (error) {
-      // A link into a folder that may not be entered, or a loop of links: the others are looked at all the same.
+      // A symlink loop, or a link into a folder without permission. Continue with the other names.
       if (errorCode(error) === undefined) throw error;
       isComplete = false;
     }
@@ -97,18 +97,18 @@ function foundAgain(
   return { ...known, otherPaths: [...(known.otherPaths ?? []), path] };
 }
 
-/** When a name in a folder came or went last; undefined: nobody says. */
+/** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
 export function namesChangedAt(folder: string): bigint | undefined {
   try {
     return statFile(folder)?.mtimeNs;
   } catch (error) {
-    // It may not be looked at: reading it will say so.
+    // The listing that follows reports the error.
     if (errorCode(error) !== undefined) return undefined;
     throw error;
   }
 }
 
-/** Undefined: it cannot be read. */
+/** Undefined if the folder is unreadable. */
 async function namesIn(folder: string, namesMax: number): Promise<readonly Dirent[] | undefined> {
   const names: Dirent[] = [];
   try {

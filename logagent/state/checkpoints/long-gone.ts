@@ -5,19 +5,18 @@ import type { Folders } from "./inodes-in.ts";
 import { type Loss, type LossRecord, lossesOfRest } from "./loss.ts";
 import type { CheckpointRecord } from "./record.ts";
 
-/** A record whose file has not been held for so long is removed, once the file is really gone. */
+/** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
 export const RECORD_KEEP_MS = 24 * 3600 * 1000;
-/** How often they are looked for; the first time not before every entry had time to find its files. */
+/** Also delays the first pruning, so that every entry has had time to find its files. */
 export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 
-/** The part of the checkpoints that is needed to remove records. */
 interface Checkpoints {
   records(): Iterable<CheckpointRecord>;
   lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord;
   remove(record: CheckpointRecord): void;
 }
 
-/** Removes the records whose files are gone for long, now and then. */
+/** Periodically removes the checkpoints of files that are long gone. */
 export class LongGone {
   readonly #clock: Clock;
   readonly #folders: Folders;
@@ -44,19 +43,19 @@ export class LongGone {
     }
   }
 
-  /** None when it is not time to look. */
+  /** Empty if pruning is not due yet. */
   async #among(records: Iterable<CheckpointRecord>): Promise<readonly CheckpointRecord[]> {
     if (this.#clock.monotonicMs() - this.#lookedAtMs < PRUNE_INTERVAL_MS) return [];
     this.#lookedAtMs = this.#clock.monotonicMs();
     const oldestMs = this.#clock.wallMs() - RECORD_KEEP_MS;
     const stale = [...records].filter((record) => record.seenAtMs < oldestMs);
     const gone = await goneRecords(stale, this.#folders);
-    // Others are held again meanwhile.
+    // Some may have been seen again while the folders were listed.
     return gone.filter((record) => record.seenAtMs < oldestMs);
   }
 }
 
-/** Its entry was removed before it was shipped, or nobody looked for it. */
+/** Unshipped bytes remain if the entry was removed first, or no task was following the file. */
 function lossesOfGone(record: CheckpointRecord): readonly Loss[] {
   const { seen, offset } = record;
   return seen > offset ? lossesOfRest(record, offset, "gone while nobody held it") : [];

@@ -14,11 +14,11 @@ import type { CheckpointRecord } from "./record.ts";
 
 export const LOSSES_FILE = "losses.jsonl";
 export const LOSSES_PREVIOUS_FILE = "losses.previous.jsonl";
-/** A journal that would grow beyond this becomes the previous one, whose records are then forgotten; sums are not. */
+/** The journal is rotated at this size. One previous file is kept; the totals include all losses. */
 export const LOSSES_BYTES_MAX = 8 * 1024 * 1024;
-/** Records that wait while the disk takes none; further ones are summed up in the last. */
+/** Limit of buffered loss records while writes fail. Further losses are summed into the last one. */
 export const LOSSES_PENDING_MAX = 1_000;
-/** The newest are kept at hand, for a status. */
+/** Losses kept in memory for the status. */
 export const LOSSES_NEWEST_MAX = 5;
 
 export interface LossJournalOptions {
@@ -29,15 +29,14 @@ export interface LossJournalOptions {
 }
 
 /**
- * What was lost, a line for each time: bounded, and durable before any checkpoint is that passes over the bytes. Records are
- * noted in memory, and written by `flush()`, of which there is one at a time.
+ * An append-only, size-bounded log with one line per loss. A loss is durable before any checkpoint that skips its
+ * bytes. `append()` buffers in memory and `flush()` writes; calls to `flush()` must not overlap.
  */
 export class LossJournal {
   readonly #options: LossJournalOptions;
   #pending: JournaledLoss[] = [];
   #newest: readonly LossRecord[];
   #lastNumber: number;
-  /** The last of the account. */
   #last: LossState;
 
   private constructor(options: LossJournalOptions, known: readonly JournaledLoss[], state: LossState) {
@@ -47,7 +46,7 @@ export class LossJournal {
     this.#last = state;
   }
 
-  /** Goes on where the checkpoints left off. Throws CodedError "ELOSSES_VERSION" or "EUNREADABLE". */
+  /** Resumes from the last loss in the checkpoints. Throws CodedError "ELOSSES_VERSION" or "EUNREADABLE". */
   static async open(options: LossJournalOptions, checkpoints: CheckpointContent): Promise<LossJournal> {
     const { folder, disk, logger } = options;
     const current = await readJournalFile(disk, join(folder, LOSSES_FILE));
@@ -74,7 +73,7 @@ export class LossJournal {
     return this.#last;
   }
 
-  /** Enters a loss in the record's account as well; what is known of it reaches to what was seen of its file. */
+  /** Also updates the checkpoint's account. A loss of known extent must end at the checkpoint's `seen`. */
   note(record: CheckpointRecord, loss: Loss, noticedAtMs: number): LossRecord {
     const { id: file, path, entry, topic, offset: acked, account } = record;
     const said: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
@@ -98,12 +97,12 @@ export class LossJournal {
     return said;
   }
 
-  /** Durable is what was noted before, when it resolves. After a rejection it is tried again with the next one. */
+  /** Makes all losses appended so far durable. After a failure, the next call retries them. */
   async flush(): Promise<void> {
     if (this.#pending.length === 0) return;
     const taken = [...this.#pending];
     await this.#append(Buffer.concat(taken.map(encodeLoss)));
-    // One to which others were added meanwhile is written again.
+    // A loss that absorbed others during the write is a new object, so it stays pending.
     this.#pending = this.#pending.filter((loss) => !taken.includes(loss));
   }
 
@@ -118,7 +117,7 @@ export class LossJournal {
     await disk.syncFolder(folder);
   }
 
-  /** Undefined: there is something in the file, and together it would be too much. */
+  /** Returns the new size, or undefined if a non-empty file would exceed `bytesMax`. */
   async #write(path: string, bytes: Buffer, bytesMax: number): Promise<number | undefined> {
     const { disk } = this.#options;
     const file = await disk.open(path, { create: true });
@@ -147,7 +146,7 @@ async function readJournalFile(disk: Disk, path: string): Promise<JournalFile> {
   }
 }
 
-/** What a power cut left would later stand between whole lines, where it counts as damage. */
+/** Removes a torn write. Once complete lines followed it, it would count as corruption. */
 async function cutBack(disk: Disk, path: string, length: number): Promise<void> {
   const file = await disk.open(path, { create: false });
   try {

@@ -11,25 +11,25 @@ export interface LossTotals {
   readonly unknown: number;
 }
 
-/** A loss as it stands in the journal. */
+/** A loss as it is stored in the journal. */
 export interface JournaledLoss extends LossRecord {
-  /** Its number, from 1 on. */
+  /** Sequence number, from 1. */
   readonly number: number;
   /**
-   * The number of the loss before it in the same account; 0: it is the first. Those in between were written by an agent that
-   * died before its checkpoints said so: what is true of them is said again.
+   * Number of the previous loss in the accounts; 0 for the first. Numbers in between come from a run that crashed
+   * before its checkpoints included them. Those losses are reported again if they still hold.
    */
   readonly after: number;
-  /** Of the file at that time: what was settled, and all that was seen of it, ever. */
+  /** The file's acknowledged offset and its total of seen bytes, at the time of the loss. */
   readonly acked: number;
   readonly seen: number;
-  /** Of all files, together with this one. */
+  /** Running totals over all files, including this loss. */
   readonly totals: LossTotals;
-  /** More losses that are not listed, because the disk took none for long. */
+  /** Further losses that were summed into this one because the buffer was full. */
   readonly others?: LossTotals & { readonly records: number };
 }
 
-/** Bytes and losses of unknown extent that a line stands for. */
+/** What one journal line adds to the totals. */
 export function weightOf(loss: LossRecord & Pick<JournaledLoss, "others">): LossTotals {
   const { bytes = 0, unknown = 0 } = loss.others ?? {};
   return { bytes: lostBytes(loss) + bytes, unknown: (loss.to === "unknown" ? 1 : 0) + unknown };
@@ -43,15 +43,15 @@ export function encodeLoss({ number, noticedAtMs, ...loss }: JournaledLoss): Buf
 
 export interface DecodedLosses {
   readonly losses: readonly JournaledLoss[];
-  /** Of each loss, the byte behind its line. */
+  /** For each loss, the offset after its line. */
   readonly ends: readonly number[];
-  /** Lines that cannot be read: where they begin, and what is wrong with them. */
+  /** The offset and error message of each unreadable line. */
   readonly damaged: readonly { readonly from: number; readonly sentence: string }[];
 }
 
 /**
- * Reads the whole lines of a journal; what stands behind the last newline is what a crash left. Throws CodedError
- * "ELOSSES_VERSION" for a newer version. `name` is for the messages.
+ * Decodes the complete lines, and ignores a torn one at the end. Throws CodedError "ELOSSES_VERSION" for a newer
+ * format. `name` is used in error messages.
  */
 export function decodeLosses(bytes: Buffer, name: string): DecodedLosses {
   const losses: JournaledLoss[] = [];

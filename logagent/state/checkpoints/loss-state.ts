@@ -1,14 +1,14 @@
 import type { CheckpointContent } from "./checkpoint-codec.ts";
 import type { LossTotals } from "./loss-line.ts";
 
-/** What the checkpoints say of the losses so far. */
+/** The losses that the checkpoints include. */
 export interface LossState {
-  /** Number of the last one. */
+  /** Number of the last loss record. */
   readonly last: number;
   readonly totals: LossTotals;
 }
 
-/** What the accounts of the checkpoints say is lost: the loss record they know last says the same. */
+/** Sums the losses of all accounts. The result equals the `totals` of the last loss record that they include. */
 export function lossState({ records, removed, losses }: CheckpointContent): LossState {
   let { lost: bytes, lossesUnknown: unknown } = removed;
   for (const { account } of records) {

@@ -1,21 +1,21 @@
 import type { CheckpointRecord, LossReason } from "./record.ts";
 
-/** Bytes that were in a file when the agent looked, and that nobody can ship any more. */
+/** A byte range that the agent saw in a file and can no longer ship. */
 export interface LossRecord {
   readonly file: string;
   readonly path: string;
-  /** Path of the entry that shipped it last, and its topic. */
+  /** Path and topic of the entry that shipped the file last. */
   readonly entry: string;
   readonly topic: string;
   readonly from: number;
-  /** "unknown": the kernel shows a change, but no size was seen in between; perhaps nothing is lost. */
+  /** "unknown": the file changed between two polls, so bytes may or may not be lost. */
   readonly to: number | "unknown";
   readonly reason: LossReason;
   /** Milliseconds since the Unix epoch. */
   readonly noticedAtMs: number;
 }
 
-/** What is to be said of a record's file; a range that is known ends at what was seen of it. */
+/** A known range ends at the checkpoint's `seen`. */
 export type Loss = Pick<LossRecord, "from" | "to" | "reason">;
 
 /** Bytes known to be lost. */
@@ -23,7 +23,7 @@ export function lostBytes(loss: Pick<LossRecord, "from" | "to">): number {
   return loss.to === "unknown" ? 0 : loss.to - loss.from;
 }
 
-/** The rest of a content can be read no more: what was seen of it from `from` on, and whatever nobody has seen. */
+/** The losses of a file that is unreadable from `from` on: the seen bytes, and any unseen bytes after them. */
 export function lossesOfRest({ seen }: CheckpointRecord, from: number, reason: LossReason): readonly Loss[] {
   const unseen: Loss = { from: Math.max(from, seen), to: "unknown", reason };
   return seen > from ? [{ from, to: seen, reason }, unseen] : [unseen];

@@ -1,6 +1,6 @@
-/** The newest records are kept. The sums count all. */
+/** Only the newest loss records are kept. The totals include all. */
 export const LOSSES_KEPT_MAX = 100;
-/** Losses for one reason within this time are one record. */
+/** Losses with the same reason within this window are merged. */
 const MERGED_WITHIN_MS = 60_000;
 
 export const LOSS_REASONS = {
@@ -10,16 +10,16 @@ export const LOSS_REASONS = {
   suppressed: "suppressed by the rate limit of journald",
 } as const;
 
-/** Entries of the journal that nobody can ship any more. Nobody knows either which of them the filters would have taken. */
+/** systemd journal entries that can no longer be shipped. It is unknown how many would have passed the filters. */
 export interface JournalLoss {
-  /** Absent: no sequence number tells, and perhaps there were none. */
+  /** Absent if the sequence numbers give no count. It may be 0. */
   readonly entries?: number | undefined;
   readonly reason: string;
   /** Milliseconds since the Unix epoch. */
   readonly noticedAtMs: number;
 }
 
-/** All losses of an entry of the config, over all runs of the agent. */
+/** All losses of one config entry, across agent restarts. */
 export interface JournalLosses {
   readonly entries: number;
   /** Losses without a number of entries. */
@@ -30,7 +30,7 @@ export interface JournalLosses {
 
 export const NO_LOSSES: JournalLosses = { entries: 0, unknown: 0, records: [] };
 
-/** `isNew`: the loss has a record of its own. */
+/** `isNew` is false if the loss was merged into the newest loss record. */
 export function withLoss(
   { entries, unknown, records }: JournalLosses,
   loss: JournalLoss,

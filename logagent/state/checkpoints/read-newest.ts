@@ -19,8 +19,8 @@ const NOTHING: CheckpointContent = {
 };
 
 /**
- * Reads the newest checkpoints of a folder that are whole; `isLost`: there were some, and none can be used. Throws CodedError
- * "ECHECKPOINT_VERSION" when they are of a newer version, and "EUNREADABLE" when they cannot be read at all.
+ * Reads the current checkpoint file, or the previous one if that is missing or corrupt. `isLost`: files existed, but
+ * all were corrupt. Throws CodedError "ECHECKPOINT_VERSION" for a newer format, and "EUNREADABLE" for an I/O error.
  */
 export async function readNewest(options: {
   readonly folder: string;
@@ -35,7 +35,7 @@ export async function readNewest(options: {
       const content = decodeCheckpoints(await readWholeFile(disk, path), path);
       if (damaged === 0) return { content, isLost: false };
       logger.warn({ path }, "previous checkpoints are used; some lines are sent again");
-      // What was sent since they were written is known to nobody.
+      // More may have been sent since the previous file was written.
       return { content: { ...content, isClosed: false }, isLost: false };
     } catch (error) {
       if (errorCode(error) === "ENOENT") continue;

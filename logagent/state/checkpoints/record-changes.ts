@@ -4,9 +4,8 @@ import { addRemoved, newAccount } from "./account.ts";
 import type { BytesHash, CheckpointRecord } from "./record.ts";
 import { applyEvent } from "./record-life.ts";
 
-// A function that returns a boolean returns true if it changed the record.
+// The functions below return true if they changed the checkpoint.
 
-/** Raises the seen size to `size`. */
 export function see(record: CheckpointRecord, size: number): boolean {
   if (size <= record.seen) return false;
   applyEvent(record, { kind: "in use" });
@@ -15,7 +14,7 @@ export function see(record: CheckpointRecord, size: number): boolean {
   return true;
 }
 
-/** Lowers the seen size to `size`, because the bytes after it are not written yet. */
+/** Lowers the seen size, because the bytes after `size` are not written yet. */
 export function unsee(record: CheckpointRecord, size: number): boolean {
   if (size >= record.seen) return false;
   record.account.seen -= record.seen - size;
@@ -23,7 +22,7 @@ export function unsee(record: CheckpointRecord, size: number): boolean {
   return true;
 }
 
-/** Records the folder in which the file was found, under any name. */
+/** Stores the folder in which the file was found, under any name. */
 export function changeFolder(record: CheckpointRecord, folder: string): boolean {
   if (folder === (record.folder ?? dirname(record.path))) return false;
   if (folder === dirname(record.path)) delete record.folder;
@@ -31,14 +30,14 @@ export function changeFolder(record: CheckpointRecord, folder: string): boolean 
   return true;
 }
 
-/** Records that the file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
+/** The file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
 export function reach(record: CheckpointRecord, to: number, tail: BytesHash): boolean {
   if (to <= (record.furthest?.to ?? 0)) return false;
   record.furthest = { to, tail };
   return true;
 }
 
-/** Records that the file has shrunk to `size`. The bytes up to `read` are unchanged. */
+/** The file was truncated to `size`. The bytes up to `read` are unchanged. */
 export function cutBack(
   record: CheckpointRecord,
   size: number,
@@ -49,21 +48,21 @@ export function cutBack(
   return true;
 }
 
-/** Skips all seen bytes. `tail` is the hash of the last ones. */
+/** Moves the offset past all seen bytes without shipping them. `tail` is the hash of the last ones. */
 export function passOver(record: CheckpointRecord, tail: BytesHash): void {
   record.account.seen -= record.seen - record.offset;
   record.offset = record.seen;
   record.tail = tail;
 }
 
-/** Records a size that was seen while the content could not be compared. */
+/** Stores a size that was observed while the content could not be verified. */
 export function doubt(record: CheckpointRecord, size: number): boolean {
   if (size <= Math.max(record.seen, record.doubted ?? 0)) return false;
   record.doubted = size;
   return true;
 }
 
-/** The content goes on under a new id, with a new account. Its loss records name the old id, so the old account goes to `removed`. */
+/** Starts a new account under the new id. Loss records name the old id, so the old account goes to `removed`. */
 export function renewId(record: CheckpointRecord, id: string, removed: RemovedSums): void {
   const account = newAccount(record.seen, record.offset);
   addRemoved(removed, { ...record.account, seen: record.account.seen - account.seen });

@@ -1,14 +1,14 @@
 import type { CheckpointRecord, FileIdentity } from "./record.ts";
 import { identityOf, isParted } from "./record.ts";
 
-/** Indexes the records by id, by inode and by entry. */
+/** Indexes checkpoints by id, by inode and by entry. */
 export class RecordIndex {
   readonly #byId = new Map<string, CheckpointRecord>();
-  /** Nearly every inode has one record, and a set would take three times the memory. */
+  /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
   readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
   readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
 
-  /** Returns the records in the order in which they were added. */
+  /** In insertion order. */
   all(): Iterable<CheckpointRecord> {
     return this.#byId.values();
   }
@@ -21,7 +21,7 @@ export class RecordIndex {
     return this.#byEntry.get(entryPath) ?? [];
   }
 
-  /** Returns the records with this inode and birth time. Those of the same device come first. */
+  /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly CheckpointRecord[] {
     const fits = (record: CheckpointRecord) =>
       record.birthtimeNs === identity.birthtimeNs && !isParted(record);
@@ -37,7 +37,7 @@ export class RecordIndex {
     addTo(this.#byEntry, record.entry, record);
   }
 
-  /** Hides a replaced record from `find`, or shows it again. */
+  /** Hides a replaced checkpoint from `find`, or shows it again. */
   setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
     if (isReplaced) this.#removeFromInode(record);
     else if (this.#byId.has(record.id)) this.#addToInode(record);
@@ -48,7 +48,7 @@ export class RecordIndex {
     this.setReplaced(Object.assign(record, identityOf(file)), false);
   }
 
-  /** Calls `renew` to change the id of each record. */
+  /** Calls `renew` to change the id of each checkpoint. */
   rekey(renew: (record: CheckpointRecord) => void): void {
     for (const record of [...this.all()]) {
       this.#byId.delete(record.id);
@@ -57,7 +57,7 @@ export class RecordIndex {
     }
   }
 
-  /** Returns false if the record was not in the index. */
+  /** Returns false if the checkpoint was not in the index. */
   remove(record: CheckpointRecord): boolean {
     const wasThere = this.#byId.delete(record.id);
     this.#removeFromInode(record);
@@ -84,7 +84,6 @@ export class RecordIndex {
   }
 }
 
-/** Several records may have one key. */
 function addTo<Key>(map: Map<Key, Set<CheckpointRecord>>, key: Key, record: CheckpointRecord): void {
   map.set(key, (map.get(key) ?? new Set()).add(record));
 }

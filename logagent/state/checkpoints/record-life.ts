@@ -1,26 +1,26 @@
 import type { CheckpointRecord, LossReason } from "./record.ts";
 
-/** An event in the life of a record's content. Times are milliseconds since the Unix epoch. */
+/** An event in the life of a file's content. Times are milliseconds since the Unix epoch. */
 export type LifeEvent =
-  /** No more bytes are expected: the file is drained or written off, its copy is found, or its writer has gone on to the next name. */
+  /** No more bytes are expected: the file is drained or reported lost, a copy was found, or its writer moved on. */
   | { readonly kind: "ended" }
-  /** It has ended, and its writer uses the same names again and again. */
+  /** Like "ended", but the writer cycles through a fixed set of names and will reuse this one. */
   | { readonly kind: "ended in a ring" }
   /** It has grown, or may grow again. */
   | { readonly kind: "in use" }
-  /** Its file is deleted, and nothing is left to ship. */
+  /** The file is deleted and fully settled. */
   | { readonly kind: "deleted" }
-  /** No search finds its file, and its rest is written off. */
+  /** No search found the file, and its remaining bytes are reported lost. */
   | { readonly kind: "missing" }
-  /** Its file has another content. This one may live on in a copy. */
+  /** The file was truncated or rewritten. The old content may survive in a copy. */
   | { readonly kind: "cut"; readonly reason: LossReason }
-  /** A plain file has it: the old one, or a copy. */
+  /** The content was found uncompressed, in the original file or in a copy. */
   | { readonly kind: "found" }
-  /** A compressed file was made of it. */
+  /** The content was compressed into another file. */
   | { readonly kind: "compressed"; readonly into: string }
-  /** Other files or contents may have been at its path since `sinceMs`. By default that is since it was last seen there. */
+  /** Other files may have been at its path since `sinceMs`, which defaults to when it was last seen there. */
   | { readonly kind: "gap opened"; readonly sinceMs?: number }
-  /** It is at its path, and a search has found all that was there before. */
+  /** It is at its path, and a search has found all files that were there before it. */
   | { readonly kind: "gap closed" }
   | { readonly kind: "seen"; readonly atMs: number }
   | { readonly kind: "written"; readonly mtimeMs: number };
@@ -41,7 +41,7 @@ type Life = {
   >]: CheckpointRecord[Field];
 };
 
-/** Returns true if the change needs a write. A new time alone does not, or an idle agent would write all the time. */
+/** Returns true if the change needs a write. A new timestamp alone does not, or an idle agent would keep writing. */
 export function applyEvent(life: Life, event: LifeEvent): boolean {
   switch (event.kind) {
     case "ended":

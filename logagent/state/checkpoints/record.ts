@@ -11,10 +11,10 @@ export const NO_BYTES: BytesHash = { length: 0, hash: "" };
 
 /** The kernel's values that identify a file. */
 export interface FileIdentity {
-  /** A tie-break only: it may change at a reboot. */
+  /** Only a tie-breaker, because it may change at a reboot. */
   readonly dev: bigint;
   readonly ino: bigint;
-  /** Birth time in nanoseconds since the Unix epoch; 0n where the filesystem has none. */
+  /** btime in nanoseconds since the Unix epoch; 0n if the filesystem has none. */
   readonly birthtimeNs: bigint;
 }
 
@@ -28,15 +28,18 @@ export function lastingKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "b
   return `${ino}:${birthtimeNs}`;
 }
 
-/** The shipping progress of one file. After a truncation its content counts as another file, with another id. */
+/**
+ * The shipping progress of one file. After a truncation, the new content gets a new checkpoint and id. The field names
+ * are a stored format, in the checkpoint file and in the positions topic.
+ */
 export interface CheckpointRecord extends FileIdentity {
   /** The device when the file was last open. */
   dev: bigint;
-  /** The part of header `pos` before the colon. It is ASCII, and unique in the fleet. */
+  /** The part of the `pos` header before the colon. ASCII, and unique in the fleet. */
   readonly id: string;
-  /** The first path of the file. It sets header `path` and the partition. A rename does not change it. */
+  /** The path at which the file was first seen. It sets the `path` header and the partition, and survives renames. */
   readonly path: string;
-  /** The last folder of the file, with links resolved. It is set only if it differs from the folder of `path`. */
+  /** The folder where the file was last found, with symlinks resolved. Absent if it is the folder of `path`. */
   folder?: string;
   /** `path` and `topic` of the entry that shipped it last. */
   entry: string;
@@ -47,55 +50,54 @@ export interface CheckpointRecord extends FileIdentity {
   offset: number;
   /** The hash of the bytes right before `offset`. */
   tail: BytesHash;
-  /** The position within a line at `offset`. It is absent at the start of a line. */
+  /** The framing state at `offset`. Absent at the start of a line. */
   position?: LinePosition;
-  /** The largest size that was seen. The bytes from `offset` to here are lost if the file is gone. */
+  /** The largest observed size. If the file disappears, the bytes from `offset` to here are lost. */
   seen: number;
-  /** A larger size that was seen while the file was unreadable. It may belong to another content. */
+  /** A larger size, observed while the file was unreadable. It may belong to different content. */
   doubted?: number;
   /**
    * The furthest offset that was sent, or seen in a waiting file, with the hash of the bytes before it. Bytes after `offset` may have
    * been sent under this id, so they must match too.
    */
   furthest?: { readonly to: number; readonly tail: BytesHash };
-  /** When the file was last held or matched, milliseconds since the Unix epoch. */
+  /** When the file was last open or matched by a scan, in milliseconds since the Unix epoch. */
   readonly seenAtMs: number;
-  /** The last time that the file was at its path, if it has left. Other files may have been there since. */
+  /** When the file was last at its path, if it has moved. Other files may have been there since. */
   readonly leftAtMs?: number;
   /** The byte counts for the audit. */
   readonly account: FileAccount;
-  /** No more bytes are expected. If all is shipped, its deletion loses nothing. */
+  /** No more bytes are expected. Once it is fully shipped, deleting it loses nothing. */
   readonly isResting?: boolean;
-  /** An agent has seen the file deleted. A similar file at its path is another file. */
+  /** The file was seen to be deleted, so a similar file at its path is a different one. */
   readonly isGone?: boolean;
-  /** It counts as deleted only because no search found it. It may have been moved far away, and may come back. */
+  /** It counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
   readonly isMissing?: boolean;
-  /** An agent crashed while it held the file, and none has held it since. More bytes may have been sent than the record says. */
+  /** The agent crashed and has not reopened the file since. More may have been sent than the checkpoint says. */
   isUnsure?: boolean;
-  /** The file was already compressed when it was first seen. Offsets and sizes refer to the unpacked content. */
+  /** The file was already compressed when first seen. Offsets and sizes refer to the uncompressed content. */
   readonly isPacked?: boolean;
-  /** The compressed file that was made of this content, by its {@link lastingKeyOf}. */
+  /** The {@link stableKeyOf} of the compressed copy of this content. */
   readonly packedAs?: string;
-  /** The file has another content by now, and this one may live on in a copy. If no copy is found, this is the reason of the loss. */
+  /** The file was truncated or rewritten. This is the loss reason to report if no copy of the old content is found. */
   readonly cutBy?: LossReason;
-  /** The file's modification time when it was seen last. A server's clock may differ from ours. */
+  /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;
-  /** Its writer has gone on to the next name, and will empty this file when it comes round. That loses nothing. */
+  /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
   readonly mayComeRound?: boolean;
-  /** Its writer came round to this name again and emptied the file. The content began by this time, and not at the file's birth. */
+  /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly cameRoundAtMs?: number;
-  /** Files that may be older generations of this path, or the logs of other programs. They are not shipped. */
+  /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
   unclear?: readonly string[];
-  /** When the record was made, milliseconds since the Unix epoch. Records of older agents do not have it. */
+  /** When the checkpoint was created, in milliseconds since the Unix epoch. Older agents did not write it. */
   readonly foundAtMs?: number;
-  /** Exactly once: the last serial of each session that this record knows of. It names three sessions at most. */
+  /** Exactly-once delivery: session → the last serial that this checkpoint reflects. At most three sessions. */
   mirrored?: Readonly<Record<string, number>>;
-  /** Exactly once: the last position that is known to be committed. */
+  /** Exactly-once delivery: the last position that is known to be committed. */
   committed?: { readonly identity: string; readonly serial: number };
 }
 
 export type LossReason =
-  /** Of a syslog source, with what has happened. */
   | `syslog: ${string}`
   | "truncated below what was read"
   | "shortened before it was read"
@@ -105,35 +107,34 @@ export type LossReason =
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"
   | "compressed, and damaged"
-  /** With the name of the format. */
   | `compressed as ${string}, which is not read`;
 
-/** The identity alone, without the other fields of a stat or a record. */
+/** Drops the other fields of a stat result or a checkpoint. */
 export function identityOf({ dev, ino, birthtimeNs }: FileIdentity): FileIdentity {
   return { dev, ino, birthtimeNs };
 }
 
-/** Can the record tell its file from a later one with the same inode number? */
+/** Whether the checkpoint can distinguish its file from a later one that reuses the inode number. */
 export function isDistinct({ birthtimeNs, fingerprint }: CheckpointRecord): boolean {
   return birthtimeNs !== 0n || fingerprint.length > 0;
 }
 
-/** Is every byte acknowledged or written off, and are no more expected? */
+/** Whether every byte is acknowledged or reported lost, and no more are expected. */
 export function isDone({ isResting, seen, offset }: CheckpointRecord): boolean {
   return isResting === true && seen <= offset;
 }
 
-/** Has the file ended at its path? Its writer has moved to the next name, and may come round to this one again. */
+/** Whether the file is still at its path, and its writer has moved on to the next name in a cycle. */
 export function hasEndedInPlace({ mayComeRound, leftAtMs }: CheckpointRecord): boolean {
   return mayComeRound === true && leftAtMs === undefined;
 }
 
-/** Is it the record of a compressed file that could not be read yet? That file may still be a copy of a known one. */
+/** Whether this is a compressed file that could not be read yet. It may still be a copy of a known file. */
 export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boolean {
   return isPacked === true && isResting !== true && seen === 0;
 }
 
-/** Is the content parted from its inode? The file has another content, or it is deleted and had no birth time. */
+/** Whether the inode no longer identifies the content: it was overwritten, or deleted and had no btime. */
 export function isParted({
   cutBy,
   isGone,
@@ -142,7 +143,7 @@ export function isParted({
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }
 
-/** Does this modification time of its file show a write that no look has seen? */
+/** Whether this mtime shows a write since the last poll. */
 export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mtimeMs: number): boolean {
   return mtimeMs > (writtenAtMs ?? seenAtMs);
 }
@@ -150,7 +151,7 @@ export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mti
 /** Two logs may begin with the same header or banner of up to this size. */
 const HEADER_BYTES_MAX = 4096;
 
-/** Has the record seen so much that only a copy can have the same bytes? */
+/** Whether enough was seen that a file with the same bytes must be a copy. */
 export function knowsMoreThanHeader({ seen }: CheckpointRecord): boolean {
   return seen > HEADER_BYTES_MAX;
 }

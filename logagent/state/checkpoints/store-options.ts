@@ -7,7 +7,7 @@ import type { Folders } from "./inodes-in.ts";
 export interface CheckpointStoreOptions {
   readonly folder: string;
   readonly disk: Disk;
-  /** Lists folders, to find files that were not held for a long time. */
+  /** Lists folders, so that pruning can confirm that a file is gone. */
   readonly folders: Folders;
   readonly clock: Clock;
   readonly random: Random;

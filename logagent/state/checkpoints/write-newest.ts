@@ -4,7 +4,7 @@ import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "./read-newest.ts";
 
-/** Replaces the checkpoints of a folder, and keeps those that were there as the previous ones. Gives the bytes written. */
+/** Renames the current checkpoint file to the previous one, and writes a new one. Returns its size in bytes. */
 export async function writeNewest(disk: Disk, folder: string, content: readonly Buffer[]): Promise<number> {
   const path = join(folder, CURRENT_FILE);
   try {

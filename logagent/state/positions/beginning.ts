@@ -17,8 +17,9 @@ import { isIgnoredByAge } from "../../pipeline/rules/ignored-by-age.ts";
 import type { NotedFile, StoredBeginning } from "./beginnings-file.ts";
 
 /**
- * The files of a new entry at the time when it was applied. The entry counts from then, however long the brokers take to answer.
- * Only the topic knows whether the entry is really new, so nothing of this reaches the checkpoints before the merge.
+ * A snapshot of a new entry's files, taken when the entry is applied, so that its start point does not depend on how
+ * long the brokers take to respond. Only the positions topic can confirm that the entry is new, so the snapshot enters
+ * the checkpoints after the merge.
  */
 export class Beginning implements EntryBeginning {
   readonly atMs: number;
@@ -38,7 +39,7 @@ export class Beginning implements EntryBeginning {
     options: { readonly signal: AbortSignal },
   ): Promise<Beginning> {
     const stored: StoredBeginning = { entry: entry.path, atMs: deps.clock.wallMs(), keys: [], files: [] };
-    // The task reports the obstacles at its first scan.
+    // Silent, because the task reports the same problems at its first scan.
     const context = new SourceContext(entry, { ...deps, logger: deps.logger.child({}, { level: "silent" }) });
     await deps.scans.run(async () => {
       const { present } = await new PatternFiles(context).match(options);
@@ -57,13 +58,13 @@ export class Beginning implements EntryBeginning {
     return new Beginning(stored);
   }
 
-  /** Call this after the merge, if the entry is still new. The first scan may find other contents than these, or other files. */
+  /** Creates the checkpoints. Call this after the merge, if the entry is still new. The files may have changed since. */
   enter(entry: FileEntry, { checkpoints, claims }: Pick<TailDeps, "checkpoints" | "claims">): void {
     const knownPaths = new Set([...checkpoints.recordsOf(entry.path)].map(({ path }) => path));
     for (const { folder, ...fields } of this.stored.files) {
       const { path } = fields;
       if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
-      // The first scan tells whether a file with a rotated name is a log by itself.
+      // The first scan decides whether a file with a rotated name is a log of its own.
       const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
@@ -76,7 +77,7 @@ export class Beginning implements EntryBeginning {
   }
 }
 
-/** Undefined: the first scan would make no record of this file. */
+/** Undefined if the first scan would not create a checkpoint for this file. */
 function noteFile(
   path: string,
   { fd, stats, path: realPath }: OpenedFile,

@@ -10,7 +10,7 @@ const bytesHash = z.object({ length: count, hash: z.string() });
 const notedSchema = z
   .object({
     path: z.string(),
-    /** With links resolved. */
+    /** With symlinks resolved. */
     folder: z.string(),
     dev: wide,
     ino: wide,
@@ -24,7 +24,7 @@ const notedSchema = z
   })
   .refine(({ seen, offset }) => seen >= offset);
 const beginningSchema = z.object({
-  /** The path of the entry. */
+  /** The `path` of the config entry. */
   entry: z.string(),
   atMs: z.number(),
   keys: z.array(z.string()),
@@ -32,11 +32,11 @@ const beginningSchema = z.object({
 });
 const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
 
-/** A file as the first look saw it. The fields are those of its record. */
+/** A file at the time of the snapshot. The fields are those of its checkpoint. */
 export type NotedFile = z.output<typeof notedSchema>;
 export type StoredBeginning = z.output<typeof beginningSchema>;
 
-/** docs/file-formats.md describes it. */
+/** See docs/file-formats.md. */
 export function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
   return versionedFile({
     disk,

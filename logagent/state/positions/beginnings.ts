@@ -10,30 +10,30 @@ import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { Beginning } from "./beginning.ts";
 import { beginningsFile } from "./beginnings-file.ts";
 
-/** So often it looks whether the checkpoints have taken over, and tries a failed write again. */
+/** How often to check whether the checkpoints have taken over, and to retry a failed write. */
 const LOOK_MS = 1_000;
 
 export interface BeginningsDeps {
   readonly path: string;
   readonly disk: Disk;
   readonly checkpoints: Pick<CheckpointStore, "wasApplied" | "persisted" | "failure">;
-  /** Does the config have an exactly-once entry with this path? */
+  /** Whether the config has an exactly-once entry with this path. */
   readonly isWanted: (entryPath: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Keeps the beginnings of new entries over restarts. A beginning outlasts a change of its entry. It goes with its entry, or when
- * checkpoints that know the entry are durable. A failed write stops nothing: it is logged, and tried again.
+ * Persists each new entry's {@link Beginning} across restarts and edits of the entry. It is dropped when the entry is
+ * removed, or once durable checkpoints include the entry. A failed write is logged and retried.
  */
 export class Beginnings {
   readonly #deps: BeginningsDeps;
   readonly #file: ReturnType<typeof beginningsFile>;
-  /** By the path of the entry. */
+  /** By entry path. */
   readonly #kept = new Map<string, Beginning>();
   readonly #closing = new AbortController();
-  /** The file differs from what is kept. */
+  /** Memory differs from the file. */
   #isChanged = false;
   #hasFailed = false;
   #running: Promise<void> = Promise.resolve();
@@ -45,7 +45,7 @@ export class Beginnings {
     this.#file = beginningsFile(deps.disk, deps.path);
   }
 
-  /** Throws CodedError "EVERSION" for the file of a newer agent. A file that cannot be read is logged, and replaced. */
+  /** Throws CodedError "EVERSION" for a newer format. An unreadable file is logged and replaced. */
   static async open(deps: BeginningsDeps): Promise<Beginnings> {
     const beginnings = new Beginnings(deps);
     try {
@@ -69,7 +69,7 @@ export class Beginnings {
     void this.#save();
   }
 
-  /** Looks at the files of an entry that has no beginning yet. Resolves when that is on disk, or its write has failed. */
+  /** Takes the snapshot if the entry has none. Resolves when it is on disk, or the write has failed. */
   async note(entry: FileEntry, deps: TailDeps, options: Abortable): Promise<void> {
     if (this.#kept.has(entry.path)) return;
     const beginning = await Beginning.take(entry, deps, options);
@@ -79,7 +79,7 @@ export class Beginnings {
     await this.#save();
   }
 
-  /** Call this after the merge. Undefined: the entry is not new. */
+  /** Call this after the merge. Returns undefined if the entry is not new. */
   enter(entry: FileEntry, deps: TailDeps): Beginning | undefined {
     if (deps.checkpoints.wasApplied(entry.path)) return undefined;
     const beginning = this.#kept.get(entry.path);
@@ -97,7 +97,7 @@ export class Beginnings {
     if (this.#kept.delete(entryPath)) this.#isChanged = true;
   }
 
-  /** One save runs at a time, and one waits. So entries that begin together share their writes. Never rejects. */
+  /** One save runs and at most one is queued, so entries that start together share a write. Never rejects. */
   #save(): Promise<void> {
     this.#queued ??= this.#running.then(() => {
       this.#queued = undefined;

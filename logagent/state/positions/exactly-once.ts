@@ -5,7 +5,7 @@ import type { Sender, TailDeps, TailTask } from "../../runtime/types.ts";
 import { Sessions, type SessionsDeps } from "./sessions.ts";
 
 export interface ExactlyOnceDeps extends Omit<SessionsDeps, "identity" | "sink"> {
-  /** Returns at once, and connects to nothing. */
+  /** Must return immediately, without connecting. */
   readonly openSink: (identity: string) => TransactionalSink;
 }
 
@@ -18,7 +18,7 @@ interface Shipper {
   readonly sessions: Sessions;
 }
 
-/** Ships the exactly-once entries of an agent. An identity has its own producer and its own positions, so another one starts afresh. */
+/** Ships the exactly-once entries. Each agent identity has its own producer and positions, so a new one starts over. */
 export class ExactlyOnce {
   readonly #deps: ExactlyOnceDeps;
   #shipper: Shipper | undefined;
@@ -29,7 +29,7 @@ export class ExactlyOnce {
     this.#deps = deps;
   }
 
-  /** Undefined: no exactly-once entry has started yet. */
+  /** Undefined until an exactly-once entry has started. */
   get sink(): TransactionalSink | undefined {
     return this.#shipper?.sink;
   }
@@ -46,7 +46,7 @@ export class ExactlyOnce {
     if (this.#shipper?.sender !== sender) {
       const before = this.#shipper;
       this.#retired = this.#retired.then(async () => {
-        // Their commits count only if they reach the checkpoints, because the new identity reads other positions.
+        // The new identity reads different positions, so the old tasks' commits must reach the checkpoints first.
         await before?.sessions.whenTasksStopped();
         await closeShipper(before, { signal: AbortSignal.abort() });
       });
@@ -57,7 +57,7 @@ export class ExactlyOnce {
     return this.#shipper.sessions.startTask(entry, start);
   }
 
-  /** Call this after all tasks have stopped. It commits the last changes of the checkpoints until the signal is aborted. */
+  /** Call this after all tasks have stopped. Commits pending checkpoint changes until the signal is aborted. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     await this.#retired;
     await closeShipper(this.#shipper, options);

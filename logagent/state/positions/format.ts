@@ -7,14 +7,14 @@ import type { CheckpointRecord } from "../checkpoints/record.ts";
 
 export const POSITION_VERSION = 1;
 
-/** A checkpoint record without what belongs to one data folder. */
+/** A checkpoint without the fields that are local to one data folder. */
 export type SharedRecord = Omit<CheckpointRecord, "account" | "isUnsure" | "mirrored" | "committed">;
 
-/** Names one value in the topic. */
+/** Identifies one value in the positions topic. */
 export interface Stamp {
-  /** The session that wrote it. Its name begins as the keys of its identity do. */
+  /** The session that wrote it. The name starts with the key prefix of its identity. */
   readonly writer: string;
-  /** Goes up with each value of an identity, over all sessions. */
+  /** Increases with each value that an identity writes, across sessions. */
   readonly serial: number;
 }
 
@@ -24,7 +24,7 @@ export interface FilePosition extends Stamp {
   readonly record: SharedRecord;
 }
 
-/** Says that an entry was applied. `from: end` then skips nothing more. */
+/** Marks an entry as applied, so that `from: end` does not skip to the end again. */
 export interface EntryMark extends Stamp {
   readonly kind: "entry";
   readonly key: string;
@@ -32,7 +32,7 @@ export interface EntryMark extends Stamp {
   readonly appliedAtMs: number;
 }
 
-/** Says that the topic has all that the checkpoints of its writer had before this serial. A record that it lacks was removed. */
+/** Asserts that the topic has every checkpoint its writer had before this serial. Any that is missing was removed. */
 export interface Head extends Stamp {
   readonly kind: "head";
   readonly key: string;
@@ -44,7 +44,7 @@ export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }:
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
 }
 
-/** The id of the content that a key names. Undefined: it is no key of a file. */
+/** The checkpoint id in a key, or undefined if it is not a file key. */
 export function idOfKey(key: string): string | undefined {
   return /\/file\/-?\d+\/-?\d+\/[0-9a-f]*\/([^/]+)$/.exec(key)?.[1];
 }
@@ -68,7 +68,7 @@ export function sharedOf(record: CheckpointRecord): SharedRecord {
   return { ...shared, seen: Math.min(record.seen, toldTo(record)) };
 }
 
-/** Two records with the same gist need no second write. A new time alone is no news, or an idle agent would write. */
+/** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */
 export function gistOf(record: SharedRecord): string {
   const fields = Object.entries(asJson(record)).filter(
     ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
@@ -88,7 +88,7 @@ export function encodeHead(stamp: Stamp): Buffer {
   return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, head: true }));
 }
 
-/** Throws CodedError "EPOSITION_VERSION" for a value of a newer agent. To pass over it would send its file again. */
+/** Throws CodedError "EPOSITION_VERSION" for a newer format. Skipping the value would ship its file again. */
 export function decodePosition(position: Position): Decoded {
   const key = position.key.toString();
   const json = jsonOf(position.value);
@@ -120,7 +120,7 @@ const wide = z
 const bytesHash = z.object({ length: count, hash: z.string() });
 const versionSchema = z.object({ version: z.int() });
 const stampSchema = versionSchema.extend({ writer: z.string(), serial: count });
-/** The optional fields of a record pass as they are, as in the checkpoints. */
+/** Optional checkpoint fields pass through unvalidated, as in the checkpoint file. */
 const fileSchema = z
   .looseObject({
     id: z.string().min(1),

@@ -7,32 +7,32 @@ import { type Decoded, type FilePosition, idOfKey, type SharedRecord } from "./f
 export interface MergeOptions {
   readonly identity: string;
   readonly checkpoints: CheckpointStore;
-  /** The path of the entry that the config gives this file to. */
+  /** The path of the entry that owns this file in the current config. */
   readonly ownerOf: (record: SharedRecord) => string;
-  /** The mode of the entry with this path. Undefined: the config has no such entry. The topic has no say about at-least-once files. */
+  /** Undefined if the entry is not in the config. The topic does not cover at-least-once files. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   readonly isAtItsPath: (record: CheckpointRecord) => boolean;
 }
 
 export interface Merged {
-  /** The newest position of each content. */
+  /** The newest position for each checkpoint id. */
   readonly files: ReadonlyMap<string, FilePosition>;
-  /** The highest serial that the topic or the checkpoints know. */
+  /** The highest serial in the topic or the checkpoints. */
   readonly serial: number;
   /** The number of files whose committed position is no longer in the topic. */
   readonly vanished: number;
 }
 
-/** The two sides as they were before the merge. */
+/** The topic and the checkpoints before the merge. */
 interface Sides {
   readonly files: Merged["files"];
-  /** The records that no session has known. */
+  /** The checkpoints that no session has mirrored. */
   readonly plain: ReadonlySet<CheckpointRecord>;
 }
 
 /**
- * Brings the checkpoints up to the committed positions. No exactly-once task may run meanwhile. Records change in place, because a
- * deleted file that waits for its next task refers to its record.
+ * Updates the checkpoints from the committed positions. No exactly-once task may be running. Checkpoints are mutated in
+ * place, because a deleted file that is held open for its next task refers to its checkpoint.
  */
 export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
   const { checkpoints, ownerOf, isExactlyOnce } = options;
@@ -40,7 +40,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const plain = new Set([...checkpoints.records()].filter(({ mirrored }) => mirrored === undefined));
   const { serial, vanished } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
-  // Of two contents of one file, the later one stands later in the checkpoints.
+  // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
     (a, b) => (a.record.foundAtMs ?? 0) - (b.record.foundAtMs ?? 0),
   );
@@ -51,11 +51,11 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
     if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0))
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
-  // The position of a rival may have replaced a record meanwhile.
+  // A conflicting position may have replaced a checkpoint in the meantime.
   return { files, serial, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
 }
 
-/** Gives each record without a position its fate. Returns the highest serial, and the ids whose positions have vanished. */
+/** Keeps or removes each checkpoint without a position. Returns the highest serial, and the ids of vanished positions. */
 function settleMissing(positions: readonly Decoded[], files: Merged["files"], options: MergeOptions) {
   const { checkpoints, identity, ownerOf, isExactlyOnce, isAtItsPath } = options;
   const cached = [...checkpoints.records()];
@@ -78,7 +78,7 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
       isAtItsPath: () => isAtItsPath(record),
     });
     if (record.committed?.identity === identity) serial = Math.max(serial, record.committed.serial);
-    // The mirror stamps a record that stays. One that goes needs no grave.
+    // The mirror restamps a kept checkpoint. A forgotten one needs no tombstone.
     if (fate === "forgotten") delete record.mirrored;
     delete record.committed;
     if (fate === "forgotten") forget(record, checkpoints);
@@ -97,7 +97,7 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
   return files;
 }
 
-/** Has a session of which the checkpoints know nothing written the newest position? */
+/** Whether the newest position was written by a session that the checkpoints do not know. */
 function hasMissedWriter(
   cached: readonly Pick<CheckpointRecord, "mirrored">[],
   files: Merged["files"],
@@ -110,7 +110,7 @@ function hasMissedWriter(
 function mergeFile(position: FilePosition, { files, plain }: Sides, options: MergeOptions): void {
   const { checkpoints, identity, ownerOf } = options;
   const { record: shared, writer, serial } = position;
-  // The record was removed after this position was made of it. The mirror deletes the position.
+  // The checkpoint was removed after this position was written. The mirror will delete the position.
   if ((checkpoints.graves.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let record = checkpoints.get(shared.id);
   if (record !== undefined && hasSeen(record, position)) advance(record, shared);
@@ -126,19 +126,19 @@ function mergeFile(position: FilePosition, { files, plain }: Sides, options: Mer
       checkpoints.adopt(record);
     } else overwrite(record, shared, checkpoints);
   }
-  // The topic says exactly what was sent.
+  // The topic shows exactly what was sent.
   if (record.offset === shared.offset) record.isUnsure = false;
   record.mirrored = { [writer]: serial };
   record.committed = { identity, serial };
   checkpoints.assign(record, { entry: ownerOf(record), topic: record.topic });
 }
 
-/** Was the record saved after this position was made of it? Then it knows more of its file, though perhaps not of the commit. */
+/** Whether the checkpoint is newer than this position. It then has newer file state, but may lack the commit. */
 function hasSeen({ mirrored, offset }: CheckpointRecord, { writer, serial, record }: FilePosition): boolean {
   return offset > record.offset || (mirrored?.[writer] ?? -1) >= serial;
 }
 
-/** The records that stand for the same file. Without a birth time only the path tells a file from others with its number. */
+/** Other checkpoints for the same file. Without a btime, the path must match too, because inodes are reused. */
 function rivalsOf(shared: SharedRecord, options: MergeOptions): readonly CheckpointRecord[] {
   const { checkpoints, ownerOf, isExactlyOnce } = options;
   if (isParted(shared)) return [];
@@ -150,27 +150,27 @@ function rivalsOf(shared: SharedRecord, options: MergeOptions): readonly Checkpo
     );
 }
 
-/** Did the file ship without transactions after this position was written, further or with another content? */
+/** Whether the file shipped without transactions after this position was written, further or with new content. */
 function isShippedSince(rival: CheckpointRecord, shared: SharedRecord): boolean {
   const isLater = rival.account.acked > 0 && (rival.foundAtMs ?? 0) > shared.seenAtMs;
   return isLater && (rival.offset > shared.offset || rival.fingerprint.hash !== shared.fingerprint.hash);
 }
 
-/** Has a rival gone further in what may be the same content? Its id may have been renewed, which empties its account. */
+/** Whether a rival is further along in what may be the same content. Ignores the account, which a new id resets. */
 function hasOvertaken({ offset, fingerprint }: CheckpointRecord, shared: SharedRecord): boolean {
-  // The fingerprint of a short file grows, and hashes of two lengths cannot be compared.
+  // A short file's fingerprint grows, and hashes of different lengths cannot be compared.
   const mayBeSame =
     fingerprint.length > shared.fingerprint.length || fingerprint.hash === shared.fingerprint.hash;
   return mayBeSame && offset > shared.offset;
 }
 
-/** Its bytes are another record's matter, so they are not lost. */
+/** Removes a checkpoint without reporting a loss: another checkpoint accounts for its bytes. */
 function forget(record: CheckpointRecord, checkpoints: CheckpointStore): void {
   checkpoints.unwritten(record, record.offset);
   checkpoints.remove(record);
 }
 
-/** Takes the offset from the topic, if that is further. */
+/** Takes the offset from the topic if it is further along. */
 function advance(record: CheckpointRecord, { offset, tail, position }: SharedRecord): void {
   if (offset <= record.offset) return;
   const bytes = offset - record.offset;
@@ -180,7 +180,7 @@ function advance(record: CheckpointRecord, { offset, tail, position }: SharedRec
   settleAccount(record, bytes);
 }
 
-/** Takes all from the topic. The account and the entry stay. */
+/** Replaces everything but the account and the entry with the topic's version. */
 function overwrite(record: CheckpointRecord, shared: SharedRecord, checkpoints: CheckpointStore): void {
   const { account, entry, offset } = record;
   checkpoints.reidentify(record, shared);
@@ -189,7 +189,7 @@ function overwrite(record: CheckpointRecord, shared: SharedRecord, checkpoints: 
   settleAccount(record, shared.offset - offset);
 }
 
-/** Counts bytes as acknowledged whose commit the checkpoints have missed. */
+/** Counts bytes as acknowledged that were committed, but not checkpointed. */
 function settleAccount({ account, seen, offset }: CheckpointRecord, bytes: number): void {
   account.acked += bytes;
   account.framed = Math.max(account.framed, account.acked);

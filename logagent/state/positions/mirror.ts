@@ -21,47 +21,48 @@ export interface MirrorOptions {
   /** Unique to this session. */
   readonly writer: string;
   readonly checkpoints: CheckpointStore;
-  /** The mode of the entry with this path. Undefined: the config has no such entry. */
+  /** Undefined if the entry is not in the config. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   readonly stage: (changes: StagedChanges) => void;
 }
 
-/** Writes that one attempt of a transaction carries. */
+/** The position writes of one transaction attempt. */
 export interface Attempt {
   readonly writes: readonly PositionWrite[];
   committed(): void;
 }
 
-/** What the topic has of one content. */
+/** What the topic holds for one checkpoint. */
 interface Held {
   /** Every key that may have a value. */
   readonly keys: Set<string>;
   /** The key of the newest attempt. */
   newestKey: string | undefined;
-  /** The gist of the committed value. */
+  /** The {@link changeKeyOf} of the committed value. */
   gist: string | undefined;
 }
 
 /**
- * Keeps the positions topic equal to the checkpoints of the exactly-once entries, for one session. A transaction carries all changes up
- * to its moment. So the topic always holds a state that the checkpoints once had, and a start from it is like a start after a crash.
+ * Mirrors the checkpoints of exactly-once entries into the positions topic, for one session. Each transaction carries
+ * all changes so far, so the topic always holds a state that the checkpoints once had. Starting from it is like
+ * recovering from a crash.
  */
 export class Mirror implements StagedChanges {
   readonly #options: MirrorOptions;
-  /** By the id of the content. */
+  /** By checkpoint id. */
   readonly #held = new Map<string, Held>();
-  /** The committed time of each entry's mark. */
+  /** Entry path → the committed `appliedAtMs`. */
   readonly #marks = new Map<string, number>();
   readonly #changedIds = new Set<string>();
   readonly #changedEntries = new Set<string>();
   readonly #unchecked = new Set<string>();
   #attempts: readonly Attempt[] = [];
-  /** The head that the merge found, as a record's `mirrored` names it. */
+  /** The head that the merge found, in the form of a checkpoint's `mirrored` field. */
   readonly #base: Readonly<Record<string, number>>;
   #serial: number;
   #isClosed = false;
 
-  /** Stages all in which the merged checkpoints differ from the topic. */
+  /** Stages every difference between the merged checkpoints and the topic. */
   constructor(options: MirrorOptions, positions: readonly Decoded[], merged: Merged) {
     this.#options = options;
     const head = positions.find(({ kind }) => kind === "head");
@@ -69,7 +70,7 @@ export class Mirror implements StagedChanges {
     this.#serial = merged.serial;
     for (const position of positions) {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
-      // An unreadable position is written anew or deleted, like any that differs from the checkpoints.
+      // An unreadable position is rewritten or deleted, like any other that differs from the checkpoints.
       const damagedId = position.kind === "unreadable" ? idOfKey(position.key) : undefined;
       if (damagedId !== undefined) this.#heldOf(damagedId).keys.add(position.key);
       if (position.kind !== "file") continue;
@@ -85,13 +86,13 @@ export class Mirror implements StagedChanges {
     for (const path of this.#marks.keys()) this.#entryChanged(path);
   }
 
-  /** Call this when an entry begins to ship exactly once. It may have shipped at least once before. */
+  /** Call this when an entry starts shipping exactly once. It may have checkpoints from at-least-once delivery. */
   include(entryPath: string): void {
     for (const record of this.#options.checkpoints.recordsOf(entryPath)) this.#recordChanged(record);
     this.#entryChanged(entryPath);
   }
 
-  /** The writes for `record` as it will be after a commit, which `state` describes. */
+  /** The writes that store `state`, which is what `checkpoint` will be after the commit. */
   put(record: CheckpointRecord, state: CheckpointRecord = record): Attempt {
     const { identity, writer } = this.#options;
     const shared = sharedOf(state);
@@ -113,7 +114,7 @@ export class Mirror implements StagedChanges {
     };
   }
 
-  /** A change stays noted until the topic is seen to have it, because any attempt may be aborted. */
+  /** A change stays pending until the topic is known to have it, because any attempt may be aborted. */
   writes(): readonly PositionWrite[] {
     this.#check();
     for (const id of this.#changedIds) if (!this.#differs(id)) this.#changedIds.delete(id);
@@ -131,7 +132,7 @@ export class Mirror implements StagedChanges {
     this.#attempts = [];
   }
 
-  /** It stages nothing more. It still stamps the records that the session's tasks make, until the caller removes `onChange`. */
+  /** Stops staging. New checkpoints of the session's tasks are still stamped until the caller removes `onChange`. */
   close(): void {
     this.#isClosed = true;
   }
@@ -144,7 +145,7 @@ export class Mirror implements StagedChanges {
     if (!this.#isClosed) stage(this);
   }
 
-  /** A record without a position is stamped before it can reach the disk. A merge then knows whether a head came before or after it. */
+  /** Stamps a checkpoint without a position before it reaches the disk, so that a merge can order it against the head. */
   #recordChanged(record: CheckpointRecord): void {
     const { isExactlyOnce, writer } = this.#options;
     if (!this.#held.has(record.id)) {
@@ -155,7 +156,7 @@ export class Mirror implements StagedChanges {
     if (record.mirrored !== undefined || this.#held.has(record.id)) this.#checkSoon(record.id);
   }
 
-  /** A record changes in several steps, so it is compared after the last one. */
+  /** A checkpoint changes in several synchronous steps, so the comparison is deferred to a microtask. */
   #checkSoon(id: string): void {
     if (this.#unchecked.size === 0)
       queueMicrotask(() => {
@@ -164,7 +165,7 @@ export class Mirror implements StagedChanges {
     this.#unchecked.add(id);
   }
 
-  /** Returns true if a record differs from the topic. */
+  /** Returns true if a checkpoint differs from the topic. */
   #check(): boolean {
     const differing = [...this.#unchecked].filter((id) => this.#differs(id));
     this.#unchecked.clear();
@@ -172,7 +173,7 @@ export class Mirror implements StagedChanges {
     return differing.length > 0;
   }
 
-  /** The position of a file that ships at least once stays as it is, until its record goes. */
+  /** The position of a file that now ships at least once is left alone until its checkpoint is removed. */
   #differs(id: string): boolean {
     const { checkpoints, isExactlyOnce } = this.#options;
     const [record, held] = [checkpoints.get(id), this.#held.get(id)];

@@ -5,9 +5,9 @@ import type { Delivery, Rejection, ShippedFile, Sink, TopicStatus } from "../../
 import type { PositionedFile, PositionWrite, TransactionalSink } from "../../outputs/transactional-port.ts";
 import type { Attempt, Mirror } from "./mirror.ts";
 
-/** The sink as the tasks of one session see it. It gives each file its position, and takes nothing once the session has ended. */
+/** The sink for one session's tasks. Attaches a position to each file, and accepts nothing after the session ends. */
 export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
-  /** The topics of its deliveries. */
+  /** The topics that it has delivered to. */
   readonly topics = new Set<string>();
   readonly #sink: TransactionalSink;
   readonly #mirror: Mirror;
@@ -21,7 +21,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "letGo"> {
   }
 
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
-    // The next session may have begun, and this task does not know its positions.
+    // The next session may have started, and this task does not know its positions.
     if (this.#ended.aborted) return rejectWhenAborted(options);
     this.topics.add(delivery.topic);
     return this.#sink.deliver({ ...delivery, file: this.#positioned(delivery.file) }, options);

@@ -8,24 +8,24 @@ import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
 /** A session as its tasks see it. */
 export interface TaskSession {
   readonly sink: TailDeps["sink"];
-  /** Aborted when nothing more of the session will be acknowledged. */
+  /** Aborted when no more of the session's deliveries will be acknowledged. */
   readonly ended: AbortSignal;
 }
 
 export interface SessionTaskDeps {
   readonly start: (sink: TailDeps["sink"]) => TailTask;
-  /** Why no session is open. Undefined: one is open, or is opening without trouble. */
+  /** Why no session is open. Undefined if one is open, or is opening without errors. */
   readonly whyWaiting: () => Problem | undefined;
   readonly onStopped: () => void;
 }
 
 const COUNTERS = Object.keys(newTotals()) as (keyof TailTotals)[];
 
-/** The task of an exactly-once entry. It runs a new tail task in each session, because only the topic knows where the last one ended. */
+/** The task of an exactly-once entry. It starts a new tail task per session, from the positions in the topic. */
 export class SessionTask implements TailTask {
   readonly entry: FileEntry;
   readonly #deps: SessionTaskDeps;
-  /** Of the tail tasks that have ended. */
+  /** Totals of the tail tasks that have ended. */
   readonly #totals = newTotals();
   #running: { readonly task: TailTask; readonly session: TaskSession } | undefined;
   #stopped: Promise<void> | undefined;
@@ -48,7 +48,7 @@ export class SessionTask implements TailTask {
     };
   }
 
-  /** Undefined: nobody has stopped it. */
+  /** Undefined until `stop` is called. */
   get stopped(): Promise<void> | undefined {
     return this.#stopped;
   }

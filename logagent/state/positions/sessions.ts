@@ -24,10 +24,10 @@ import { Mirror } from "./mirror.ts";
 import { SessionSink } from "./session-sink.ts";
 import { SessionTask, type TaskSession } from "./session-task.ts";
 
-/** A superseded agent starts anew when it has been alone for this long. A successor shows itself in the store within seconds. */
+/** A fenced agent resumes after it has been alone for this long. A successor appears in the store within seconds. */
 export const ALONE_MS = 30_000;
 const ALONE_LOOK_MS = 1_000;
-/** The time between two tries to read positions that cannot be used. */
+/** Delay between attempts to read unusable positions. */
 const RETRY_MS = 30_000;
 
 export interface SessionsDeps {
@@ -36,11 +36,11 @@ export interface SessionsDeps {
   readonly sink: TransactionalSink;
   readonly checkpoints: CheckpointStore;
   readonly claims: Pick<FileClaims, "heirOf">;
-  /** The mode of the entry with this path. Undefined: the config has no such entry. */
+  /** Undefined if the entry is not in the config. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
-  /** Resolves when no task of the agent is on its way out. Undefined: the agent has no other tasks. */
+  /** Resolves when none of the agent's tasks is stopping. Undefined if the agent has no other tasks. */
   readonly whenNoTaskStops?: (() => Promise<void>) | undefined;
-  /** Does the agent hold the status key of its identity, with no rival in sight? */
+  /** Whether the agent holds its status key, and no other agent claims the same identity. */
   readonly isAlone: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
@@ -48,8 +48,9 @@ export interface SessionsDeps {
 }
 
 /**
- * Runs the exactly-once tasks of one identity, session after session. The sink's `open` fences, marks the topic with its run and reads
- * the positions. Then the old tasks leave, the positions are merged, and the new tasks join. No task changes a record before that.
+ * Runs the exactly-once tasks of one identity in consecutive sessions. The sink's `open` fences earlier producers,
+ * commits the run id and reads the positions. Then the old tail tasks stop, the positions are merged, and new tail
+ * tasks start. No task changes a checkpoint during the merge.
  */
 export class Sessions {
   readonly #deps: SessionsDeps;
@@ -58,7 +59,7 @@ export class Sessions {
   readonly #closing = new AbortController();
   #current: (TaskSession & { readonly sink: SessionSink; readonly mirror: Mirror }) | undefined;
   #running: Promise<void> | undefined;
-  /** Why the next session is not opened yet. */
+  /** Why the next session is not open yet. */
   #hindrance: Problem | undefined;
   #vanished = 0;
 
@@ -77,7 +78,7 @@ export class Sessions {
     return this.#current?.sink.topics.has(topic) === true;
   }
 
-  /** `start` starts a tail task for the entry on the given sink. It is called once in each session. */
+  /** `start` is called once per session, to start a tail task on that session's sink. */
   startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => TailTask): TailTask {
     const task: SessionTask = new SessionTask(entry, {
       start,
@@ -98,13 +99,13 @@ export class Sessions {
     await Promise.allSettled(this.#tasks.values().map((task) => task.stopped));
   }
 
-  /** Commits the last changes of the checkpoints until the signal is aborted. Then it ends the session and its tail tasks. Idempotent. */
+  /** Commits pending checkpoint changes until the signal is aborted, then ends the session and its tasks. Idempotent. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     const { sink } = this.#deps;
     const ended = this.#current?.ended;
     if (ended !== undefined && sink.state.kind === "open" && sink.state.trouble === undefined) {
       const signal = AbortSignal.any([options.signal, ended]);
-      // These changes are no lines, and the checkpoints have them too.
+      // A failure is harmless: these changes carry no lines, and the checkpoints have them too.
       await sink.flush({ signal }).catch(() => undefined);
     }
     this.#closing.abort(new Error("the sessions end"));
@@ -131,7 +132,7 @@ export class Sessions {
         const reason = errorMessage(error);
         if (reason !== this.#hindrance?.message) logger.error({ reason }, "exactly-once entries wait");
         this.#hindrance = sinkProblem(error);
-        // Each try fences, and the newer agent that wrote these positions may still run.
+        // Each attempt fences the producer, and the newer agent that wrote these positions may still be running.
         if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
         else await sleepUnlessAborted(clock, RETRY_MS, { signal });
       }
@@ -141,9 +142,9 @@ export class Sessions {
   async #runSession(signal: AbortSignal): Promise<SessionLoss> {
     const { sink } = this.#deps;
     const { positions, lost } = await sink.open({ signal });
-    // The tasks of the last session have held their files until now, because these may be deleted while the brokers are away.
+    // The old tasks kept their files open until now, in case these were deleted while the brokers were unavailable.
     await this.#leaveAll();
-    // A task that drains still changes its records, and the config already gives them another mode.
+    // A draining task still changes its checkpoints, although the config already gives them another delivery mode.
     await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
     signal.throwIfAborted();
     const mirror = this.#merge(positions);
@@ -195,7 +196,7 @@ export class Sessions {
     );
   }
 
-  /** To open again would fence the successor, and the two would take turns for ever. */
+  /** Reopening now would fence the successor, and the two agents would fence each other forever. */
   async #standBack(reason: string, signal: AbortSignal): Promise<void> {
     const { identity, logger } = this.#deps;
     logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
