@@ -4,12 +4,12 @@ import type { AgentConfig } from "../../conf/agent/config.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
 
-/** The renewals of the lease find a dead connection. Frequent pings beside them would cost the store as much again. */
+/** Lease renewals already detect a dead connection. Frequent pings would double the load on the store. */
 const PING_MS = 600_000;
 
 /**
- * The store's client as the agent's config wants it; connects to nothing yet. Its PEM files are read for each connection: one that
- * cannot be used counts as a store that cannot be reached, until it is mended.
+ * Creates the store client without connecting. The PEM files are read for each connection, and an unusable one counts
+ * as an unreachable store until it is fixed.
  */
 export function openStoreClient(
   store: AgentConfig["store"],

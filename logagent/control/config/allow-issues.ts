@@ -2,7 +2,7 @@ import { compileGlob, GlobError } from "../../../base/patterns/glob.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type FieldIssue, fieldName, shownValue } from "../../../conf/schema/field-issues.ts";
 
-/** The patterns of `allow` that cannot be used. */
+/** Reports the patterns in `allow` that do not compile. */
 export function allowIssues({ allow }: Pick<AgentConfig, "allow">): readonly FieldIssue[] {
   return allow.flatMap((pattern, index): readonly FieldIssue[] => {
     try {

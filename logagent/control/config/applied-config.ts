@@ -2,7 +2,7 @@ import type { MergedConfig } from "../../../conf/collect/parse-config.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import type { AppliedConfig } from "../status/config-state.ts";
 
-/** What the status and the metrics may tell of a config that runs. */
+/** Summarizes the running config for the status and the metrics. */
 export function appliedConfig(
   { entries, warnings, merged: { conflicts } }: MergedConfig,
   from: { readonly lists: HostLists } & Pick<AppliedConfig, "revision" | "origin">,

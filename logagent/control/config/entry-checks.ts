@@ -13,15 +13,14 @@ type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & 
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
 };
 
-/** Who asks. */
 interface Reader {
-  /** The identity, where an agent has found it out. */
+  /** The agent's identity, if it is resolved yet. */
   readonly ip?: string;
-  /** The list is the agent's last good one: what ran before an upgrade goes on running. */
+  /** Validate leniently: a last good config must keep running after an upgrade. */
   readonly isLastGood?: boolean;
 }
 
-/** The lists of a host as the agent with this config and identity runs them. Throws CodedError "EBADCONFIG" for any mistake. */
+/** Validates and merges a host's lists, and fills in variables. Throws CodedError "EBADCONFIG" if any is invalid. */
 export function readLists(
   {
     lists,
@@ -36,19 +35,19 @@ export function readLists(
   return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, reader).entry) };
 }
 
-/** What an agent with this config asks of an entry beyond its schema: see {@link listChecks}. */
+/** The checks that an agent with this config applies beyond the schema. See {@link listChecks}. */
 export function entryChecks(config: Asking, reader: Reader = {}): readonly EntryCheck[] {
   return listChecks(listRules(config, reader), reader);
 }
 
-/** What an agent with this config holds a list against. */
+/** The parts of the agent config that lists are validated against. */
 export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): ListRules {
   const { allow, sink } = config;
   const positionsTopic = sink?.transactions?.positionsTopic;
   return { allow, variables: variablesOf(config, ip), sink: sink?.type, positionsTopic };
 }
 
-/** What the agent with this config knows by name. */
+/** The variables that entries may use, by lowercase name. */
 export function variablesOf(config: Omit<Asking, "allow">, ip?: string): Variables {
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
   const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
@@ -56,7 +55,7 @@ export function variablesOf(config: Omit<Asking, "allow">, ip?: string): Variabl
   return new Map([...own, ...[...POD_STAND_INS].filter(([name]) => !own.has(name))]);
 }
 
-/** Which of them leads to the store is asked when the agent runs. */
+/** A placeholder. The address that routes to the store is resolved only when the agent runs. */
 function anyAddress(): string {
   return interfaces().find(({ internal, family }) => !internal && family === "IPv4")?.address ?? "127.0.0.1";
 }

@@ -17,29 +17,28 @@ import type { KeyValue, WatchEvent, WatchedRange } from "../../../store/client/t
 import { KeyFollower, type KeyFollowerDeps, type News } from "./key-follower.ts";
 
 /**
- * A key of a group makes all its hosts read at once, and the time of that read shows how many they are. What can wait then waits for
- * `least` to `most` times as long, so that the store serves the last host's read before the first host's status. A host that
- * needs no read cannot tell how many they are, and counts with `unaskedMs`.
+ * A change to a group key makes all its hosts read at once, so the read latency indicates how many they are. Non-urgent
+ * work is delayed by `minFactor` to `maxFactor` times that latency, so that the store serves all reads before the first
+ * status write. A host that skips the read assumes `assumedReadMs`.
  */
 const YIELD = { least: 2, most: 4, readMsMax: 750, unaskedMs: 500 } as const;
 
-/** An agent under one identity. */
 export interface FollowedHost extends Host {
-  /** False: its `store.key` has no place for groups, and it follows its own list alone. */
+  /** False if `store.key` does not fit the fleet key layout. The host then follows only its own list. */
   readonly hasFleet: boolean;
 }
 
-/** The keys of a host, as of one revision. */
+/** A host's keys at one revision. */
 export interface HostRead {
   readonly revision: number;
   readonly keys: ReadonlyMap<string, KeyValue>;
-  /** Keys whose deletion the stream has just told of. */
+  /** Keys whose deletion the watch has just reported. */
   readonly deleted: ReadonlySet<string>;
-  /** The first read of its stream: the store may be another one than before. */
+  /** The first read on this watch stream. The store may have been replaced since the previous one. */
   readonly isFirst: boolean;
-  /** How long to put off what follows from this read and is not urgent. 0: no other host reads for the same reason. */
+  /** How long to delay non-urgent follow-up work. 0 if no other host reads for the same reason. */
   readonly yieldMs: number;
-  /** Whether a key was asked for, so that its absence means something. */
+  /** Whether the read included this key, so that its absence is meaningful. */
   covers(key: string): boolean;
 }
 
@@ -47,27 +46,27 @@ export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "c
   readonly store: Pick<StoreClient, "txn" | "watch">;
   readonly host: FollowedHost;
   readonly onRead: (read: HostRead, signal: AbortSignal) => Promise<void>;
-  /** Told how often a console asks for the status. Undefined: none does. */
+  /** Called with the status interval that a console requests, or undefined if none does. */
   readonly onWish?: ((everyMs: number | undefined) => void) | undefined;
 }
 
 /**
- * Follows a host's own keys and those of its groups, on one stream. An event only says that something has changed. All keys are then
- * read in one transaction, because the events of one revision come range by range: a path that moves from one group to another would
- * be in neither for a moment. The read is left out where the store says that the stream has told all.
+ * Follows a host's own keys and its groups' keys on one watch stream. An event only triggers a read of all keys in one
+ * transaction. The events of a revision arrive range by range, so applying them directly would briefly drop a path that
+ * moves between groups. The read is skipped if the store marks the events as complete.
  */
 export class HostFollower {
   readonly #deps: HostFollowerDeps;
   readonly #follower: KeyFollower;
   #groups: readonly string[];
   #isDenied = false;
-  /** The next stream asks for the own list alone. The one after it tries all keys again. */
+  /** The next stream watches only the host's own list. The one after it tries all keys again. */
   #isOwnNext = false;
   #isOwnOnly = false;
-  /** A read sets these two, and an event may raise them. Events of different ranges come in any order. */
+  /** A read sets these two flags, and an event may raise them. Events of different ranges arrive in any order. */
   #hasStaged = false;
   #isReached = false;
-  /** Of the last read. */
+  /** From the last read. */
   #keys: ReadonlyMap<string, KeyValue> = new Map();
   #revision = 0;
 
@@ -89,12 +88,12 @@ export class HostFollower {
     return this.#follower.isFailing;
   }
 
-  /** The store lets the agent read its own list, and not the keys of groups. */
+  /** The agent has permission to read its own list, but not the group keys. */
   get isDeniedGroups(): boolean {
     return this.#isDenied;
   }
 
-  /** A new stream would show nothing that this one does not tell. */
+  /** Reopening the stream would reveal nothing new. */
   get isCurrent(): boolean {
     return this.#follower.isDirect && !this.#isDenied;
   }
@@ -103,7 +102,7 @@ export class HostFollower {
     this.#follower.startOver();
   }
 
-  /** False: these are other groups than were read. Another read follows, with their keys. */
+  /** Returns false if these are not the groups that were read, and starts another read with their keys. */
   follows(groups: readonly string[]): boolean {
     if (this.#isOwnOnly) return true;
     if (groups.length === this.#groups.length && groups.every((name) => this.#groups.includes(name)))
@@ -113,12 +112,12 @@ export class HostFollower {
     return false;
   }
 
-  /** Resolves when the signal is aborted. */
+  /** Runs until the signal is aborted. */
   run(signal: AbortSignal): Promise<void> {
     return this.#follower.run(signal);
   }
 
-  /** Each range of a setting takes in its staged key. */
+  /** The ranges are prefixes, so each includes the staged key of its setting. */
   #nextRanges(): readonly [WatchedRange, ...WatchedRange[]] {
     const { keys, hasFleet } = this.#deps.host;
     this.#isOwnOnly = !hasFleet || this.#isOwnNext;
@@ -132,12 +131,12 @@ export class HostFollower {
     return [{ key: keys.list, prefix: true }, ...others];
   }
 
-  /** A rollout is nothing to a host until it has a staged key and the switch reaches it. So a step of 1 % makes 1 % of the hosts read. */
+  /** A host ignores a rollout until it has a staged key and the switch covers it. So a 1% step makes only 1% read. */
   #matters({ type, kv }: WatchEvent): boolean {
     const { host } = this.#deps;
     const key = kv.key.toString("utf8");
     if (key === figuresKey(host.keys.prefix)) {
-      // The event says it all, so a page that opens makes no host read.
+      // The event has the whole value, so opening a console page causes no reads.
       if (kv.modRevision > this.#revision)
         this.#deps.onWish?.(type === "put" ? wishedEveryMs(kv) : undefined);
       return false;
@@ -188,7 +187,7 @@ export class HostFollower {
     return Math.min(readMs, YIELD.readMsMax) * (YIELD.least + (YIELD.most - YIELD.least) * random.next());
   }
 
-  /** An agent whose login is older than groups may read its own key and nothing else. It goes on with that. */
+  /** A role created before groups existed may read only the host's own key. Fall back to that. */
   #failed(error: unknown): void {
     if (!isDenied(error) || this.#isOwnOnly) {
       this.#deps.onFailure(error);
@@ -220,7 +219,7 @@ function isStagedKey(key: string, { keys }: Host): boolean {
   return key === stagedKey(keys.list) || settingOfKey(keys.prefix, key)?.isStaged === true;
 }
 
-/** A deletion that lies ahead of the read was told by another store than the one that has answered. */
+/** A deletion with a later revision than the read came from a different store, and is ignored. */
 function deletedKeys(events: readonly WatchEvent[], readRevision: number): ReadonlySet<string> {
   const deletions = events.filter(({ type, kv }) => type === "delete" && kv.modRevision <= readRevision);
   return new Set(deletions.map(({ kv }) => kv.key.toString("utf8")));

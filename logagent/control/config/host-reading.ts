@@ -3,19 +3,19 @@ import type { KeyState } from "../status/config-state.ts";
 import type { HostRead } from "./host-follower.ts";
 import { type KeptSource, withKept } from "./last-good.ts";
 
-/** What one read of the store means for a host. */
+/** A host's lists, resolved from one read of the store. */
 export interface Reading {
   readonly lists: HostLists;
-  /** The values among them that come from the store. */
+  /** The values that came from the store. */
   readonly stored: readonly Source[];
-  /** The keys among them that the store has lost. */
+  /** The keys in use that the store has lost. */
   readonly missed: readonly string[];
-  /** The store has lost all keys of the last good config, and has no other ones for this host. */
+  /** The store has lost all keys of the last good config, and has no others for this host. */
   readonly isAllLost: boolean;
   readonly keyState: KeyState;
 }
 
-/** The last good config stands in for keys that the store has `lost`, and for those that the read could not ask for. */
+/** The last good config fills in for keys that the store has `lost`, and for those that the read did not cover. */
 export function readingOf(
   host: Host,
   { read, kept, lost }: { readonly read: HostRead } & Record<"kept" | "lost", readonly KeptSource[]>,

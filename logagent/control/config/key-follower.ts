@@ -8,32 +8,32 @@ import type { WatchEvent, WatchedRange } from "../../../store/client/types.ts";
 
 const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
 
-/** Why the keys are read. */
+/** What triggered a read. */
 export interface News {
   readonly ranges: readonly WatchedRange[];
-  /** None: the stream is new. */
+  /** Empty for the first read on a stream. */
   readonly events: readonly WatchEvent[];
-  /** The stream has told of every change since the last read. So the keys at `revision` follow from that read and these events. */
+  /** Every change since the last read. Applying these events to that read gives the keys at `revision`. */
   readonly complete?: { readonly revision: number; readonly events: readonly WatchEvent[] };
 }
 
 export interface KeyFollowerDeps {
   readonly store: Pick<StoreClient, "watch">;
-  /** Asked for each stream. */
+  /** Called for each new stream. */
   readonly ranges: () => readonly [WatchedRange, ...WatchedRange[]];
   /** Reads the keys, and returns the store's revision at that read. */
   readonly read: (signal: AbortSignal, news: News) => Promise<number>;
-  /** Whether an event is worth a read. Absent: each is. */
+  /** Whether an event needs a read. By default all do. */
   readonly matters?: (event: WatchEvent) => boolean;
-  /** It is tried again. */
+  /** The follower retries afterwards. */
   readonly onFailure: (error: unknown) => void;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /**
- * Follows keys in whichever store answers. No revision is carried from one stream to the next, because a store that was set up anew
- * has the same cluster id and may have any revision. Each stream is opened first, and then the keys are read.
+ * Follows keys by opening a watch and then reading. A new stream never resumes from an earlier revision, because a
+ * rebuilt store has the same cluster id and may be at any revision.
  */
 export class KeyFollower {
   readonly #deps: KeyFollowerDeps;
@@ -45,22 +45,22 @@ export class KeyFollower {
     this.#deps = deps;
   }
 
-  /** The last try to watch or read has failed. */
+  /** The last attempt to watch or read failed. */
   get isFailing(): boolean {
     return this.#isFailing;
   }
 
-  /** It is known that no proxy keeps the present stream open. */
+  /** The current stream is known not to go through a proxy. */
   get isDirect(): boolean {
     return this.#isDirect;
   }
 
-  /** A proxy may keep a stream open while the store behind it is replaced. */
+  /** Reopens the stream and reads again. A proxy may keep a stream open while the store behind it is replaced. */
   startOver(): void {
     this.#stream.abort(new Error("the keys are read again"));
   }
 
-  /** Resolves when the signal is aborted. */
+  /** Runs until the signal is aborted. */
   async run(stop: AbortSignal): Promise<void> {
     const { clock, random, onFailure } = this.#deps;
     for (let attempt = 0; !stop.aborted; attempt += 1) {
@@ -75,7 +75,7 @@ export class KeyFollower {
         onFailure(error);
         this.#isFailing ||= !signal.aborted;
       }
-      // A stream that has served for a while says nothing about the next one.
+      // Reset the backoff after a stream that was healthy for a while.
       if (clock.monotonicMs() - beganAtMs > RETRY.maxMs && !this.#isFailing) attempt = 0;
       await sleepUnlessAborted(clock, backoffMs(attempt, RETRY, random), { signal });
     }
@@ -86,7 +86,7 @@ export class KeyFollower {
     const ranges = this.#deps.ranges();
     const [first, ...besides] = ranges;
     let readRevision = 0;
-    // A deletion is told even if a read has seen its effect: it proves that the store has had the key.
+    // Report a deletion even if a read already saw its effect: it proves that the store once had the key.
     const isNews = (event: WatchEvent) =>
       (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
     /** The newest event of each key since the last read. */

@@ -11,14 +11,14 @@ import type { KeptSource } from "./last-good.ts";
 type Store = Pick<StoreClient, "get" | "txn">;
 
 /**
- * The value of a marker while the store has had the key only as a staged one; otherwise it is empty. A rollout may be filling a store
- * that was lost, and the hosts that it has not reached must not take the missing plain key for a deleted one.
+ * A marker's value while the key has only ever been staged; otherwise it is empty. A rollout may be refilling a lost
+ * store, and hosts it has not reached must not mistake the missing plain key for a deleted one.
  */
 const ONLY_STAGED = "staged";
 
 /**
- * Leaves a marker in the store that says: this history has had the key. Compaction removes every other trace of a deleted key.
- * Throws what the client throws.
+ * Writes a marker that proves this store once had the key. Compaction removes every other trace of a deleted key.
+ * Client errors propagate.
  */
 export async function markSeen(
   store: Store,
@@ -26,14 +26,14 @@ export async function markSeen(
   options: CallOptions,
 ): Promise<void> {
   const marker = seenKey(source.key);
-  // A transaction goes through the log even if it changes nothing, and a whole fleet may reconnect at once.
+  // Read first: even a no-op transaction goes through the Raft log, and a whole fleet may reconnect at once.
   const { kv } = await store.get(marker, options);
   if (isProof(kv, source)) return;
   await store.txn(
     {
       compare: [
         { key: placeOfValue(source), target: "create", result: ">", operand: 0 },
-        // All hosts of a new group come here at once.
+        // All hosts of a new group race to write this marker.
         { key: marker, target: "mod", result: "=", operand: kv?.modRevision ?? 0 },
       ],
       success: [{ kind: "put", key: marker, value: source.isStaged ? ONLY_STAGED : "" }],
@@ -43,9 +43,8 @@ export async function markSeen(
 }
 
 /**
- * Of the keys that an agent has kept, those that the store lacks without proof that it once had them. In doubt the tasks go on: lines
- * that nobody wants do less harm than lines that are missing. Throws when the store does not answer, or when the read
- * turns out to be of no use any more.
+ * Returns the saved keys that the store lacks, with no proof that they were deleted. Their tasks keep running, because
+ * unwanted lines do less harm than missing ones. Throws if the store does not respond or the read is stale.
  */
 export async function lostKeys(
   store: Store,
@@ -64,7 +63,7 @@ export async function lostKeys(
       sourceOf(source.key, now) !== undefined;
     if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
     if (!(await wasDeleted(store, source, { ...options, revision: read.revision }))) lost.push(source);
-    // The proof may be of a store that was restored since the read. The tasks of a key that it has must not stop.
+    // The store may have been restored since the read. If it has the key now, its tasks must not stop.
     else if ((await store.get(source.key, options)).kv !== undefined)
       throw new CodedError(
         "ECHANGED",
@@ -74,7 +73,7 @@ export async function lostKeys(
   return lost;
 }
 
-/** The marker is read at the revision of the keys. Since then another host may have set it, or another store may answer. */
+/** Reads the marker at the revision of the keys: since then another host may have set it, or the store been replaced. */
 async function wasDeleted(
   store: Store,
   source: KeptSource,
@@ -82,7 +81,7 @@ async function wasDeleted(
 ): Promise<boolean> {
   const { key, revision, value, isStaged } = source;
   if (isProof((await store.get(seenKey(key), options).catch(ignoreDenial))?.kv, source)) return true;
-  // An older agent has left no marker, or this one may not write it.
+  // No marker: an older agent wrote none, or this one lacks permission. Look for the value in the key's history.
   const past = (await store.get(placeOfValue(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
   if (past?.modRevision !== revision) return false;
   return (isStaged ? readStaged(past.value)?.value : past.value.toString("utf8")) === value;
@@ -96,7 +95,7 @@ function isProof(marker: KeyValue | undefined, { isStaged }: Pick<KeptSource, "i
   return marker !== undefined && (isStaged || marker.value.toString("utf8") !== ONLY_STAGED);
 }
 
-/** The key in which the value lies: the plain one, or the staged one. */
+/** The key that holds the value: the plain one or the staged one. */
 export function placeOfValue({ key, isStaged }: Pick<KeptSource, "key" | "isStaged">): string {
   return isStaged ? stagedKey(key) : key;
 }

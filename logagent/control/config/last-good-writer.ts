@@ -4,18 +4,18 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
 import type { LastGood } from "./last-good.ts";
 
-/** How often a write that failed is tried again, until it works or the agent ends; newer configs make it no more often. */
+/** Interval between retries of a failed write. A newer config does not shorten it. */
 export const LAST_GOOD_RETRY_MS = 5_000;
 
 export interface LastGoodWriterOptions {
   readonly file: Pick<VersionedFile<LastGood>, "write">;
-  /** Told after every change of {@link LastGoodWriter.failure}. */
+  /** Called after every change of {@link LastGoodWriter.failure}. */
   readonly onFailure: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Keeps the last good config on disk: one write at a time, and of the configs that come meanwhile only the newest is written. */
+/** Persists the last good config, one write at a time. Configs saved during a write are coalesced to the newest. */
 export class LastGoodWriter {
   readonly #options: LastGoodWriterOptions;
   readonly #closing = new AbortController();
@@ -27,18 +27,18 @@ export class LastGoodWriter {
     this.#options = options;
   }
 
-  /** Why what is on disk is older than what was saved, as a sentence; undefined when no write has failed since. */
+  /** The error message of the last write, if it failed. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
-  /** It is written after `delayMs`, until that works or a newer one is saved. A close cuts the delay short. */
+  /** Writes after `delayMs` or at `close()`, and retries until it succeeds or a newer config is saved. */
   save(content: LastGood, delayMs = 0): void {
     this.#newest = content;
     this.#writing ??= this.#writeAll(delayMs);
   }
 
-  /** Resolves when the newest is on disk, or could not be written when it was tried once more. Idempotent; never rejects. */
+  /** Resolves when the newest config is on disk, or one final attempt has failed. Idempotent; never rejects. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#writing;
@@ -60,7 +60,7 @@ export class LastGoodWriter {
     this.#writing = undefined;
   }
 
-  /** False: it failed. */
+  /** Returns false on failure. */
   async #write(content: LastGood): Promise<boolean> {
     const { file, logger } = this.#options;
     const { revision } = content;

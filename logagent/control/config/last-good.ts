@@ -15,28 +15,28 @@ const sourceSchema = z.object({
   revision: z.int().min(0),
   value: z.string(),
   isStaged: z.boolean(),
-  /** Of a list with entries for the journal or syslog. `value` lacks them, so that an older agent ships the files after a downgrade. */
+  /** The full list, if it has journal or syslog entries. `value` omits those, so that a downgraded agent accepts it. */
   wholeValue: z.string().optional(),
 });
 
 const configSchema = z.object({
-  /** The key of the agent's own list: another identity must not run it. */
+  /** The key of the agent's own list. The config is ignored under any other identity. */
   key: z.string(),
   revision: z.int().min(0),
-  /** The entries for files of the list that ran, JSON text. An agent that knows no groups runs this one after a downgrade. */
+  /** The file entries of the merged list, as JSON. An agent downgraded to a version without groups runs this. */
   value: z.string(),
-  /** The keys that it was made of. Absent: the own key alone, as `value` has it. */
+  /** The keys that were merged. If absent, `value` is the host's own key and the only source. */
   sources: z.array(sourceSchema).optional(),
 });
 
 const contentSchema = configSchema.extend({
-  /** While it runs the values of a rollout: what ran before them, because the agent refused the lists of this digest. */
+  /** During a rollout: the config that ran before it, if the agent had rejected the plain lists with this digest. */
   fallback: z.object({ refusedDigest: z.string(), config: configSchema }).optional(),
 });
 
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
-/** The value of one key, as the agent remembers it. */
+/** The saved value of one key. */
 export type KeptSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;
 
 /** The file that lets an agent start while the store is down. */
@@ -44,7 +44,7 @@ export function lastGoodFile(disk: Disk, path: string): VersionedFile<LastGood> 
   return versionedFile({ disk, path, version: 1, parse: (value) => contentSchema.parse(value) });
 }
 
-/** Undefined: there is none, or none that can be read, or it is of another key than `key`. The log then says so. */
+/** Undefined if the file is missing. Also undefined, and logged, if it is unreadable or for another `key`. */
 export async function readLastGood(
   file: Pick<VersionedFile<LastGood>, "read">,
   { key, log }: { readonly key: string; readonly log: Logger },
@@ -59,7 +59,7 @@ export async function readLastGood(
   return undefined;
 }
 
-/** What is kept of lists that validated. `key` is that of the own list. */
+/** Builds the file content from validated lists. `key` is the key of the host's own list. */
 export function lastGoodOf(
   { key, revision }: Pick<LastGood, "key" | "revision">,
   { lists, membership }: Pick<HostLists, "lists" | "membership">,
@@ -70,13 +70,13 @@ export function lastGoodOf(
   if (first === undefined) return { key, revision, value: "[]" };
   const entries = merged.entries.map(({ written }) => written).filter(isAboutFiles);
   const isOwnAlone = sources.length === 1 && first.key === key && !first.isStaged && !("wholeValue" in first);
-  // An older agent refuses the field `off`, also where it is false.
+  // Older agents reject the field `off`, even if it is false.
   if (isOwnAlone && isDeepStrictEqual(readEntries(Buffer.from(first.value)), entries))
     return { key, revision, value: first.value };
   return { key, revision, value: JSON.stringify(entries), sources };
 }
 
-/** A host that refuses the plain keys cannot return to them when a rollout is taken back. So it keeps what ran before. */
+/** A host that rejected the plain keys cannot return to them after a rollback, so it saves what ran before. */
 export function withFallback(
   next: LastGood,
   before: { readonly lastGood: LastGood | undefined; readonly refusedDigest: string | undefined },
@@ -92,7 +92,7 @@ export function keptSources({ key, revision, value, sources }: LastGood): readon
   return sources.map(({ wholeValue, ...source }) => ({ ...source, value: wholeValue ?? source.value }));
 }
 
-/** The lists that ran, in the order in which they count. */
+/** The saved lists, in merge order. */
 export function keptLists(
   lastGood: LastGood,
   prefix: string,
@@ -104,7 +104,7 @@ export function keptLists(
   });
 }
 
-/** The keys of the store, with what the agent has kept in place of some that it lacks. */
+/** The store's keys, with saved values filling in for missing ones. */
 export function withKept(snapshot: Snapshot, kept: readonly KeptSource[]): Snapshot {
   const values = new Map(
     kept.map(({ key, revision, value }) => [key, { value: Buffer.from(value), modRevision: revision }]),

@@ -33,38 +33,38 @@ import { StoreContact } from "./store-contact.ts";
 export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onWish"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
   readonly host: FollowedHost;
-  /** Throws CodedError "EBADCONFIG" for lists with any mistake. */
+  /** Throws CodedError "EBADCONFIG" if any list is invalid. */
   readonly parse: (lists: HostLists, isLastGood: boolean) => MergedConfig;
   readonly lastGood: Pick<VersionedFile<LastGood>, "read" | "write">;
-  /** Takes a whole list that validated; must not throw. */
+  /** Receives the complete, validated list. Must not throw. */
   readonly apply: (entries: readonly Entry[], revision: number) => void;
-  /** Told after every change of {@link RemoteConfig.state}, with {@link HostRead.yieldMs} if a read has brought it. */
+  /** Called after every change of {@link RemoteConfig.state}, with {@link HostRead.deferMs} if a read caused it. */
   readonly onChange: (yieldMs?: number) => void;
-  /** Told of each read, for who wants other keys of the host than its lists. */
+  /** Called with each read, for consumers of the host's other keys. */
   readonly onRead?: (read: HostRead) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
 
-/** How long a start waits for the store before the config on disk is used. */
+/** How long startup waits for the store before it uses the last good config. */
 export const STORE_GRACE_MS = 2_000;
 const NO_KEYS: Snapshot = new Map();
 
 /**
- * Whose config do I follow? The rule, for each key: **its value in the store that answers now; if that store never had the key, the last
- * good one.** A deleted key is an empty list. Lists that do not validate change nothing but `state`.
+ * Follows the collect config in the store. Each key takes its value from the store, or from the last good config if
+ * that store never had the key. A deleted key is an empty list. Invalid lists change only `state`.
  */
 export class RemoteConfig {
   readonly #deps: RemoteConfigDeps;
   #state: ConfigState = NO_CONFIG;
-  /** The last lists that were looked at. */
+  /** The lists that were validated last, successfully or not. */
   #seen: HostLists | undefined;
   #keyState: KeyState = "unknown";
-  /** The keys that have their marker in the store of this stream. */
+  /** Keys whose marker has been handled on the current stream. */
   readonly #marked = new Set<string>();
   #storeAnswered = false;
-  /** The newest one. The disk is read once, and may be behind afterwards. */
+  /** Cached. The file is read once, and may lag behind afterwards. */
   #lastGood: Promise<LastGood | undefined> | undefined;
   readonly #follower: HostFollower;
   readonly #lastGoodWriter: LastGoodWriter;
@@ -95,7 +95,7 @@ export class RemoteConfig {
     return this.#follower.isCurrent;
   }
 
-  /** Something suggests that the store is another one. */
+  /** Call this when the store may have been replaced. */
   startOver(): void {
     this.#follower.startOver();
   }
@@ -108,22 +108,22 @@ export class RemoteConfig {
     return { ...this.#state, ...ofGroups, ...(storeAway && { storeAway }) };
   }
 
-  /** What becomes of the connection to the store: a watch that has lost it says nothing. */
+  /** Needed because a watch does not report a lost connection. */
   connectionChanged(state: ConnectionState): void {
     const { log } = this.#deps;
     const { endpoint } = state;
     if (state.kind === "connected") {
       log.info({ endpoint }, "connected to the store");
-      // A store that is reached, and does not let the config be read, is no better than none.
+      // A store that accepts connections but fails the reads still counts as unavailable.
       if (!this.#follower.isFailing) this.#contact.answered();
     } else {
-      // While all members are away it goes from one to the next, for as long as that takes.
+      // Debug level, because the client cycles through the members for as long as the outage lasts.
       log.debug({ endpoint, reason: state.reason }, "connection to the store lost");
       this.#contact.failed(`${endpoint}: ${state.reason}`);
     }
   }
 
-  /** Works until the signal is aborted, then resolves (the last good config is on disk by then, if the disk takes it). */
+  /** Runs until the signal is aborted, then flushes the last good config. */
   async run(signal: AbortSignal): Promise<void> {
     const fallback = this.#fallBackWhenStoreIsAway(signal);
     await this.#follower.run(signal);
@@ -160,7 +160,7 @@ export class RemoteConfig {
     lists: HostLists,
     { revision, yieldMs }: Pick<HostRead, "revision" | "yieldMs">,
   ): Promise<void> {
-    // A read after a broken watch mostly finds what is known.
+    // A read after a broken watch usually finds no change.
     if (lists.digest === this.#seen?.digest && isDeepStrictEqual(placesOf(lists), placesOf(this.#seen)))
       return;
     this.#seen = lists;
@@ -185,7 +185,7 @@ export class RemoteConfig {
     this.#save(withFallback(lastGood, before), yieldMs);
   }
 
-  /** A rollout had mended what this host refuses, and is taken back. */
+  /** A rollout replaced lists that this host rejects, and has been rolled back. */
   #goBack(before: LastGood): void {
     this.#save(before, 0);
     this.#runKept(before);
@@ -209,7 +209,7 @@ export class RemoteConfig {
     this.#change({ ...this.#state, storeIsOlder });
   }
 
-  /** The store has none of the keys. */
+  /** For a store that has none of the keys. */
   async #keepLastGood(): Promise<void> {
     this.#seen = undefined;
     if (this.#state.failed !== undefined) this.#change({ ...this.#state, failed: undefined });
@@ -237,7 +237,7 @@ export class RemoteConfig {
     if (!signal.aborted && !this.#storeAnswered) await this.#applyLastGood();
   }
 
-  /** Does nothing when something is applied already. */
+  /** Does nothing if a config is already applied. */
   async #applyLastGood(): Promise<void> {
     const { host, log } = this.#deps;
     const lastGood = await this.#readLastGood();
@@ -271,7 +271,7 @@ export class RemoteConfig {
   }
 }
 
-/** The same values under new revisions are applied again, because scripts wait for the revision of their put. */
+/** Equal values at new revisions are applied again, because scripts wait for the revision of their put. */
 function placesOf({ revision, lists }: HostLists): readonly number[] {
   return [revision, ...lists.map((list) => list.revision)];
 }

@@ -2,21 +2,20 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreAway } from "../status/config-state.ts";
 
-/** An election takes a second or two, the way to the next member less: neither is worth a word. */
+/** Shorter outages are not reported. An election takes a second or two, and a failover to the next member less. */
 export const STORE_AWAY_AFTER_MS = 5_000;
 
-/** From the first failure on. */
 interface Silence {
   readonly sinceMs: number;
-  /** Of the newest failure: what a person has mended meanwhile is no reason any more. */
+  /** From the latest failure, because earlier causes may have been fixed. */
   reason: string;
   isTold: boolean;
   readonly over: AbortController;
 }
 
 /**
- * Whether the store answers. It hears of every failure and every success, and says two things, in the log and to
- * `onChange`: once that the store has been away for a while, and once that it is back.
+ * Tracks whether the store responds. Logs and calls `onChange` twice per outage: once when it has lasted
+ * STORE_OUTAGE_AFTER_MS, and once when it ends.
  */
 export class StoreContact {
   readonly #clock: Clock;
@@ -31,13 +30,12 @@ export class StoreContact {
     this.#onChange = deps.onChange;
   }
 
-  /** Undefined: it answers, or has not been away for long. */
+  /** Undefined if the store responds, or the outage is too short to report. */
   get away(): StoreAway | undefined {
     const silence = this.#silence;
     return silence?.isTold ? { sinceMs: silence.sinceMs, reason: silence.reason } : undefined;
   }
 
-  /** Nobody answers, or not as is needed. */
   failed(reason: string): void {
     const silence = this.#silence;
     if (silence !== undefined) {
@@ -59,7 +57,7 @@ export class StoreContact {
     this.#onChange();
   }
 
-  /** It waits for nothing any more, and has nothing more to say. */
+  /** Cancels the timer, and reports no new outages. */
   close(): void {
     this.#isClosed = true;
     this.#silence?.over.abort();

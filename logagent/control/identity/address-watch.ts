@@ -2,10 +2,10 @@ import type { Addresses } from "./machine.ts";
 import { findAddresses } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
 
-/** Routes are looked up this often at least. That may ask a name server, so a steady machine does it seldom. */
+/** How long routes are cached while the interfaces are unchanged. A lookup may involve DNS. */
 const ROUTES_AGE_MAX_MS = 60_000;
 
-/** Knows the machine's addresses, and looks up its routes again when they may have changed. */
+/** Caches the machine's addresses, and looks up routes again when they may have changed. */
 export class AddressWatch {
   readonly #deps: MemberDeps;
   #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
@@ -14,7 +14,7 @@ export class AddressWatch {
     this.#deps = deps;
   }
 
-  /** As of the last look. */
+  /** From the last poll. */
   get found(): Addresses | undefined {
     return this.#last?.found;
   }

@@ -5,24 +5,23 @@ import type { KeyState } from "../status/config-state.ts";
 import type { Addresses } from "./machine.ts";
 import { isSharedAddress } from "./machine.ts";
 
-/** What the store has under the config key of an identity that the agent could take. */
+/** What the store holds for an identity that the agent could switch to. */
 export type Offer =
   | { readonly kind: "none" }
   | { readonly kind: "valid"; readonly config: LastGood }
   | { readonly kind: "refused"; readonly reason: string };
 
 export interface IdentityFacts extends Addresses {
-  /** The identity until now. */
   readonly current: string | undefined;
-  /** Of `current`. */
+  /** State of the keys of `current`. */
   readonly keyState: KeyState;
-  /** For the other identities, as far as the store has answered. */
+  /** The other identities for which the store has responded. */
   readonly offers: ReadonlyMap<string, Offer>;
 }
 
 /**
- * Who am I, with `ip: auto`? The rule: **the machine's address, unless only its former or a shared address has a config.**
- * Undefined: nobody yet.
+ * Chooses the identity for `ip: auto`: the machine's address, unless only its former address or a shared address has a
+ * config. Undefined if there is no identity yet.
  */
 export function chooseIdentity({
   current,
@@ -35,17 +34,17 @@ export function chooseIdentity({
     ip !== undefined && offers.get(ip)?.kind === "valid" ? ip : undefined;
   const isCurrentShared = current !== undefined && isSharedAddress(current);
   if (current !== undefined && keyState !== "none") {
-    // Somebody has chosen a loopback key on purpose. Only its deletion ends that.
+    // A config under a loopback address is deliberate, so keep that identity until the key is deleted.
     return current === shared && keyState !== "lost" ? current : (offered(address) ?? current);
   }
-  // The agent has to go by a refused config's identity, or nobody would see the refusal.
+  // Take an identity even if its config is invalid, or no status would report the error.
   const withKey = [address, shared].find(
     (ip) => ip !== undefined && (offers.get(ip)?.kind ?? "none") !== "none",
   );
   return withKey ?? address ?? (isCurrentShared ? undefined : current);
 }
 
-/** What an operator has to know of the choice. */
+/** The problems that an operator should know about this choice. */
 export function identityConditions({
   current,
   address,

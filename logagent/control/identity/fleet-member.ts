@@ -18,10 +18,10 @@ import type { MemberDeps } from "./member-deps.ts";
 import { Offers } from "./offers.ts";
 import { Session } from "./session.ts";
 
-/** How often the machine is looked at. */
+/** How often the machine's fingerprint and addresses are checked. */
 export const MACHINE_LOOK_MS = 5_000;
 
-/** Keeps the agent's identity true to the machine and to the store, and runs a session under it. */
+/** Keeps the agent's identity in line with the machine and the store, and runs a session under it. */
 export class FleetMember {
   readonly #deps: MemberDeps;
   readonly #kept: KeptIdentity;
@@ -31,7 +31,7 @@ export class FleetMember {
   readonly #crashed = Promise.withResolvers<never>();
   readonly #firstIp = Promise.withResolvers<string | undefined>();
   #session: Session | undefined;
-  /** Set when the data folder has turned out to be another machine's. */
+  /** Set if the data folder was cloned from another machine. */
   #cloned: Condition | undefined;
   #areIdsDurable = true;
   #logged: readonly string[] = [];
@@ -44,7 +44,7 @@ export class FleetMember {
     this.#addresses = deps.config.ip === "auto" ? new AddressWatch(deps) : undefined;
   }
 
-  /** Throws CodedError "EVERSION" for what a newer agent kept. */
+  /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
   static async open(deps: MemberDeps): Promise<FleetMember> {
     return new FleetMember(
       deps,
@@ -52,17 +52,17 @@ export class FleetMember {
     );
   }
 
-  /** The first choice of `run()`. Undefined: the machine had no address then. */
+  /** The first identity that `run()` chose, or undefined if the machine had no address then. */
   get firstIp(): Promise<string | undefined> {
     return this.#firstIp.promise;
   }
 
-  /** Undefined: the agent has no identity yet. */
+  /** Undefined until the agent has an identity. */
   get session(): Session | undefined {
     return this.#session;
   }
 
-  /** The machine's address, if the agent goes by another identity. */
+  /** The machine's address, if it differs from the agent's identity. */
   get otherAddress(): string | undefined {
     const address = this.#addresses?.found?.address;
     return address === this.#session?.ip ? undefined : address;
@@ -78,7 +78,7 @@ export class FleetMember {
     ].flat();
   }
 
-  /** Resolves when the signal is aborted. The session goes on until `close()`, so that the status stays while the tasks drain. */
+  /** Runs until the signal is aborted. The session lasts until `close()`, so the status stays up while tasks drain. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       await Promise.race([this.#keepUp(signal), this.#crashed.promise]);
@@ -107,7 +107,7 @@ export class FleetMember {
     }
   }
 
-  /** A clone takes over the offsets, and nothing else: two machines must not give different lines the same `pos`. */
+  /** A clone keeps only the offsets. It needs new file ids, or two machines would send different lines with one `pos`. */
   async #checkMachine(signal: AbortSignal): Promise<void> {
     const { machine, supervisor, checkpoints } = this.#deps;
     const marks = machine.marks();
@@ -132,11 +132,11 @@ export class FleetMember {
     const keyState = this.#session?.config.keyState;
     if (keyState === "present" && !isSharedAddress(current ?? ""))
       this.#kept.content = { ...this.#kept.content, hadOwnConfig: true };
-    // Only a config ties the agent to an address that no longer leads to the store.
+    // Keep an address that no longer routes to the store only if it has a config.
     const found = await untilAborted(addresses.look(keyState === "none" ? undefined : current), { signal });
     const shared = this.#kept.content.hadOwnConfig ? undefined : found.shared;
     await this.#offers.follow([found.address ?? [], shared ?? []].flat().filter((ip) => ip !== current));
-    // Without this wait a start would ship some lines under an identity that it is about to leave.
+    // Otherwise the agent would ship its first lines under an identity that it is about to drop.
     const hasChoice = this.#session === undefined && (current ?? found.shared) !== undefined;
     const endMs = clock.monotonicMs() + STORE_GRACE_MS;
     while (hasChoice && !this.#offers.isComplete && !signal.aborted && clock.monotonicMs() < endMs)
@@ -173,7 +173,7 @@ export class FleetMember {
     this.#session.run().catch(this.#crashed.reject);
   }
 
-  /** The store may go away, or the value may turn bad, before the new session has read it. */
+  /** The store may become unavailable, or the value invalid, before the new session has read it. */
   async #keepAsLastGood(offered: LastGood): Promise<void> {
     const { disk, config, log } = this.#deps;
     try {
@@ -188,7 +188,7 @@ export class FleetMember {
     this.#session = undefined;
   }
 
-  /** The folder names this machine only when the new ids are on disk. After a crash before that, the next start renews them again. */
+  /** Saves the machine's fingerprint only once the new ids are durable, so a crash before that renews them again. */
   async #save(): Promise<void> {
     const { checkpoints } = this.#deps;
     if (!this.#areIdsDurable) await checkpoints.persisted();

@@ -11,13 +11,13 @@ import type { Condition } from "../status/agent-view.ts";
 import { isSharedAddress } from "./machine.ts";
 
 const contentSchema = z.object({
-  /** What `ip: auto` came to last. */
+  /** The last result of `ip: auto`. */
   ip: z.string().min(1).optional(),
-  /** The machine's first own address. It chooses the partitions, so that a path's lines stay in order when the address changes. */
+  /** The machine's first non-shared address. It selects partitions, so lines stay in order when the address changes. */
   partitionBy: z.string().optional(),
-  /** The machine has had a config of its own. When that is deleted its tasks stop, and it does not turn to a shared one. */
+  /** The machine once had its own config. If that is deleted, the agent does not fall back to a shared address. */
   hadOwnConfig: z.boolean().optional(),
-  /** The machine that the file ids in the checkpoints belong to. Older agents did not keep it. */
+  /** The machine that the checkpoints' file ids belong to. Older agents did not write it. */
   machine: z
     .object({
       machineId: z.string().optional(),
@@ -34,7 +34,7 @@ interface Place {
   readonly dataDir: string;
 }
 
-/** What the data folder remembers of who its agent is. */
+/** The agent's identity as stored in the data folder. */
 export class KeptIdentity {
   /** Change it, then call `save()`. */
   content: Content;
@@ -47,7 +47,7 @@ export class KeptIdentity {
     this.content = content;
   }
 
-  /** Throws CodedError "EVERSION" for what a newer agent kept. */
+  /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
   static async open(place: Place, log: Logger): Promise<KeptIdentity> {
     const file = identityFile(place);
     try {
@@ -63,7 +63,7 @@ export class KeptIdentity {
     return this.#failure === undefined ? [] : [problem("identity-not-written", { reason: this.#failure })];
   }
 
-  /** `ip: auto` has come to this identity. */
+  /** Adopts the identity that `ip: auto` resolved to. */
   take(ip: string): Sender {
     const { partitionBy = [this.content.ip, ip].find((one) => one !== undefined && !isSharedAddress(one)) } =
       this.content;
@@ -71,11 +71,11 @@ export class KeptIdentity {
     return { ip, partitionBy: partitionBy ?? ip };
   }
 
-  /** Writes the content if the file does not have it. A failure shows in `conditions`. */
+  /** Writes the content if it has changed or the file is missing. A failure shows in `conditions`. */
   async save(): Promise<void> {
     const text = JSON.stringify(this.content);
     try {
-      // Somebody may have emptied the data folder.
+      // The data folder may have been emptied.
       const isThere =
         text === this.#savedText && (await this.#file.read().catch(() => undefined)) !== undefined;
       if (!isThere) await this.#file.write(this.content);

@@ -15,10 +15,9 @@ import { isSharedAddress } from "./machine.ts";
 const CARDS = "/sys/class/net";
 /** Container engines, hypervisors and Kubernetes give these interfaces the same address on every host. */
 const HOST_ONLY = /^(?:docker|br-[0-9a-f]{12}|virbr|lxcbr|lxdbr|podman|cni|vboxnet|vmnet|kube-|nodelocaldns)/;
-/** A route is looked up with a port, although nothing is sent. */
+/** connect(2) needs a port, although nothing is sent. */
 const ANY_PORT = 9;
 
-/** The machine as the kernel shows it. */
 export const linuxMachine: Machine = {
   marks: () => ({
     machineId: markIn("/etc/machine-id"),
@@ -28,13 +27,13 @@ export const linuxMachine: Machine = {
   addresses: () => interfaces().map(({ address }) => address),
   routeTo: (endpoint) => {
     const { address, socket } = parseEndpoint(endpoint);
-    // A store behind a Unix socket is on this machine, like one on the loopback.
+    // A store on a Unix socket is local, like one on loopback.
     return socket === undefined ? sourceFor(splitHostPort(address)) : Promise.resolve("127.0.0.1");
   },
   mainAddress,
 };
 
-/** Connecting a datagram socket looks up the route, and sends no packet. */
+/** Connecting a UDP socket looks up the route without sending a packet. */
 async function sourceFor({ host, port }: HostPort): Promise<string> {
   const [address = host] = await lookupHost(host, { signal: new AbortController().signal });
   const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
@@ -56,7 +55,7 @@ async function mainAddress(): Promise<string | undefined> {
   return [routed, others.map(({ address }) => address)].flat().find((address) => !isSharedAddress(address));
 }
 
-/** proc(5): interface, destination, gateway. The numbers are hexadecimal, in the byte order of the host. */
+/** The columns of /proc/net/route are interface, destination and gateway, in hex and in host byte order. */
 function defaultGateway(): string | undefined {
   const hex = /^\S+\t0{8}\t(?!0{8})([0-9A-F]{8})\t/m.exec(textIn("/proc/net/route"))?.[1];
   if (hex === undefined) return undefined;
@@ -68,13 +67,13 @@ function cardMarks(): readonly string[] {
   const cards = (unlessSystemError(() => readdirSync(CARDS)) ?? [])
     .map((name) => `${CARDS}/${name}`)
     .filter((card) => existsSync(`${card}/device`));
-  // Type 0 is the card's permanent address. A bond overwrites that, and shows it in another place.
+  // Type 0 (NET_ADDR_PERM) means that `address` is permanent. Bonding overwrites it, and exposes it as perm_hwaddr.
   const permanent = (card: string) =>
     textIn(`${card}/addr_assign_type`) === "0" ? "address" : "bonding_slave/perm_hwaddr";
   return cards.flatMap((card) => markIn(`${card}/${permanent(card)}`) ?? []).sort();
 }
 
-/** machine-id(5) asks programs not to store the id itself. Kernels differ in the letter case of the hardware id. */
+/** Hashed, because machine-id(5) says not to expose the id. Lowercased, because kernels differ in the UUID's case. */
 function markIn(path: string): string | undefined {
   const text = textIn(path).toLowerCase();
   return /^[0:-]*$|^uninitialized$/.test(text) ? undefined : hash("sha256", `logagent ${text}`).slice(0, 16);

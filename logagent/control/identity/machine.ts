@@ -1,27 +1,27 @@
 import { errorMessage } from "../../../base/errors.ts";
 
-/** What tells a machine from its clones. Each mark is a hash. One that can't be read is absent. */
+/** Distinguishes a machine from its clones. Each value is a hash, and is absent if it cannot be read. */
 export interface MachineMarks {
   /** From /etc/machine-id. */
   readonly machineId?: string | undefined;
-  /** From the firmware. A hypervisor gives each virtual machine its own. */
+  /** The DMI product UUID. A hypervisor gives each virtual machine its own. */
   readonly hardwareId?: string | undefined;
-  /** The addresses of its network cards. A container's virtual cards are new at each start, so they do not count. */
+  /** MAC addresses of the physical NICs. A container's virtual interfaces change at each start, so they are excluded. */
   readonly cards: readonly string[];
 }
 
-/** The machine that the agent runs on, as a port. */
+/** The machine that the agent runs on. */
 export interface Machine {
   marks(): MachineMarks;
-  /** The addresses of all its interfaces. Empty if the kernel does not tell. */
+  /** The addresses of all interfaces. Empty if they cannot be listed. */
   addresses(): readonly string[];
-  /** The address from which it reaches an endpoint. Throws when the name does not resolve or there is no route. */
+  /** The source address for an endpoint. Throws if the name does not resolve or there is no route. */
   routeTo(endpoint: string): Promise<string>;
-  /** The address by which other machines most likely know it. */
+  /** The address that other machines most likely know it by. */
   mainAddress(): Promise<string | undefined>;
 }
 
-/** No mark is unique: images keep their machine id, and some boards share a hardware id. So one mark that differs decides. */
+/** No single value is unique: images keep their machine id, and some boards share a UUID. So any difference counts. */
 export function isOtherMachine(kept: MachineMarks, now: MachineMarks): boolean {
   const differs = (mark: "machineId" | "hardwareId") =>
     kept[mark] !== undefined && now[mark] !== undefined && kept[mark] !== now[mark];
@@ -30,7 +30,7 @@ export function isOtherMachine(kept: MachineMarks, now: MachineMarks): boolean {
   return differs("machineId") || differs("hardwareId") || hasOtherCards;
 }
 
-/** For one machine. A mark that can't be read at the moment is not forgotten. */
+/** Merges two fingerprints of the same machine, and keeps values that are currently unreadable. */
 export function updatedMarks(kept: MachineMarks | undefined, now: MachineMarks): MachineMarks {
   return {
     machineId: now.machineId ?? kept?.machineId,
@@ -39,21 +39,21 @@ export function updatedMarks(kept: MachineMarks | undefined, now: MachineMarks):
   };
 }
 
-/** Many machines have such an address: none at all, loopback, or the link-local one that is taken when DHCP does not answer. */
+/** Whether many machines have this address: unspecified, loopback, or link-local (used when DHCP fails). */
 export function isSharedAddress(address: string): boolean {
   return /^(?:::ffff:)?(?:0\.0\.0\.0$|127\.|169\.254\.)|^::1?$|^fe80:/i.test(address);
 }
 
 export interface Addresses {
-  /** The machine's own. Undefined: it has none yet. */
+  /** The machine's own address, if it has one yet. */
   readonly address: string | undefined;
-  /** The shared address from which it reaches the store, if it does. */
+  /** The shared address from which it reaches the store, if any. */
   readonly shared: string | undefined;
-  /** Why endpoints have no route. */
+  /** An error message for each endpoint without a route. */
   readonly failures: readonly string[];
 }
 
-/** `known` stays the address for as long as the machine has it: routes come and go with each VPN. */
+/** Sticks to `known` while the machine still has that address, because routes change with every VPN. */
 export async function findAddresses(
   machine: Machine,
   endpoints: readonly string[],
@@ -67,7 +67,7 @@ export async function findAddresses(
   const routed = routes.find((route) => !isSharedAddress(route));
   const shared = routed === undefined ? routes[0] : undefined;
   const isKept = known !== undefined && !isSharedAddress(known) && machine.addresses().includes(known);
-  // An endpoint without a route may wait for the very card that has the right address.
+  // Do not guess while an endpoint has no route: the interface with the right address may not be up yet.
   const mayGuess = shared !== undefined && failures.length === 0;
   const address = isKept ? known : (routed ?? (mayGuess ? await machine.mainAddress() : undefined));
   return { address, shared, failures };

@@ -12,7 +12,7 @@ import type { FollowedHost } from "../config/host-follower.ts";
 import type { AnswerOf } from "../queries/answerer.ts";
 import type { Machine } from "./machine.ts";
 
-/** The world of an agent as a member of its fleet. All of it is ports, so that a fleet can be simulated. */
+/** Everything a fleet member depends on. All of it is injected, so that tests can simulate a fleet. */
 export interface MemberDeps {
   readonly config: Pick<AgentConfig, "ip" | "groups" | "dataDir" | "allow" | "variables"> & {
     readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey" | "leaseSeconds">;
@@ -24,9 +24,8 @@ export interface MemberDeps {
   readonly machine: Machine;
   readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "renewIds" | "settled">;
   readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;
-  /** The agent's status as of now. */
   readonly buildStatus: () => AgentStatus;
-  /** How the agent answers `logctl plan` under an identity. Absent: it does not. */
+  /** Creates the query handler for an identity. If absent, queries are ignored. */
   readonly answersAs?: (ip: string) => AnswerOf;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -34,7 +33,7 @@ export interface MemberDeps {
   readonly log: Logger;
 }
 
-/** The agent as it would follow its config under this identity. */
+/** The keys and groups that the agent would follow under this identity. */
 export function hostOf(ip: string, { config: { store, groups } }: Pick<MemberDeps, "config">): FollowedHost {
   const prefix = prefixOfTemplate(store.key);
   const keys = hostKeys(prefix ?? "", ip, store.key.replace("%s", ip));

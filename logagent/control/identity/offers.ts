@@ -13,7 +13,7 @@ interface Followed {
   readonly running: Promise<void>;
 }
 
-/** Follows the config keys of the identities that the agent could take in place of its own. Mostly there are none. */
+/** Follows the config keys of the identities that the agent could switch to. Usually there are none. */
 export class Offers {
   readonly #deps: MemberDeps;
   readonly #onChange: () => void;
@@ -29,12 +29,12 @@ export class Offers {
     return this.#known;
   }
 
-  /** Has the store answered for each of them? */
+  /** Whether the store has responded for all of them. */
   get isComplete(): boolean {
     return this.#known.size === this.#followed.size;
   }
 
-  /** Follows these identities from now on, and no others. */
+  /** Replaces the set of followed identities. */
   async follow(ips: readonly string[]): Promise<void> {
     for (const [ip, { stop, running }] of this.#followed) {
       if (ips.includes(ip)) continue;
@@ -66,7 +66,7 @@ export class Offers {
     return { follower, stop, running: follower.run(stop.signal) };
   }
 
-  /** Only a key of its own makes an identity an offer: the groups of the agent's file are there under any identity. */
+  /** An identity needs a key of its own. The groups in the agent's config file apply under any identity. */
   #judge(lists: HostLists, { ip, keys }: FollowedHost): Offer {
     const hasOwnKey = lists.membership !== undefined || lists.lists.some(({ group }) => group === undefined);
     if (!hasOwnKey) return { kind: "none" };

@@ -18,24 +18,24 @@ import { StatusWriter } from "../status/status-writer.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { hostOf } from "./member-deps.ts";
 
-/** Unless `store.leaseSeconds` or the store says otherwise. */
+/** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;
 
-/** The store has this long to take back the lease. Otherwise it runs out by itself. */
+/** Timeout for revoking the lease. If that fails, the lease expires on its own. */
 const REVOKE_MS = 2_000;
-/** Behind a proxy, nothing shows a backup that was restored with our lease in it. So the keys are read again this often at least. */
+/** Maximum interval between reads. Behind a proxy, a restored backup that contains our lease is otherwise invisible. */
 const READ_AGAIN_MS = 300_000;
-/** Without a proxy only each so many of these reads is done, because new streams are a third of what a fleet costs the store. */
+/** Without a proxy only every nth resync is done, because new streams are a third of a fleet's load on the store. */
 const DIRECT_READ_EVERY = 12;
 
 interface SessionEvents {
-  /** The state of its own keys has changed. */
+  /** The {@link KeyState} of the host's own keys has changed. */
   readonly onChange: () => void;
-  /** The store may be another one, although no stream has broken. */
+  /** The store may have been replaced, although no stream broke. */
   readonly onDoubt: () => void;
 }
 
-/** The agent under one identity: it follows that identity's config, and holds its status key. A new identity gets a new session. */
+/** Runs the agent under one identity: follows its config and holds its status key. A new identity gets a new session. */
 export class Session {
   readonly ip: string;
   readonly config: RemoteConfig;
@@ -82,12 +82,12 @@ export class Session {
     return conditions;
   }
 
-  /** No other agent shows itself under this identity. Without the store nobody can tell. */
+  /** No other agent claims this identity. False while the store is unreachable, because it is unknown then. */
   get isAlone(): boolean {
     return this.#isConnected && this.status.holdsKey && !this.#hasRivals;
   }
 
-  /** Resolves after `close()`. Rejects only for a bug. */
+  /** Resolves after `close()`. Rejects only on a bug. */
   async run(): Promise<void> {
     const { signal } = this.#closing;
     this.#running = Promise.all([
@@ -105,7 +105,7 @@ export class Session {
     if (state.kind === "connected") this.status.doubt();
   }
 
-  /** Takes its keys out of the store. The tasks go on. With `hurry` aborted it does not wait for the store. */
+  /** Revokes the lease, which deletes the session's keys. Tasks keep running. Aborting `hurry` stops the wait. */
   async close(hurry: AbortSignal): Promise<void> {
     this.#closing.abort(new Error("the session ends"));
     const limit = new AbortController();
@@ -173,7 +173,7 @@ export class Session {
       isOfFleet: true,
       onState: ({ kind }) => {
         this.status.changed();
-        // The keys have to come from the store that knows the lease. Then the loss of the lease shows a new store.
+        // Read the keys from the store that granted the lease, so that losing the lease reveals a replaced store.
         if (kind === "held") this.#readAgain();
       },
       onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
@@ -182,7 +182,7 @@ export class Session {
     });
   }
 
-  /** An agent that finds the status key taken shows itself below it. */
+  /** An agent that finds the status key taken writes its status under this prefix. */
   #newRivals(key: string): KeyFollower {
     const { store, clock, random, log } = this.#deps;
     const read = async (signal: AbortSignal) => {

@@ -14,7 +14,7 @@ export interface AnswerDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
   readonly checkpoints: Pick<CheckpointStore, "wereLeftOpen">;
 }
 
-/** The one place that knows the kinds of questions. Undefined: this is none of them. */
+/** Dispatches a query by its kind. Returns undefined for an unknown query. */
 export async function answerOf(question: Uint8Array, deps: AnswerDeps): Promise<Answer | undefined> {
   const { supervisor, sink, checkpoints, clock } = deps;
   if (isTasksQuestion(question)) {

@@ -3,52 +3,52 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Compare, KeyValue } from "../../../store/client/types.ts";
 
-/** Questions that wait, the newest ones. Who asked an older one has mostly given up. */
+/** Only the newest queries are queued. The client of an older one has probably given up. */
 export const WAITING_MAX = 8;
 
-/** An answer that begins some work. */
+/** A response that starts long-running work, such as a live tail. */
 export interface LastingAnswer {
   readonly text: string;
-  /** Runs once the text is in the store. The signal is aborted when the key has gone. What it resolves with is the next answer. */
+  /** Runs once `text` is stored. The signal aborts when the key is deleted. The result replaces the response. */
   afterwards(signal: AbortSignal): Promise<string | undefined>;
 }
 
 export type Answer = string | LastingAnswer;
 
-/** The answer to what a key holds. Undefined: that is no question. */
+/** Returns the response to a key's value, or undefined if that is not a query. */
 export type AnswerOf = (question: Uint8Array, signal: AbortSignal) => Promise<Answer | undefined>;
 
 export interface AnswererDeps {
   readonly store: Pick<StoreClient, "txn">;
-  /** The host's folder of questions, with a slash at its end. */
+  /** The host's query prefix, with a trailing slash. */
   readonly folder: string;
   readonly answerOf: AnswerOf;
-  /** Aborted: nothing more is answered. */
+  /** Aborting it stops all responses. */
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
-/** Answers the questions of `logctl plan` and of the console, one at a time and each once. Nothing waits for it, and no failure leaves it. */
+/** Responds to queries from `logctl plan` and the console, one at a time and once each. Errors are only logged. */
 export class Answerer {
   readonly #deps: AnswererDeps;
   #waiting: KeyValue[] = [];
-  /** The revisions of the questions of the last read that have had their turn. */
+  /** The revisions of the open queries that have already been started. */
   #taken = new Set<number>();
   #working: Promise<void> | undefined;
   /** The keys of the last read. */
   #keys: ReadonlyMap<string, KeyValue> = new Map();
-  /** The work of lasting answers, by their questions. Those who give such answers limit their number. */
+  /** The running work of long-running responses, by query. Their handlers limit the number. */
   readonly #lasting = new Map<KeyValue, { readonly gone: AbortController; readonly ended: Promise<void> }>();
 
   constructor(deps: AnswererDeps) {
     this.#deps = deps;
   }
 
-  /** `keys`: those of the host as they are now. A question that has gone meanwhile is not answered. */
+  /** Takes the host's current keys. A query that has been deleted gets no response. */
   notice(keys: ReadonlyMap<string, KeyValue>): void {
     this.#keys = keys;
     for (const [question, { gone }] of this.#lasting) if (!this.#stands(question)) gone.abort("gone");
-    // The answer is the second version of its key.
+    // The response overwrites the query, so an open query has version 1.
     const open = [...keys]
       .flatMap(([key, kv]) => (key.startsWith(this.#deps.folder) && kv.version === 1 ? kv : []))
       .sort((a, b) => a.modRevision - b.modRevision)
@@ -58,7 +58,7 @@ export class Answerer {
     if (this.#waiting.length > 0) this.#working ??= this.#work();
   }
 
-  /** Resolves when no question is being answered. */
+  /** Resolves when no query is in progress. */
   async settled(): Promise<void> {
     await this.#working;
     await Promise.all([...this.#lasting.values()].map(({ ended }) => ended));
@@ -101,7 +101,7 @@ export class Answerer {
     }
   }
 
-  /** Without the compare, the answer to a question whose lease has ended would be refused as an error. */
+  /** Without the compare, the put would fail with an error if the query's lease had expired. */
   async #write(value: string, compare: Compare): Promise<boolean> {
     const { store, signal } = this.#deps;
     const put = { kind: "put", key: compare.key, value, ignoreLease: true } as const;

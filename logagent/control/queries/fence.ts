@@ -7,11 +7,11 @@ import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
 export const LEAVES_ALLOW = "a link leads out of allow";
 
 /**
- * Where the walk of a question must not go. A link out of `allow` ends it, so that the answer is the same whatever lies behind. So does a
- * network mount, even where the config may use one: if it hangs, it holds up all shipping.
+ * Limits the folder walk of a query. It stops at symlinks that leave `allow`, so the response reveals nothing outside.
+ * It also stops at network mounts, even if the config allows them, because a hung mount would block all shipping.
  */
 export class Fence extends MountTable {
-  /** Where the patterns of `allow` begin. */
+  /** The literal prefixes of the `allow` patterns. */
   readonly #roots: readonly string[];
 
   constructor(allow: readonly string[], clock: Pick<Clock, "monotonicMs">) {
@@ -20,7 +20,7 @@ export class Fence extends MountTable {
     this.#roots = globs.map(({ literalPrefix }) => withSlash(literalPrefix));
   }
 
-  /** The walk asks this before it follows a name. */
+  /** The walk calls this before it follows a name. */
   override refusalBehind(path: string): MountRefusal | undefined {
     return (
       super.refusalBehind(path) ??
@@ -28,7 +28,7 @@ export class Fence extends MountTable {
     );
   }
 
-  /** Of a path that is not there, the nearest folder counts that is. */
+  /** A path that does not exist is checked by its nearest existing ancestor. */
   #leaves(path: string): boolean {
     const real = realPathOf(path);
     if (real === undefined) return path !== "/" && this.#leaves(dirname(path));

@@ -3,7 +3,7 @@ import type { Delivery } from "../../outputs/port.ts";
 
 const SECOND_MS = 1_000;
 
-/** Takes from deliveries what a look may have, and counts the rest. What it skips costs one addition for each delivery. */
+/** Samples lines up to the live tail's rate limit, and counts the rest. A skipped delivery costs one addition. */
 export class LineSampler {
   #items: TailItem[] = [];
   #skipped = 0;
@@ -12,9 +12,9 @@ export class LineSampler {
   #linesLeft = 0;
   #bytesLeft = 0;
 
-  /** Of a delivery with more lines than are allowed, the last ones are taken. `nowMs` is monotonic. */
+  /** Takes the last lines of a delivery that exceeds the limit. `nowMs` is monotonic. */
   offer({ spans, file, readAtMs }: Pick<Delivery, "spans" | "file" | "readAtMs">, nowMs: number): void {
-    // A second's share is renewed only after a fetch. So a reader that stalls makes nothing grow.
+    // The per-second budget refills only after a fetch, so a stalled reader cannot make the buffer grow.
     if (nowMs >= this.#secondEndsAtMs && this.#isFetched) {
       this.#isFetched = false;
       this.#secondEndsAtMs = nowMs + SECOND_MS;
@@ -35,7 +35,7 @@ export class LineSampler {
     if (lines.length > 0) this.#items.push(...this.#takeSkipped(), ...lines.reverse());
   }
 
-  /** What has come since the last call, in its order. */
+  /** Returns the items since the last call, in order. */
   fetch(): readonly TailItem[] {
     const items = [...this.#items, ...this.#takeSkipped()];
     this.#items = [];
@@ -50,7 +50,7 @@ export class LineSampler {
   }
 }
 
-/** A long line is cut between two characters of UTF-8. */
+/** Truncates a long line at a UTF-8 character boundary. */
 function shownBytes(value: Buffer): number {
   const { lineBytes } = TAIL_LIMITS;
   if (value.length <= lineBytes) return value.length;

@@ -13,9 +13,9 @@ import { LineSampler } from "./line-sampler.ts";
 import { type TailRules, tailTarget } from "./tail-target.ts";
 import type { Taps } from "./taps.ts";
 
-/** Looks at one agent at one time. */
+/** Concurrent live tails per agent. */
 export const TAILS_MAX = 4;
-/** The console has this long to take the request. */
+/** Timeout for the console to accept the request. */
 const CONNECT_MS = 8_000;
 const SEND_EVERY_MS = 200;
 
@@ -36,7 +36,7 @@ interface Look {
 const NO_TASK: TailRefusal = { why: "task", reason: "The agent runs no task with this path" };
 const BUSY: TailRefusal = { why: "busy", reason: `The agent sends to ${TAILS_MAX} live tails already` };
 
-/** Says why the agent will not send, or gives the hash of a secret and then sends for as long as the question stands. */
+/** Responds with a refusal, or with the hash of a secret. In that case it streams lines while the query key exists. */
 export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
   const { path } = request;
   const target = tailTarget(request, deps.config);
@@ -47,7 +47,7 @@ export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
   return {
     text: JSON.stringify({ secretHash: createHash("sha256").update(secret).digest("hex") }),
     afterwards: async (signal) => {
-      // Lines leave the host by another way than usual, so its log tells.
+      // Log it, because lines leave the host by an unusual route.
       const fields = { path, console: target.origin };
       deps.log.info(fields, "live tail begins");
       const refusal = await send({ path, target, secret }, deps, signal);
@@ -57,7 +57,7 @@ export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
   };
 }
 
-/** Resolves with why it could not go on. Undefined: nobody looks any more. */
+/** Resolves with the reason if the tail failed, or undefined if the viewer has left. */
 async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise<TailRefusal | undefined> {
   const { clock } = deps;
   const sampler = new LineSampler();
@@ -70,7 +70,7 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
     request = await post(look, deps.config, asked);
     request.on("error", (error) => broken.abort(error));
     request.on("response", (response) => {
-      // A redirect is not followed.
+      // Redirects are not followed.
       isTaken = response.statusCode === 200;
       if (!isTaken) broken.abort(new Error(`it answers with status ${response.statusCode}`));
       response.on("close", () => broken.abort(new Error("it has closed the connection"))).resume();
@@ -90,7 +90,7 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
     }
     return NO_TASK;
   } catch (error) {
-    // The console knows of a connection that it had.
+    // Once connected, the console notices the end of the connection itself.
     if (asked.aborted || isTaken) return undefined;
     return {
       why: "unreachable",
@@ -101,7 +101,7 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
   }
 }
 
-/** The console is trusted as the store is. It is shown no certificate of the agent: the secret says who calls. */
+/** Verifies the console against the store's CA. The agent authenticates with the secret, not a client certificate. */
 async function post(
   { target, secret }: Look,
   { store }: TailRules,

@@ -1,4 +1,4 @@
-/** Which files would an entry match? It lists folders and asks for sizes. It opens no file, and tells nothing from outside `allow`. */
+/** Reports which files an entry would match. It reads no file content, and reveals nothing outside `allow`. */
 import { closeSync, constants, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { Slice } from "../../../base/async/slice.ts";
@@ -23,12 +23,12 @@ import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
 import { fileKeyOf } from "../../inputs/file/lanes/sighting.ts";
 import { Fence, LEAVES_ALLOW } from "./fence.ts";
 
-/** For all entries of a question. */
+/** For all entries of a query together. */
 const LOOK_MS_MAX = 2_000;
-/** For one entry. A task takes ten times as many. */
+/** Limits per entry. A task's limits are ten times as high. */
 const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
 
-/** Fixed words: the sentences of the walk have no bound, and a refusal may show the value of a secret variable. */
+/** Fixed texts, because the walk's messages are unbounded and a refusal may contain a secret variable. */
 const NOTES = {
   refused: "the agent would refuse this entry",
   late: "the agent has stopped looking, because time was up",
@@ -52,7 +52,7 @@ interface Look extends MatchDeps {
   readonly mounts: Fence;
 }
 
-/** The text of the answer. Undefined: the value is no question. Rejects with the signal's reason. */
+/** Returns the response, or undefined if the value is not a match query. Rejects with the signal's reason. */
 export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<string | undefined> {
   const question = readQuestion(value);
   if (question === undefined) return undefined;
@@ -79,7 +79,7 @@ export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<st
   return JSON.stringify({ matches: matches.map((one) => ({ ...one, names: [] })) });
 }
 
-/** What was counted before the time was up stays in the answer. */
+/** After a timeout, returns what was counted so far. */
 async function matchesInTime(asked: AskedEntry, look: Look): Promise<Matches> {
   const { signal, clock, mounts } = look;
   const tally = new Tally();
@@ -101,7 +101,7 @@ async function matchesInTime(asked: AskedEntry, look: Look): Promise<Matches> {
   }
 }
 
-/** With the values of its variables. Undefined: the agent would not run it. */
+/** The entry with its variables filled in, or undefined if the agent would reject it. */
 function acceptedEntry(asked: AskedEntry, rules: ListRules): Entry | undefined {
   const entry = entrySchema.safeParse({ ...asked, topic: "any" }).data;
   if (entry === undefined || listChecks(rules).some((check) => check(entry).refusal !== undefined))
@@ -109,7 +109,7 @@ function acceptedEntry(asked: AskedEntry, rules: ListRules): Entry | undefined {
   return fillEntry(entry, rules.variables).entry;
 }
 
-/** A text says why the file would not be shipped. Undefined: no file is there. */
+/** Returns a note if the file would not be shipped, and undefined if it does not exist. */
 function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): FileStats | string | undefined {
   const real = realPathOf(path);
   if (real !== undefined && !allow.allows(real)) return NOTES.outside;
@@ -120,7 +120,7 @@ function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): Fil
   return mayOpen(path) ? there.stats : NOTES.unreadable;
 }
 
-/** access(2) would ignore CAP_DAC_READ_SEARCH, by which the agent's unit reads files of any owner. */
+/** Opens the file, because access(2) ignores CAP_DAC_READ_SEARCH, which the agent's systemd unit relies on. */
 function mayOpen(path: string): boolean {
   const fd = unlessSystemError(() =>
     openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY),
@@ -136,7 +136,7 @@ function notesOf({ problems, refusals }: FoundFiles): readonly string[] {
   ];
 }
 
-/** A file with several names counts once, as it ships once. */
+/** A file with several names counts once, because it ships once. */
 class Tally {
   readonly #files = new Set<string>();
   readonly #names: string[] = [];

@@ -6,11 +6,11 @@ export interface TailRules {
   readonly store: Pick<AgentConfig["store"], "endpoints" | "tls">;
 }
 
-/** Stands for each of the usual names of this machine. */
+/** The loopback addresses are normalized to this name. */
 const THIS_MACHINE = "localhost";
 const NAMES_OF_THIS_MACHINE = ["127.0.0.1", "[::1]"];
 
-/** Where the agent posts the lines that a request asks for, or why its own file does not let it. */
+/** The URL to post the lines to, or the reason why the agent's config forbids it. */
 export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRules): URL | TailRefusal {
   if (!liveTail.enabled) return { why: "off", reason: "Live tail is turned off in the agent's own file" };
   const asked = URL.parse(url);

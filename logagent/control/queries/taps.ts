@@ -1,10 +1,10 @@
 import type { Delivery } from "../../outputs/port.ts";
 import type { TailDeps } from "../../runtime/types.ts";
 
-/** Sees a delivery on its way to the sink. It must not throw, nor keep the bytes. */
+/** Observes a delivery on its way to the sink. It must not throw or retain the buffer. */
 export type Tap = (delivery: Delivery) => void;
 
-/** Those who look at the lines of tasks. A tap belongs to an entry's path, so it outlasts a task that a new config replaces. */
+/** The observers of tasks' lines. A tap is tied to an entry's path, so it survives when the task is replaced. */
 export class Taps {
   readonly #taps = new Map<Tap, string>();
 
@@ -17,7 +17,7 @@ export class Taps {
     return { [Symbol.dispose]: () => this.#taps.delete(tap) };
   }
 
-  /** The sink as tasks see it. Their rules have run before they deliver, so no tap sees what those redact or leave out. */
+  /** Wraps the sink of the tasks. Rules run before delivery, so a tap never sees redacted or dropped data. */
   before(sink: TailDeps["sink"]): TailDeps["sink"] {
     return {
       deliver: (delivery, options) => {

@@ -12,10 +12,10 @@ import type { TailTask, TaskStatus } from "../../runtime/types.ts";
 import { problemsOf } from "../status/build-status.ts";
 
 const PROBLEMS_OF_TASK_MAX = 5;
-/** For all of an answer but its tasks. */
+/** Reserved for the rest of the response, around the tasks. */
 const FRAME_BYTES = 128;
 
-/** The tasks as they are now, the worst first, as many as fit. It asks the disk nothing. */
+/** The stats of as many tasks as fit in a response, worst first. Does no I/O. */
 export function tasksAnswer(
   tasks: readonly Pick<TailTask, "status" | "files" | "rotatedFiles">[],
   { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
@@ -43,7 +43,7 @@ export function tasksAnswer(
     if (bytes > TASKS_ANSWER_BYTES_MAX) break;
     told.push(figures);
   }
-  // What is done gets only the room that is left, so it pushes no task out.
+  // Rotated files only get the remaining space, so they never displace a task.
   for (const [place, figures] of told.entries()) {
     const files = worstFirst[place]?.task.rotatedFiles?.() ?? [];
     if (files.length === 0) continue;
@@ -55,7 +55,7 @@ export function tasksAnswer(
   return { atMs, tasks: told, leftOut: tasks.length - told.length };
 }
 
-/** With the comma before it. */
+/** Includes the separating comma. */
 function bytesOf(part: object): number {
   return Buffer.byteLength(JSON.stringify(part)) + 1;
 }

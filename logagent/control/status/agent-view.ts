@@ -9,24 +9,23 @@ import type { LossRecord } from "../../state/checkpoints/loss.ts";
 import type { ConfigState } from "./config-state.ts";
 
 export interface InFlight {
-  /** Of the files. */
+  /** Bytes as they are in the files. */
   readonly inFlightBytes: number;
   /** Memory charged for them, framing included. */
   readonly heldBytes: number;
-  /** At which reading waits, of `heldBytes`: as of now, since `memory.max` may lower it. */
+  /** Reading pauses when `heldBytes` reaches this. It varies, because `memory.max` may lower it. */
   readonly limitBytes: number;
 }
 
-/** A flag of the status that comes with a message. */
+/** A status flag with a message. */
 export type Condition = Problem<FlagCode>;
 
-/** The agent as its status, its metrics and its probes see it: always as of now. */
+/** A live view of the agent for its status, metrics and probes. */
 export interface AgentView {
-  /** Of the logagent package. */
   readonly version: string;
   /** The identity. Empty while the agent waits for an address. */
   readonly ip: string;
-  /** The machine's address, if `ip: auto` goes by another identity. */
+  /** The machine's address, if `ip: auto` chose a different identity. */
   readonly address?: string | undefined;
   readonly instance: AgentInstance;
   /** Wall clock. */
@@ -34,27 +33,27 @@ export interface AgentView {
   /** Wall clock. */
   nowMs(): number;
   config(): ConfigState;
-  /** What it holds a collect config against. */
+  /** What collect configs are validated against. */
   listRules(): ListRules;
   tasks(): readonly TaskStatus[];
   topic(name: string): TopicStatus;
-  /** Undefined: no exactly-once entry has started. */
+  /** Undefined until an exactly-once entry has started. */
   transactions?(): TransactionCounts | undefined;
-  /** Failed tries to deliver, since the start. */
+  /** Failed delivery attempts since the agent started. */
   sinkErrors(): number;
-  /** What the last write of the checkpoints failed with; undefined when it did not. */
+  /** The error message of the last checkpoint write, if it failed. */
   checkpointFailure(): string | undefined;
-  /** The checkpoints on disk were damaged when the agent started, and every file is read again. */
+  /** The checkpoints were corrupt at startup, so every file is read again. */
   readonly hasLostCheckpoints: boolean;
-  /** A few of the losses, the newest first. */
+  /** The last few losses, newest first. */
   newestLosses(): readonly LossRecord[];
-  /** The losses of files that belonged to no task any more. */
+  /** Losses of files that no task owned any more. */
   lossesWithoutTask(): Pick<TaskStatus, "bytesLost" | "lossesUnknown">;
   /** Lines that the sink has accepted and that are not acknowledged. */
   inFlight(): InFlight;
-  /** What `memory.max` does; undefined: the agent has no limit. */
+  /** Undefined if `memory.max` is not set. */
   memory(): MemoryState | undefined;
-  /** Another agent lives under the same identity. */
+  /** Another live agent has the same identity. */
   hasIdentityConflict(): boolean;
   conditions(): readonly Condition[];
 }

@@ -21,13 +21,13 @@ import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
 import { shownRules } from "./shown-rules.ts";
 
-/** Longest sentence in a status, in characters; the whole is on the agent's HTTP and in its log. */
+/** Longer messages are truncated in the status. The agent's HTTP API and log have the full text. */
 const SENTENCE_CHARACTERS_MAX = 400;
 const PROBLEMS_OF_TASK_MAX = 3;
-/** Flags that name a topic; the rest is counted in one flag. */
+/** Limit of per-topic flags. One more flag counts the rest. */
 const TOPIC_FLAGS_MAX = 20;
 
-/** The small status of the agent as of now; see {@link encodeStatus} for its size. */
+/** Builds the current status. {@link encodeStatus} limits its size. */
 export function buildStatus(view: AgentView): AgentStatus {
   const { applied, failed, groups } = view.config();
   const tasks = view.tasks();
@@ -59,19 +59,19 @@ export function buildStatus(view: AgentView): AgentStatus {
   };
 }
 
-/** The sentences that belong to flags. */
+/** The messages that go with the flags. */
 export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
   const details = view.conditions().map(({ code, message }) => [code, clipped(message)]);
   return details.length === 0 ? {} : { details: Object.fromEntries(details) };
 }
 
-/** Numbers of the applied config's entries by their paths, from 1. */
+/** Returns a lookup from an entry's path to its position in the applied config, counted from 1. */
 export function entryNumbers(applied: ConfigState["applied"]): (path: string) => number | undefined {
   const numbers = new Map(applied?.paths?.map((path, index) => [path, index + 1]));
   return (path) => numbers.get(path);
 }
 
-/** The value for the store: at most 16 KiB, from which the least bad tasks are left out first, then losses, what lists are held against, and slips. */
+/** Encodes at most 16 KiB. To fit, it drops the least severe tasks, then losses and `accepts`, then warnings. */
 export function encodeStatus(status: AgentStatus): Buffer {
   for (let kept = status.worst.length; kept >= 0; kept -= 1) {
     const flags = kept < status.worst.length ? [...status.flags, "worst-truncated"] : status.flags;
@@ -107,7 +107,7 @@ function shownConflict({ path, groups }: Conflict): { path: string; groups: [str
   return { path: clipped(path), groups: [...groups] };
 }
 
-/** Those of a journal have no bytes. They have the form of a loss of unknown extent, which each version of logctl can show. */
+/** Journal losses have no byte range. They are reported as of unknown extent, which every logctl version can show. */
 function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
   const ofJournals = tasks
     .filter(isOfJournal)
@@ -173,7 +173,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
     });
 }
 
-/** 0: it is healthy. Warnings of many tasks must not displace an error, which a rollout's gates have to see. */
+/** 0 is healthy. Errors rank first, so that many warnings cannot hide one from a rollout's gates. */
 function rank(task: TaskStatus, problems: readonly Problem[]): number {
   if (problems.some(({ code }) => definitionOf(code).severity === "error")) return 4;
   if (problems.length > 0) return 3;
@@ -181,7 +181,7 @@ function rank(task: TaskStatus, problems: readonly Problem[]): number {
   return task.state === "waiting for file" ? 1 : 0;
 }
 
-/** The task's own, and why its topic waits. */
+/** The task's own problems, and the reason if its topic is waiting. */
 export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly Problem[] {
   if (topic.kind !== "waiting" || task.problems.some(({ message }) => message === topic.problem.message)) {
     return task.problems;
@@ -192,7 +192,7 @@ export function problemsOf(task: TaskStatus, topic: TopicStatus): readonly Probl
 /** A problem code, for some codes followed by a topic or a count. */
 type Flag = FlagCode | `${FlagCode}:${string}`;
 
-/** The problems of the whole agent. */
+/** The agent-wide problems. */
 export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly Flag[] {
   const { applied, storeIsOlder, saveFailure } = view.config();
   const flags: Flag[] = view.conditions().map(({ code }) => code);
@@ -204,7 +204,7 @@ export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly
   const reading = view.memory()?.reading;
   if (reading !== undefined && reading !== "growing") flags.push(READING_FLAGS[reading]);
   if (view.hasLostCheckpoints) flags.push("checkpoints-lost");
-  // What is left out where there are many must not be a topic that takes nothing.
+  // Waiting topics come first, so that they survive the limit.
   const topics = topicsOf(tasks)
     .flatMap((name) => topicFlags(name, view.topic(name)))
     .sort((a, b) => Number(isWaiting(b)) - Number(isWaiting(a)));
@@ -213,7 +213,7 @@ export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly
   return flags;
 }
 
-/** The topics that tasks ship to, each once. */
+/** The distinct topics that the tasks ship to. */
 export function topicsOf(tasks: readonly TaskStatus[]): readonly string[] {
   return [...new Set(tasks.flatMap((task) => task.topics))];
 }

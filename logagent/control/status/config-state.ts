@@ -1,47 +1,45 @@
 import type { ConfigFailure, StatusSource } from "../../../conf/diagnostics/agent-status.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 
-/** Nobody at the store answers, or none lets the agent read its config. */
+/** No store member responds, or none lets the agent read its config. */
 export interface StoreAway {
   /** Wall clock. */
   readonly sinceMs: number;
-  /** What the newest try has failed with. */
+  /** The error of the latest attempt. */
   readonly reason: string;
 }
 
-/** The config that runs. */
 export interface AppliedConfig {
   readonly revision: number;
   readonly entries: number;
-  /** The disk, while the store has not been reached since the start. */
+  /** "disk" if it is the last good config. */
   readonly origin: "store" | "disk";
-  /** What in it most likely does something else than was meant, as sentences. Absent: nothing. */
+  /** Messages about likely mistakes. Absent if there are none. */
   readonly warnings?: readonly string[];
-  /** Of the entries, in their order. */
+  /** The entries' paths, in order. */
   readonly paths?: readonly string[];
-  /** All that the agent belongs to, in the order in which they count. */
+  /** All groups that the agent belongs to, in merge order. */
   readonly groups?: readonly string[];
-  /** These three are as in the status. */
+  /** These three fields are as in the status. */
   readonly digest?: string;
   readonly sources?: readonly StatusSource[];
   readonly conflicts?: readonly Conflict[];
 }
 
-/** Which config runs, and which was refused. */
+/** Which config is running, and which was rejected. `/tasks` serves this as JSON, so the field names are stable. */
 export interface ConfigState {
-  /** Undefined: none yet. */
   readonly applied: AppliedConfig | undefined;
-  /** The newest lists, when they do not validate; what is applied keeps running. */
+  /** Set if the newest lists are invalid. The applied config keeps running. */
   readonly failed: Readonly<ConfigFailure> | undefined;
-  /** Those in the agent's own file. Absent: it follows no groups. */
+  /** The groups in the agent's config file. Absent if it does not follow groups. */
   readonly groups?: readonly string[];
-  /** The store does not let it read the keys of groups. */
+  /** The agent lacks permission to read the group keys. */
   readonly isDeniedGroups?: true;
-  /** The store has no config, and no proof that somebody deleted it: it lost its history, or is another store. */
+  /** The store has no config and no proof that it was deleted: the store lost its history, or was replaced. */
   readonly storeIsOlder: boolean;
-  /** Why the last good config on disk is behind the applied one; undefined: it is not, as far as is known. */
+  /** The error of the last write of the last good config, if it failed. */
   readonly saveFailure: string | undefined;
-  /** Absent: the store answers. What is applied runs meanwhile. */
+  /** Set during an outage. The applied config keeps running. */
   readonly storeAway?: StoreAway;
 }
 
@@ -52,5 +50,8 @@ export const NO_CONFIG: ConfigState = {
   saveFailure: undefined,
 };
 
-/** Of an agent's own keys, its list and its groups. `lost`: the store never had them, and the last good config runs. `unknown`: the store has not said yet. */
+/**
+ * The state of a host's own list and groups keys. "lost": the store never had them, and the last good config is
+ * running. "unknown": the store has not responded yet.
+ */
 export type KeyState = "present" | "lost" | "none" | "unknown";

@@ -9,11 +9,10 @@ import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
 import { escaped } from "./task-metrics.ts";
 
-/** The agent at the moment of a scrape. */
 interface Moment {
   readonly view: AgentView;
   readonly tasks: readonly TaskStatus[];
-  /** Of the tasks that have ended. */
+  /** Totals of the tasks that have ended. */
   readonly ended: TaskCounts;
 }
 
@@ -33,7 +32,7 @@ interface Figure {
 const OWN_LIST = "(own)";
 const NO_LISTS = digestOfLists([]);
 
-/** A query over a fleet reads one series of each agent here, where the tasks' metrics have one of each entry. */
+/** Per-host sums, so that a fleet-wide query reads one series per agent instead of one per entry. */
 const SUMS: readonly Figure[] = [
   {
     name: "logagent_host_bytes_acked_total",
@@ -126,7 +125,7 @@ const CONFIG: readonly Figure[] = [
   {
     name: "logagent_group_member",
     help: "1 for each group of the config that runs; always for all",
-    // An agent without a config must not drop out of the queries over all agents.
+    // An agent without a config must still appear in queries over all agents.
     of: ({ view }) =>
       (view.config().applied?.groups ?? [ALL]).map((name) => ({ labels: { agent_group: name }, value: 1 })),
   },
@@ -148,7 +147,7 @@ const CONFIG: readonly Figure[] = [
   },
 ];
 
-/** They have no series until an exactly-once entry has started. */
+/** These have no series until an exactly-once entry has started. */
 const TRANSACTIONS: readonly Figure[] = [
   {
     name: "logagent_transactions_committed_total",
@@ -172,7 +171,7 @@ const TRANSACTIONS: readonly Figure[] = [
   },
 ];
 
-/** The figures of the agent as one of a fleet, as Prometheus text. */
+/** The per-host metrics, in the Prometheus text format. */
 export function hostMetricsText(moment: Moment): string {
   const parts = [...SUMS, ...HEALTH, ...CONFIG, ...TRANSACTIONS].map(({ name, help, of }) => {
     const found = of(moment);

@@ -6,12 +6,12 @@ import type { Condition } from "./agent-view.ts";
 import type { StatusServer } from "./http-server.ts";
 import { startStatusServer } from "./http-server.ts";
 
-/** Between two tries to listen. */
+/** Delay between attempts to listen. */
 const RETRY_MS = 5_000;
 
 type Options = Parameters<typeof startStatusServer>[0] & { readonly clock: Clock };
 
-/** Serves the agent's HTTP as soon as its address is free. HTTP only serves to observe, so a taken port must not stop the lines. */
+/** Starts the HTTP server as soon as its address is free. It is only for monitoring, so shipping does not wait. */
 export class HttpKeeper {
   readonly #options: Options;
   #server: StatusServer | undefined;
@@ -21,7 +21,7 @@ export class HttpKeeper {
     this.#options = options;
   }
 
-  /** Makes the first try. */
+  /** Makes the first attempt. */
   static async open(options: Options): Promise<HttpKeeper> {
     const keeper = new HttpKeeper(options);
     await keeper.#listen();
@@ -32,7 +32,7 @@ export class HttpKeeper {
     return this.#failure === undefined ? [] : [problem("http-not-served", { reason: this.#failure })];
   }
 
-  /** Resolves when it listens, or when the signal is aborted. */
+  /** Resolves once the server is listening, or when the signal is aborted. */
   async retry(signal: AbortSignal): Promise<void> {
     while (this.#server === undefined) {
       await sleepUnlessAborted(this.#options.clock, RETRY_MS, { signal });

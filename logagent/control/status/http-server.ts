@@ -10,7 +10,7 @@ import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts"
 import type { AgentMetrics } from "./metrics.ts";
 import { readinessNotes, unreadyReasons } from "./readiness.ts";
 
-/** The agent's own HTTP: `/healthz`, `/readyz`, `/metrics` and `/tasks`, to be read only. */
+/** The agent's read-only HTTP API: `/healthz`, `/readyz`, `/metrics` and `/tasks`. */
 export interface StatusServer extends AsyncDisposable {
   /** `host:port` it listens on. */
   readonly address: string;
@@ -25,10 +25,9 @@ interface Answer {
 }
 
 const TEXT = "text/plain; charset=utf-8";
-/** Nobody has a reason to hold more connections to it at one time. */
 const CONNECTIONS_MAX = 100;
 
-/** Listens on `address` (`host:port`, port 0: any). Throws CodedError "ELISTEN" that says why it cannot. */
+/** Listens on `address` (`host:port`; port 0 picks any). Throws CodedError "ELISTEN" on failure. */
 export async function startStatusServer(options: {
   readonly address: string;
   readonly view: AgentView;
@@ -48,7 +47,7 @@ export async function startStatusServer(options: {
   await listenOn(server, splitHostPort(address)).catch((error) =>
     Promise.reject(listenError(address, error)),
   );
-  // Without a listener a connection that cannot be taken would end the agent.
+  // Without a listener, a failed accept would crash the agent.
   server.on("error", (error) => log.warn({ reason: errorMessage(error) }, "http connection not taken"));
   let closed: Promise<void> | undefined;
   const close = () => {

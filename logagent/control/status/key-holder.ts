@@ -4,7 +4,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { ClaimResult, TakenKey } from "./status-key.ts";
 
-/** The store tells whole seconds. So the end of a lease has moved only if it is later by more than this. */
+/** TTLs are whole seconds, so a lease counts as renewed only if its expiry moves by more than this. */
 const END_SLACK_MS = 2_000;
 
 export interface KeyHolderDeps {
@@ -14,17 +14,18 @@ export interface KeyHolderDeps {
   readonly log: Logger;
 }
 
-/** Another lease holds the key, and its agent has shown no life yet. */
+/** Another lease holds the key, but its agent has shown no sign of life yet. */
 interface Silent {
   readonly kind: "silent";
   readonly modRevision: number;
-  /** The latest time at which its lease ends without a renewal. A new leader of the store renews all leases, so it holds for one term. */
+  /** The latest expiry without a renewal. Valid for one Raft term, because a new leader extends all leases. */
   end?: { readonly atMs: number; readonly raftTerm: number };
 }
 
 /**
- * Knows who else holds our status key, and logs each change of that. After a kill and a lost data folder it is this agent's former
- * self, and a new identity would then ship everything again. So a holder is another agent only once it writes the key or renews its lease.
+ * Tracks and logs who else holds our status key. After a crash that also lost the data folder, the holder is this
+ * agent's previous run, and changing the identity would ship everything again. So a holder counts as another agent only
+ * once it writes the key or renews its lease.
  */
 export class KeyHolder {
   readonly #deps: KeyHolderDeps;
@@ -38,7 +39,7 @@ export class KeyHolder {
     return this.#state.kind;
   }
 
-  /** Call this after each claim. `wasHeld`: the key was ours before it. Throws what the client throws, but for a refusal. */
+  /** Call this after each claim. `wasHeld`: the key was ours before. Client errors propagate, except refusals. */
   async note(
     result: ClaimResult,
     { wasHeld, signal }: { readonly wasHeld: boolean; readonly signal: AbortSignal },
@@ -64,7 +65,7 @@ export class KeyHolder {
 
   async #showsLife({ lease, modRevision }: TakenKey, silent: Silent, signal: AbortSignal): Promise<boolean> {
     const { client, clock } = this.#deps;
-    // A key without a lease never goes by itself.
+    // A key without a lease never expires.
     if (modRevision !== silent.modRevision || lease === 0n) return true;
     const askedAtMs = clock.monotonicMs();
     const answer = await client.leaseTimeToLive(lease, { signal }).catch(ignoreRefusal);

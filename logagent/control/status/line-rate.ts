@@ -1,6 +1,6 @@
-/** A rate is of the last one to two of these. */
+/** The rate covers the last one to two of these windows. */
 const SPAN_MS = 10_000;
-/** A shorter time says nothing. */
+/** A shorter window gives no meaningful rate. */
 const SPAN_MS_MIN = 500;
 
 interface Mark {
@@ -8,15 +8,15 @@ interface Mark {
   readonly atMs: number;
 }
 
-/** The recent rate of a count of lines that is looked at now and then. */
+/** Derives a recent rate from occasional samples of a line count. */
 export class LineRate {
   #count: number | undefined;
-  /** It only grows. The count falls when a task ends. */
+  /** Monotonic, unlike the sampled count, which drops when a task ends. */
   #lines = 0;
   #older: Mark | undefined;
   #newer: Mark | undefined;
 
-  /** Lines a second, to three digits. Undefined: it is too early to tell. */
+  /** Returns lines per second to three significant digits, or undefined if it is too early. */
   look(count: number, atMs: number): number | undefined {
     this.#lines += Math.max(0, count - (this.#count ?? count));
     this.#count = count;

@@ -1,16 +1,16 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { AgentView } from "./agent-view.ts";
 
-/** The event loop is sampled this often. The library's 10 ms would be most of what an idle agent does. */
+/** Event loop sampling interval. prom-client's default of 10 ms would dominate an idle agent's CPU time. */
 const LOOP_SAMPLE_MS = 250;
 
-/** How often deliveries to a topic have failed with a code. */
+/** The number of failed deliveries for one topic and error code. */
 export interface SinkErrors {
   readonly labels: { readonly topic: string; readonly code: string };
   readonly count: number;
 }
 
-/** The metrics of the process and of the agent as a whole. They look at the agent when they are asked for. */
+/** The process and agent-wide metrics. Their values are collected at scrape time. */
 export function createRegistry(
   view: AgentView,
   sinkErrors: () => Iterable<SinkErrors>,
@@ -83,10 +83,10 @@ export function createRegistry(
   return registry;
 }
 
-/** The library reports the whole time between two samples as lag. Here the planned part of that time is taken off. */
+/** prom-client reports the whole time between two samples as lag, so this subtracts the sampling interval. */
 function addProcessMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LOOP_SAMPLE_MS });
-  // The library counts CPU time only from now on.
+  // prom-client counts CPU time only from this point, so add the time used so far.
   const { user, system } = process.cpuUsage();
   for (const [kind, micros] of Object.entries({ cpu_user: user, cpu_system: system, cpu: user + system })) {
     const counter = registry.getSingleMetric(`process_${kind}_seconds_total`);

@@ -5,19 +5,18 @@ import { hostMetricsText } from "./host-metrics.ts";
 import type { SinkErrors } from "./metrics-registry.ts";
 import { taskMetricsText } from "./task-metrics.ts";
 
-/** What `/metrics` serves. The names are stable. */
+/** What `/metrics` serves. Metric names are stable. */
 export interface AgentMetrics {
-  /** Content type of {@link AgentMetrics.text}. */
   readonly contentType: string;
-  /** Prometheus text, as of now. */
+  /** The current values, in the Prometheus text format. */
   text(): Promise<string>;
-  /** Of all topics and codes. */
+  /** The total over all topics and codes. */
   readonly sinkErrors: number;
-  /** A failed attempt to deliver. */
+  /** Counts a failed delivery attempt. */
   countSinkError(event: { readonly topic: string; readonly code: string }): void;
 }
 
-/** The first request loads prom-client. An agent that nobody scrapes never pays for it. */
+/** prom-client is loaded at the first scrape, so it costs nothing if there is none. */
 export function createMetrics(
   view: AgentView,
   supervisor = { endedCounts: NO_COUNTS },
@@ -31,7 +30,7 @@ export function createMetrics(
       const { createRegistry } = await import("./metrics-registry.ts");
       registry ??= createRegistry(view, () => sinkErrors.values(), throttling);
       const ofRegistry = await registry.metrics();
-      // Both at one moment: a task that ended between them would count twice, or not at all.
+      // Read both in one tick: a task that ended in between would count twice, or not at all.
       const [tasks, ended] = [view.tasks(), supervisor.endedCounts];
       return [ofRegistry, hostMetricsText({ view, tasks, ended }), taskMetricsText(tasks)].join("\n");
     },

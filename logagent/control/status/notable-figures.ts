@@ -1,9 +1,9 @@
 import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 
-/** An agent that keeps up still has the lines of a moment under way. */
+/** Even an agent that keeps up has this much in flight. */
 const USUAL = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;
 
-/** The figures of a status that a person or a gate acts on, as one text. It stays the same while the agent just ships its lines. */
+/** Serializes the stats that an operator or a gate acts on. The result is constant while the agent ships normally. */
 export function notableFigures({ totals, worst, losses }: AgentStatus): string {
   const { tasks, bytesLost, lossesUnknown, sinkErrors } = totals;
   const lag = isBehind(totals) && [totals.bytesBehind, totals.oldestUnackedAgeMs];

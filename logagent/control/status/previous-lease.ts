@@ -4,27 +4,26 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 
-/** Each start takes a lease, and so does each long time without the store. A backup is seldom older than so many of them. */
+/** Every start and every long outage takes a new lease. A backup is rarely older than this many leases. */
 export const LEASES_KEPT_MAX = 64;
 
 const leaseSchema = z.string().regex(/^[0-9a-f]{1,16}$/);
 const contentSchema = z.object({
   lease: leaseSchema,
   key: z.string().optional(),
-  /** The newest first. Absent: an older agent wrote the file. */
+  /** Newest first. Older agents did not write it. */
   earlier: z.array(leaseSchema).optional(),
 });
 
 /**
- * The lease of the agent that used this data folder last. After a crash its status key lives on until the lease runs out;
- * by this file the next agent knows the key as its own, and not as another agent's. The file has the leases before that one
- * too, because a restore of the store brings back a status key under one of them. Trouble with the file is logged: it costs a
- * wait for the lease's end, no more.
+ * Persists the leases used with this data folder. After a crash the status key remains until its lease expires, and
+ * this file lets the next run recognize the key as its own. Earlier leases are kept too, because restoring the store
+ * can bring back a key under one of them. File errors are only logged: at worst the agent waits for the expiry.
  */
 export class PreviousLease {
   readonly #file: VersionedFile<z.output<typeof contentSchema>>;
   readonly #log: Logger;
-  /** In hexadecimal, the newest first. */
+  /** In hex, newest first. */
   #leases: readonly string[] = [];
 
   constructor(options: { readonly disk: Disk; readonly path: string; readonly log: Logger }) {
@@ -33,7 +32,7 @@ export class PreviousLease {
     this.#log = log;
   }
 
-  /** A lease for another status key may be that of a living agent, whose disk was cloned. */
+  /** Ignores a lease for another status key, which may belong to a live agent whose disk was cloned. */
   async read(key: string): Promise<bigint | undefined> {
     try {
       const found = await this.#file.read();
@@ -46,7 +45,7 @@ export class PreviousLease {
     }
   }
 
-  /** Whether `read` has found the lease, or `write` was given it. */
+  /** Whether `read` found this lease, or it was passed to `write`. */
   wasOurs(lease: bigint): boolean {
     return this.#leases.includes(lease.toString(16));
   }

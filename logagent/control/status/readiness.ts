@@ -2,10 +2,10 @@ import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import type { AgentView } from "./agent-view.ts";
 import { topicsOf } from "./build-status.ts";
 
-/** The notes name so many topics that wait. */
+/** Limit of waiting topics listed in the notes. */
 const WAITING_SHOWN_MAX = 5;
 
-/** Why the agent is not ready, as sentences; none: it is. */
+/** Why the agent is not ready. Empty if it is. */
 export function unreadyReasons(view: AgentView): readonly string[] {
   if (view.ip === "") return ["identity not known yet"];
   const reasons: string[] = [];
@@ -19,7 +19,7 @@ export function unreadyReasons(view: AgentView): readonly string[] {
   }
   if (saveFailure !== undefined) reasons.push(`last good config not writable: ${saveFailure}`);
   const waiting = waitingTopics(view);
-  // One topic that is missing stalls no other task; when all that were sent to wait, the destination itself is away.
+  // One missing topic does not stall other tasks. If all topics in use are waiting, the sink itself is unavailable.
   if (waiting.topics > 0 && waiting.reasons.length === waiting.topics) {
     reasons.push(`sink not reachable: ${waiting.reasons[0]}`);
   }
@@ -30,8 +30,8 @@ export function unreadyReasons(view: AgentView): readonly string[] {
 }
 
 /**
- * What a person should know of an agent that is ready all the same. A store that is away is no reason to call it unready: it
- * ships what its config says, and an orchestrator that counts pods would stop every rollout of the fleet at once.
+ * Problems that do not affect readiness. A store outage is one of them: the agent keeps shipping, and if every pod
+ * turned unready at once, an orchestrator would halt all its rollouts.
  */
 export function readinessNotes(view: AgentView): readonly string[] {
   const { topics, reasons } = waitingTopics(view);
@@ -51,7 +51,7 @@ function storeNotes(view: AgentView): readonly string[] {
   return [`store not reached since ${since}${runs}: ${storeAway.reason}`];
 }
 
-/** Of the topics that something is known of, for something was sent to them. */
+/** Counts only topics whose state is known, which means that something was sent to them. */
 function waitingTopics(view: AgentView): { readonly topics: number; readonly reasons: readonly string[] } {
   const topics = topicsOf(view.tasks())
     .map((name) => view.topic(name))

@@ -3,12 +3,12 @@ import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { encodeStatus } from "./build-status.ts";
 
-/** An agent that lacks its identity's key refreshes what it says of itself this often: it is seldom, and lasts until a person acts. */
+/** Refresh interval. It is long because an identity conflict lasts until an operator resolves it. */
 const REFRESH_MS = 60_000;
 
 /**
- * The key `<status key>/<instance id>`, under which an agent shows itself while another one holds the status key of their
- * identity. It is under the agent's lease, and gone when the agent is.
+ * The key `<status key>/<instance id>`, where an agent publishes its status while another one holds the status key. It
+ * is attached to the agent's lease.
  */
 export class RivalKey {
   readonly #client: Pick<StoreClient, "txn">;
@@ -28,7 +28,7 @@ export class RivalKey {
     this.#clock = options.clock;
   }
 
-  /** Writes the status, as it is then, if it is not there, is old, or has another config or flags. Throws what the client throws. */
+  /** Writes the status if the key is missing or stale, or the config or flags have changed. Client errors propagate. */
   async show(build: () => AgentStatus, options: { readonly lease: bigint; readonly signal: AbortSignal }) {
     const { lease, signal } = options;
     const atMs = this.#clock.monotonicMs();
@@ -47,7 +47,7 @@ export class RivalKey {
     this.#written = { key, lease, atMs, news };
   }
 
-  /** Takes the key away, if there is one. Throws what the client throws. */
+  /** Deletes the key if it was written. Client errors propagate. */
   async remove(options: { readonly signal: AbortSignal }): Promise<void> {
     if (this.#written === undefined) return;
     const { key } = this.#written;

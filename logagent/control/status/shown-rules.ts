@@ -5,10 +5,10 @@ import {
   type StatusAccepts,
 } from "../../../conf/diagnostics/agent-status.ts";
 
-/** All who may read the store see the status. A value that is hidden for nothing costs little: the agent checks what has it. */
+/** Anyone who can read the store sees the status. Hiding too much is cheap: the agent still validates such entries. */
 const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
-/** What the status tells of them. Undefined: they are too large for it, and half of them would refuse what the agent takes. */
+/** The rules as published in the status. Undefined if too large, because a subset would reject valid lists. */
 export function shownRules(rules: ListRules): StatusAccepts | undefined {
   const { allow, variables, sink = "kafka", positionsTopic } = rules;
   const shown = [...variables].map(([name, value]) => [

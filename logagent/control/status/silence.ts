@@ -1,38 +1,38 @@
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "./agent-view.ts";
 
-/** A silence is no news before it has lasted so long, and so many times the longest pause of before. */
+/** A silence is reported once it lasts this long, and PAUSES_MIN times the longest earlier pause. */
 const SILENCE_MS_MIN = 30_000;
 const PAUSES_MIN = 3;
-/** The tasks of the old config still drain, and a look may come 5 s late. */
+/** Allows for the old config's tasks to drain, and for a poll that comes 5 s late. */
 const CHANGE_MS_MAX = 15_000;
-/** A pause is remembered for one to two of these. A silence that was meant is told of for one. */
+/** A pause is remembered for one to two of these periods. A silence is reported for at most one. */
 const MEMORY_MS = 3_600_000;
 
 export interface SilenceLook {
-  /** Of all tasks since the start. */
+  /** The total over all tasks since the agent started. */
   readonly linesAcked: number;
-  /** Of the lists that run. */
+  /** The digest of the running lists. */
   readonly digest: string | undefined;
   /** Monotonic. */
   readonly atMs: number;
 }
 
 /**
- * Notices that an agent which shipped steadily has shipped nothing since its config changed. Such a change makes no error and no lag.
- * Only the agent can tell: its statuses are too seldom to show which pauses are usual.
+ * Detects that a steadily shipping agent has shipped nothing since its config changed, which causes neither errors nor
+ * lag. This runs in the agent because status writes are too infrequent to show which pauses are normal.
  */
 export class Silence {
   #last: SilenceLook | undefined;
   #firstLineMs: number | undefined;
   #lastLineMs = 0;
   #changedAtMs = Number.NEGATIVE_INFINITY;
-  /** The longest pause of this period of MEMORY_MS, and of the one before. */
+  /** The longest pause in the current MEMORY_MS period, and in the previous one. */
   #pauses = { sinceMs: 0, nowMs: 0, beforeMs: 0 };
-  /** The present pause was told of. It must not count as usual when the same change is tried again. */
+  /** The current pause was reported. It must not count as normal if the same change is tried again. */
   #wasTold = false;
 
-  /** To be called every few seconds. */
+  /** Call this every few seconds. */
   look(now: SilenceLook): readonly Condition[] {
     this.#note(now);
     const pauseMs = Math.max(this.#pauses.nowMs, this.#pauses.beforeMs);
@@ -52,7 +52,7 @@ export class Silence {
     if (now.linesAcked <= last.linesAcked) return;
     if (now.atMs - this.#pauses.sinceMs >= MEMORY_MS)
       this.#pauses = { sinceMs: now.atMs, nowMs: 0, beforeMs: this.#pauses.nowMs };
-    // Only up to the last look is a pause known: nobody looks while the store is away.
+    // Count the pause only up to the previous sample, because there are no samples during a store outage.
     if (this.#firstLineMs !== undefined && !this.#wasTold)
       this.#pauses.nowMs = Math.max(this.#pauses.nowMs, last.atMs - this.#lastLineMs);
     this.#firstLineMs ??= now.atMs;

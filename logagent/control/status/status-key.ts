@@ -8,19 +8,18 @@ export interface TakenKey {
   readonly kind: "taken";
   readonly lease: bigint;
   readonly modRevision: number;
-  /** What its status says of it, where it can be read. */
+  /** The instance named in its status, if that can be parsed. */
   readonly holder: AgentInstance | undefined;
 }
 
 export type ClaimResult = { readonly kind: "written" } | TakenKey;
 
-/** Rounds of one claim: the key may vanish or change between two transactions. */
+/** Attempts per claim. The key may be deleted or changed between two transactions. */
 const ROUNDS_MAX = 5;
 
 /**
- * Puts the status under our lease, if the key is absent or under our lease already; a key under an earlier lease of
- * this agent is ours too and is taken over. Throws what the client throws, and
- * CodedError "ECONTENDED" when others change the key all the time.
+ * Writes the status under our lease if the key is absent, or belongs to a current or earlier lease of this agent.
+ * Throws CodedError "ECONTENDED" if the key keeps changing. Client errors propagate.
  */
 export async function claimStatusKey(
   client: Pick<StoreClient, "txn">,
@@ -28,7 +27,7 @@ export async function claimStatusKey(
     readonly key: string;
     readonly value: Uint8Array;
     readonly lease: bigint;
-    /** Most likely the key is under this lease already. One transaction is enough then. */
+    /** The key is probably under this lease already, so one transaction is enough. */
     readonly isHeld: boolean;
     readonly wasOurs: (lease: bigint) => boolean;
     readonly signal: AbortSignal;
@@ -74,6 +73,6 @@ function holderIn(value: Uint8Array): AgentInstance | undefined {
   try {
     return agentStatusSchema.parse(JSON.parse(Buffer.from(value).toString("utf8"))).instance;
   } catch {
-    return undefined; // only named in a log line
+    return undefined; // It is only used in a log line.
   }
 }

@@ -1,7 +1,7 @@
 import type { AgentView } from "./agent-view.ts";
 import { readinessNotes, unreadyReasons } from "./readiness.ts";
 
-/** What `systemctl status` shows: who the agent is, what it runs, and what is wrong, the worst first. */
+/** The line that `systemctl status` shows: the identity, the running config, and problems, worst first. */
 export function statusLine(view: AgentView): string {
   const { applied, failed } = view.config();
   const tasks = view.tasks();

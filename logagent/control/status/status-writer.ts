@@ -30,66 +30,66 @@ export interface StatusWriterDeps {
   readonly log: Logger;
 }
 
-/** After a change the tasks need a moment to find their files: the figures are written again when it has settled for so long. */
+/** Tasks need a moment to find their files after a change, so the stats are written again after this delay. */
 const SETTLE_MS = 1_000;
-/** Figures that changed are written this often at most, and never by the whole fleet at once. */
+/** Minimum interval between writes of changed stats. Jitter spreads the fleet's writes. */
 const FIGURES_MS = 10_000;
 const JITTER = 0.2;
 /**
- * How many times in a row figures may follow each other by FIGURES_MS; a change of the config allows as many again. In the long run
- * notable figures are written once a minute, and the counters of an agent that is well every ten. With 10,000 agents that is 17 puts a
- * second, and 167 when all are in trouble. Each 10 s would be 1,000 a second, and more history in an hour than the store's quota holds.
+ * Token buckets for stats writes; a config change refills them. In the long run, notable stats are written once a
+ * minute, and a healthy agent's counters every ten minutes. For 10,000 agents that is 17 puts/s, or 167 if all have
+ * problems. A write every 10 s would be 1,000 puts/s, and would exceed the store's quota within an hour.
  */
 const BUDGETS = {
   notable: { burst: 6, refillMs: 60_000 },
   routine: { burst: 6, refillMs: 600_000 },
 } as const;
-/** Figures at which nothing changed are confirmed this often: 10,000 agents are 17 puts a second. */
+/** Unchanged stats are rewritten this often. For 10,000 agents that is 17 puts/s. */
 const CONFIRM_MS = 600_000;
-/** A flag that comes and goes costs no more than a write in this time. */
+/** A flapping flag causes at most one write per this interval. */
 const FLAGS_MS = 10_000;
-/** How often it looks for changes that nobody tells it of. */
+/** How often to poll for changes that come without a notification. */
 const LOOK_MS = 5_000;
 /**
- * A flag soon after a change of the config is what the gates of a rollout wait for. So for FLAGS_MS it looks this often, and writes the
- * first change of the flags at once.
+ * Rollout gates watch for flags right after a config change. So for FLAGS_MS the writer polls this often, and writes
+ * the first flag change immediately.
  */
 const ALERT_LOOK_MS = 1_000;
-/** Between two tries while another agent holds the key, or the store refuses. */
+/** Delay between attempts while another agent holds the key, or writes fail. */
 const RETRY_MS = 5_000;
 
 interface Written {
   readonly lease: bigint;
   readonly config: string;
   readonly flags: string;
-  /** Everything but the time. */
+  /** The whole status except its timestamp. */
   readonly figures: string;
   readonly notable: string;
   readonly atMs: number;
-  /** The next figures, when they have changed. */
+  /** The earliest time to write changed stats. */
   readonly figuresAtMs: number;
 }
 
 /**
- * Keeps the status key: written at once when the config changes and again when that has settled, soon when a flag changes,
- * and every ten seconds while figures do, within a budget; always under the lease, so that the key is there for as long as
- * the agent lives. While another agent holds it, this one shows itself in a {@link RivalKey}.
+ * Maintains the status key under the agent's lease. It writes immediately after a config change and again once that has
+ * settled, soon after a flag change, and every ten seconds while stats change, within a budget. While another agent
+ * holds the key, it writes a {@link RivalKey} instead.
  */
 export class StatusWriter {
   readonly #deps: StatusWriterDeps;
   #written: Written | undefined;
   readonly #holder: KeyHolder;
-  /** How often the store was reached anew. */
+  /** Number of reconnects to the store. */
   #connections = 0;
   #previous: bigint | undefined;
-  /** What the next life of the agent reads as its previous lease. */
+  /** The lease saved on disk for the next run. */
   #noted: bigint | undefined;
   readonly #loop: Wakeable;
   #heldUntilMs = 0;
   #troubled = false;
-  /** When the last change will have settled; undefined: its figures are written. */
+  /** When the last change will have settled. Undefined once that time has been handled. */
   #settledAtMs: number | undefined;
-  /** When figures that are due will be written, together with those of other agents. */
+  /** When due stats will be written. It is aligned with other agents' writes. */
   #beatAtMs: number | undefined;
   #alertUntilMs = 0;
   readonly #rival: RivalKey;
@@ -108,22 +108,22 @@ export class StatusWriter {
     this.#rival = new RivalKey({ client: deps.client, statusKey: deps.key, clock: deps.clock });
   }
 
-  /** Another agent holds the key of our identity, and has shown that it lives. */
+  /** Another agent holds our status key, and is known to be alive. */
   get hasConflict(): boolean {
     return this.#holder.kind === "alive";
   }
 
-  /** Another lease holds the key of our identity. Its agent may be dead. */
+  /** Another lease holds our status key. Its agent may be dead. */
   get isKeyTaken(): boolean {
     return this.#holder.kind !== "none";
   }
 
-  /** Its last write of the key has succeeded, under the lease that it holds now. */
+  /** The last write succeeded, under the current lease. */
   get holdsKey(): boolean {
     return !this.isKeyTaken && this.#written !== undefined && this.#written.lease === this.#deps.lease.id;
   }
 
-  /** The config or the lease changed: looks after `delayMs`. A further change may bring that time forward, and never puts it off. */
+  /** Polls after `delayMs`, for a changed config or lease. A later call can shorten the delay, but not extend it. */
   changed(delayMs = 0): void {
     const nowMs = this.#deps.clock.monotonicMs();
     const isHeld = this.#heldUntilMs > nowMs;
@@ -131,18 +131,18 @@ export class StatusWriter {
     this.#loop.wake();
   }
 
-  /** A console asks for the status so often. Undefined: none does. */
+  /** Sets the status interval that a console requests, or undefined if none does. */
   wished(everyMs: number | undefined): void {
     this.#turns.ask(everyMs, this.#deps.clock.monotonicMs());
     if (everyMs !== undefined) this.#loop.wake();
   }
 
-  /** The store was reached anew. It may have been restored from a backup that has our lease and an old status. */
+  /** Forces a write: the store may have been restored from a backup that has our lease and an old status. */
   doubt(): void {
     this.#connections += 1;
   }
 
-  /** Works until the signal is aborted, then resolves. */
+  /** Runs until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     this.#previous = await this.#deps.previousLease.read(this.#deps.key);
     while (!signal.aborted) {
@@ -159,7 +159,7 @@ export class StatusWriter {
     }
   }
 
-  /** False when another agent holds the key. */
+  /** Returns false if another agent holds the key. */
   async #writeIfDue(signal: AbortSignal): Promise<boolean> {
     const { build, clock, random } = this.#deps;
 
@@ -175,7 +175,7 @@ export class StatusWriter {
     };
     const atMs = clock.monotonicMs();
     const isNews = this.#isNews(next, atMs);
-    // The rate goes with each write, and is the reason for none.
+    // The rate is included in every write, but never triggers one.
     const linesPerSecond = this.#rate.look(status.totals.linesAcked, atMs);
     const isWished = this.#turns.take(atMs);
     if (!isNews && !this.#areFiguresDue(next, atMs) && !isWished) return true;
@@ -207,7 +207,7 @@ export class StatusWriter {
     return atMs >= this.#beatAtMs;
   }
 
-  /** A write that took long may end when what it told of has settled already. */
+  /** Clamped to 0, because a slow write may outlast the settling delay. */
   #untilNextLookMs(): number {
     const { clock } = this.#deps;
     const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
@@ -242,8 +242,8 @@ export class StatusWriter {
   }
 
   /**
-   * A crashed run may have left a rival key. And a clone's folder names the lease of an agent that lives: that agent has just lost its
-   * status key, and learns of it this way.
+   * Removes any rival key that a crashed run left. On a cloned disk the lease belongs to a live agent, which learns
+   * this way that it has lost its status key.
    */
   async #revokePrevious({
     lease,
@@ -262,7 +262,7 @@ export class StatusWriter {
     if (errorCode(error) === "LeaseNotFound" && lease.id !== undefined) lease.reportLost(lease.id);
     if (!this.#troubled) log.warn({ reason: errorMessage(error) }, "status not written, trying again");
     this.#troubled = true;
-    // The store may have carried the write out. Then a return to the last config is news too.
+    // The write may have succeeded anyway, so a return to the previous config must be written too.
     this.#written = undefined;
   }
 }

@@ -8,7 +8,7 @@ interface TaskFigure<Status = TaskStatus> {
   readonly of: (task: Status) => number;
 }
 
-/** One series a task; never one a file, of which there may be millions over time. */
+/** One series per task, never per file: there may be millions of files over time. */
 const TASK_FIGURES: readonly TaskFigure[] = [
   {
     name: "logagent_bytes_behind",
@@ -103,7 +103,7 @@ const TASK_FIGURES: readonly TaskFigure[] = [
   },
 ];
 
-/** Only tasks that ship the journal have these. */
+/** Only journal tasks have these. */
 const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
   {
     name: "logagent_journal_entries_behind",
@@ -120,8 +120,8 @@ const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
 ];
 
 /**
- * The tasks' figures as Prometheus text (exposition format 0.0.4). Written out here, for prom-client takes seconds for the
- * labels of thousands of tasks, and each scrape has them all.
+ * The per-task metrics in the Prometheus text format (0.0.4). Formatted by hand, because prom-client takes seconds per
+ * scrape for the labels of thousands of tasks.
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
   const ofJournals = tasks.filter(isOfJournal);
@@ -141,7 +141,7 @@ function figuresText<Status extends TaskStatus>(
   return parts.join("\n");
 }
 
-/** The value of a label, as it stands between its quotes. */
+/** Escapes a label value. */
 export function escaped(label: string): string {
   return label.replaceAll("\\", "\\\\").replaceAll("\n", "\\n").replaceAll('"', '\\"');
 }

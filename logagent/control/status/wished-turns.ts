@@ -1,8 +1,8 @@
 import type { Random } from "../../../base/random.ts";
 
 /**
- * When a status is due because a console asks for it. Each agent draws its moment once and keeps it, whatever else it writes. So the
- * fleet stays spread out, also after a change that has made all write at once.
+ * Schedules the status writes that a console requests. Each agent picks a random phase once and keeps it, so the fleet
+ * stays spread out even after a change made all agents write at once.
  */
 export class WishedTurns {
   readonly #random: Random;
@@ -13,19 +13,19 @@ export class WishedTurns {
     this.#random = random;
   }
 
-  /** Monotonic. Infinity: nobody asks. */
+  /** Monotonic. Infinity if there is no request. */
   get dueAtMs(): number {
     return this.#dueAtMs;
   }
 
-  /** Undefined: nobody asks any more. */
+  /** Undefined cancels the request. */
   ask(everyMs: number | undefined, nowMs: number): void {
     if (everyMs === this.#everyMs) return;
     this.#everyMs = everyMs;
     this.#dueAtMs = everyMs === undefined ? Number.POSITIVE_INFINITY : nowMs + everyMs * this.#random.next();
   }
 
-  /** True once for each turn. Turns that were missed are not made up for. */
+  /** Returns true once per interval. Missed intervals are skipped. */
   take(nowMs: number): boolean {
     if (this.#everyMs === undefined || nowMs < this.#dueAtMs) return false;
     this.#dueAtMs += this.#everyMs * (1 + Math.floor((nowMs - this.#dueAtMs) / this.#everyMs));

@@ -1,11 +1,8 @@
-/**
- * How many writes may be done soon: a bucket of `burst` of them, of which one comes back every `refillMs`. Time is what the
- * caller says, in monotonic milliseconds.
- */
+/** Holds up to `burst` tokens, and gains one every `refillMs`. Times are monotonic milliseconds. */
 export class WriteBudget {
   readonly #burst: number;
   readonly #refillMs: number;
-  /** Not whole: a part of a write has come back. */
+  /** May be fractional. */
   #left: number;
   #countedAtMs = 0;
 
@@ -15,7 +12,6 @@ export class WriteBudget {
     this.#left = options.burst;
   }
 
-  /** Takes one write; false when there is none. */
   tryTake(nowMs: number): boolean {
     this.#left = Math.min(this.#burst, this.#left + (nowMs - this.#countedAtMs) / this.#refillMs);
     this.#countedAtMs = nowMs;
@@ -24,7 +20,6 @@ export class WriteBudget {
     return true;
   }
 
-  /** All of them are there again. */
   fill(): void {
     this.#left = this.#burst;
   }
