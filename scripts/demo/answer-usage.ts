@@ -1,4 +1,4 @@
-/** Prints the usage after `--help` or a mistake, and returns the exit code: 0 for help, and 2 for a mistake. */
+/** Prints the usage, and returns the exit code: 0 for `--help`, 2 for a usage error. */
 export function answerUsage(asked: "help" | { readonly problem: string }, usage: string): number {
   if (asked === "help") {
     process.stdout.write(usage);

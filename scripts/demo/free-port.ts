@@ -5,9 +5,9 @@ import { createServer } from "node:net";
 const HOST = "127.0.0.1";
 
 /**
- * A TCP port of 127.0.0.1 that nothing listens on and that is not `taken`. It lies outside the range that the kernel takes
- * outgoing ports from: inside it, a connection of somebody else could take the port of a server that is down for a moment,
- * and a client that reconnects could be connected to itself. No other call gets the same port while this process lives, in any process.
+ * Returns a free TCP port on 127.0.0.1 that is not in `taken`. It is below the ephemeral range, where an outgoing
+ * connection could take the port of a restarting server, or a reconnecting client could connect to itself. The port
+ * stays reserved against other callers, in any process, until this process exits.
  */
 export async function freePort(taken: ReadonlySet<number> = new Set()): Promise<number> {
   const first = 10_000;
@@ -19,7 +19,7 @@ export async function freePort(taken: ReadonlySet<number> = new Set()): Promise<
   throw new Error(`Cannot find a free port: 100 tries between ${first} and ${last} were all in use`);
 }
 
-/** Nothing listens on this port of 127.0.0.1. */
+/** Whether this TCP port can be bound on 127.0.0.1. */
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -28,7 +28,7 @@ export function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** A server binds its port later, and may be down for a while. So the UDP port of the same number serves as a lock. */
+/** The server binds its port later and may restart, so the UDP port with the same number serves as a lock. */
 function reserve(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const lock = createSocket("udp4").unref();
@@ -41,7 +41,7 @@ function firstOutgoingPort(): number {
   try {
     return Number(readFileSync("/proc/sys/net/ipv4/ip_local_port_range", "utf8").split(/\s/)[0]);
   } catch {
-    // Not Linux: the range that IANA sets aside for it begins here.
+    // Not Linux. Assume IANA's ephemeral range.
     return 49_152;
   }
 }

@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { Socket } from "node:net";
 
 /**
- * Reads "add PID" and "drop PID" until its input ends, and then kills what is left. Its input ends when the process that
- * holds the other end is gone, however that happened: SIGKILL and a crash run no exit handler.
+ * The watchdog reads "add PID" and "drop PID" until EOF, then kills the remaining processes. EOF arrives however the
+ * parent dies, including by SIGKILL or a crash, which run no exit handler.
  */
 const SCRIPT = `
 trap '' INT TERM HUP
@@ -20,14 +20,14 @@ for p in $pids; do kill -9 "$p"; done
 let watchdog: ChildProcess | undefined;
 const leashed = new Set<number>();
 
-/** Makes sure that a process ends, at the latest when this one does. */
+/** Ensures that a process does not outlive this one. */
 export function killOnExit(pid: number): void {
   if (leashed.size === 0) process.once("exit", killAll);
   leashed.add(pid);
   tell(`add ${pid}\n`);
 }
 
-/** To be called when a leashed process has ended: its pid may soon be another's. */
+/** Call this when the process has exited, because its pid may be reused. */
 export function cancelKillOnExit(pid: number): void {
   if (!leashed.delete(pid)) return;
   tell(`drop ${pid}\n`);
@@ -39,7 +39,7 @@ function killAll(): void {
     try {
       process.kill(pid, "SIGKILL");
     } catch (error) {
-      // Gone already; the watchdog has the same list for the rest.
+      // ESRCH: it has already exited. After any other error, the watchdog kills the rest.
       if (!(error instanceof Error && "code" in error && error.code === "ESRCH")) throw error;
     }
   }
@@ -47,7 +47,7 @@ function killAll(): void {
 
 function tell(line: string): void {
   if (watchdog === undefined) {
-    // A session of its own, so that Ctrl-C at the terminal reaches the test first and the watchdog last.
+    // A separate session, so that Ctrl-C does not reach the watchdog.
     watchdog = spawn("sh", ["-c", SCRIPT], { stdio: ["pipe", "ignore", "ignore"], detached: true });
     watchdog.unref();
     if (watchdog.stdin instanceof Socket) watchdog.stdin.unref();

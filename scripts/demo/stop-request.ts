@@ -1,10 +1,7 @@
 const PARENT_POLL_MS = 500;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/**
- * Aborts at the first of the signals, when there is nobody left to read what is printed, or when the npm that started this
- * is gone (it hands on SIGTERM, but cannot hand on SIGKILL).
- */
+/** Aborts on a stop signal, when stdout is closed, or when the parent npm is gone (npm cannot forward SIGKILL). */
 export function stopRequest(): AbortController {
   const stopping = new AbortController();
   const parent = process.ppid;

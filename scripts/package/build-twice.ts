@@ -1,13 +1,13 @@
-// Proves that two builds of the last commit are equal byte by byte. Its arguments go to `npm run package`.
+// Checks that the build of HEAD is reproducible, byte for byte. Arguments are passed to `npm run package`.
 //   npx node scripts/package/build-twice.ts [--fast] [--arch x64] …
-// Each build has a fresh clone, and another folder, umask, time zone and language. The exit code is 1 if a file differs.
+// The two builds use fresh clones and differ in folder, umask, time zone and locale. Exits with 1 if a file differs.
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { root } from "../build/dependency-cache.js";
 
-// Somebody may commit while the first build runs.
+// Resolve HEAD once, because it may move during the first build.
 const commit = execFileSync("git", ["rev-parse", "HEAD"], { cwd: root, encoding: "utf8" }).trim();
 const folder = mkdtempSync(path.join(os.tmpdir(), "logagent-twice-"));
 const first = build("first", 0o022, { TZ: "UTC", LC_ALL: "C" });
@@ -23,7 +23,7 @@ for (const name of readdirSync(first).sort()) {
 }
 console.log(`Both builds of ${commit} stay in ${folder}.`);
 
-/** Gives the folder of the packages. */
+/** Returns the folder with the packages. */
 function build(name: string, umask: number, variables: Readonly<Record<string, string>>): string {
   const clone = path.join(folder, name);
   process.umask(umask);

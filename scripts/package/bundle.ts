@@ -7,25 +7,25 @@ import { root } from "../build/dependency-cache.js";
 import { NATIVES } from "./natives.ts";
 import { type CommandName, SOURCES } from "./programs.ts";
 
-/** A command with all its libraries, as launch.cjs reads it. It is the same for each kind of machine. */
+/** A command with all its libraries, in the format that launch.cjs reads. It is architecture-independent. */
 export interface Bundle {
   readonly command: CommandName;
   readonly bytes: Buffer;
-  /** Keys of NATIVES: the files that must lie beside it. */
+  /** The native addons that must be installed next to it, as keys of NATIVES. */
   readonly natives: readonly string[];
-  /** The folders of the npm packages whose code it has. */
+  /** The folders of the bundled npm packages. */
   readonly libraries: readonly string[];
 }
 
 export interface BundleOptions {
-  /** The checkout that has the programs, and their node_modules. */
+  /** The checkout to bundle, with its node_modules. */
   readonly source: string;
   readonly version: string;
 }
 
-/** Libraries ask for these on paths that our programs never take: gRPC's channelz, and LMDB's own encodings. */
+/** Required only by code that we never run: gRPC's channelz, and LMDB's own encodings. */
 const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "cbor-x"];
-/** How a module loads a library late, where it cannot wait for `import()`. */
+/** Matches the synchronous lazy loading that modules use where they cannot await `import()`. */
 const LATE_REQUIRE = /createRequire\(import\.meta\.url\)\(["']([^"']+)["']\)/g;
 
 export async function bundleCommand(
@@ -59,23 +59,23 @@ async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
     external: (id) =>
       id === "launcher" || LEFT_OUT.includes(id) || /^\.\/(late-[\w-]+\.cjs|\w+\.node)$/.test(id),
     makeAbsoluteExternalsRelative: false,
-    // LMDB's own encoding of keys has an `eval`. The store has its keys as bytes.
+    // LMDB's key encoding uses `eval`. The store uses binary keys, so that code never runs.
     checks: { ...options.checks, eval: false },
-    // The comments that name each module's file would tell where node_modules lies on the machine that builds.
+    // Comments with module paths would leak the build machine's location of node_modules.
     experimental: { attachDebugInfo: "none" },
     write: false,
   });
   return output.filter((file) => file.type === "chunk");
 }
 
-/** Replaces the modules that look for files beside them: the loaders of native parts, the reader of package.json, and the ways to logctl and to a worker. */
+/** Replaces the modules that locate files on disk: addon loaders, the version, and the paths of logctl and the worker. */
 function standIns(version: string): Plugin {
   return {
     name: "stand-ins",
     load(file) {
       if (file.endsWith("/base/version.ts"))
         return `export const packageVersion = () => ${JSON.stringify(version)};`;
-      // `__dirname` is the bundle, which lies beside the launcher.
+      // `__dirname` is the bundle file, which is next to the launcher.
       if (file.endsWith("/store/server/logctl-command.ts"))
         return `import path from "node:path";
 export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "logctl"];`;
@@ -88,7 +88,7 @@ export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "l
   };
 }
 
-/** A library that is required late becomes a module of its own. Its name and its file are added to `late`. */
+/** Turns each lazily required library into a separate module, and adds its name and file to `late`. */
 function lateLibraries(late: Map<string, string>): Plugin {
   return {
     name: "late-libraries",
@@ -105,7 +105,7 @@ function lateLibraries(late: Map<string, string>): Plugin {
   };
 }
 
-/** rolldown only warns of an import that it cannot find. On a server the program would fail, maybe weeks after its start. */
+/** rolldown only warns about an unresolved import. The program would fail on a server, perhaps weeks after startup. */
 function refuseImportsFromOutside(chunks: readonly OutputChunk[]): void {
   const inside = new Set([
     ...chunks.map((chunk) => chunk.fileName),

@@ -10,7 +10,7 @@ import type { PackedFile } from "./packed-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import type { Target } from "./target.ts";
 
-/** They keep their places, so that the links between them hold. */
+/** Installed in the same layout, so that relative links keep working. */
 const MANUAL = [
   "README.md",
   "docs/**/*.{md,png}",
@@ -18,16 +18,16 @@ const MANUAL = [
   "deploy/certificates",
   "deploy/{grafana,prometheus,systemd}/*",
 ];
-/** A system may lack these. rpm removes only the folders that a package names, and only when no other names them. */
+/** A system may lack these folders. rpm removes a folder only if the package owns it and no other package does. */
 const SHARED_FOLDERS = [
   "/usr/share/bash-completion",
   "/usr/share/bash-completion/completions",
   "/usr/share/licenses",
 ];
-/** In a gzip header: the system that made it. zlib writes the one that it runs on. */
+/** The OS byte of the gzip header (RFC 1952). zlib writes the build machine's, which is not reproducible. */
 const GZIP_SYSTEM = { at: 9, unix: 3 };
 
-/** What people read: man pages, completion, the manual, and the licences of the npm packages in `libraries`. */
+/** Man pages, shell completion, the manual, and the licences of the npm packages in `libraries`. */
 export async function documentFiles(target: Target, libraries: readonly string[]): Promise<PackedFile[]> {
   const files = [...manualFiles(target), ...licenceFiles(target, libraries)];
   if (target.format === "rpm") files.push(...SHARED_FOLDERS.map((folder) => ({ path: folder, mode: 0o755 })));
@@ -65,7 +65,7 @@ export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
   ];
 }
 
-/** Where a small image leaves out the documents, these files stay. */
+/** Installed where minimal images keep them, even if they exclude documentation. */
 function licenceFiles({ name, format }: Target, libraries: readonly string[]): PackedFile[] {
   const others = licencesOf(libraries);
   if (format === "deb") {

@@ -13,20 +13,20 @@ interface Pin {
 const NODE_RECIPE = path.join(import.meta.dirname, "node");
 const NFPM_RECIPE = path.join(import.meta.dirname, "nfpm");
 
-/** The folder of Node's npm package for a kind of machine, as node/pins.json pins it. */
+/** Returns the folder of Node's npm package for an architecture, as pinned in node/pins.json. */
 export async function ensureNode(arch: Arch): Promise<string> {
   const name = `node-linux-${arch}`;
   const pins = JSON.parse(await readFile(path.join(NODE_RECIPE, "pins.json"), "utf8"));
   return ensureNpmPackage(name, pins[name], ["bin/node", "LICENSE", "package.json"]);
 }
 
-/** The folder of an npm package as the package-lock.json of a checkout pins it. npm installs only those for its own machine. */
+/** Returns the folder of a package pinned in package-lock.json. npm itself installs only the host architecture's. */
 export async function ensureLocked(name: string, source = root): Promise<string> {
   const { packages } = JSON.parse(await readFile(path.join(source, "package-lock.json"), "utf8"));
   return ensureNpmPackage(name, packages[`node_modules/${name}`], []);
 }
 
-/** nfpm, and the xz that it has inside as a command. Go builds them once. Their output is the same on each machine. */
+/** Builds nfpm, and its xz library as a command, once with Go. Their output is the same on every machine. */
 export async function ensurePackers(): Promise<{ readonly nfpm: string; readonly xz: string }> {
   const folder = await ensureDependency("nfpm", NFPM_RECIPE, (target) => {
     if (!onPath("go"))
@@ -44,7 +44,7 @@ export async function ensurePackers(): Promise<{ readonly nfpm: string; readonly
   return { nfpm: path.join(folder, "nfpm"), xz: path.join(folder, "gxz") };
 }
 
-/** @param members the files to keep; all if there are none */
+/** @param members the files to extract; all if empty */
 function ensureNpmPackage(
   name: string,
   pin: Partial<Pin> | undefined,

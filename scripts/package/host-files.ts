@@ -5,11 +5,11 @@ import type { ProgramName } from "./programs.ts";
 
 const CONFIGS = { logagent: "agent.yaml", logstore: "logstore.env" } as const;
 
-/** nfpm's names of the maintainer scripts. Only rpm has the last. */
+/** nfpm's names for the maintainer scripts. Only rpm has `posttrans`. */
 const HOOKS = ["preinstall", "postinstall", "preremove", "postremove", "posttrans"] as const;
 export type Hook = (typeof HOOKS)[number];
 
-/** What makes a program a service of the machine: its config, and the unit of the checkout that the program comes from. */
+/** The files that make a program a service: its config, and the systemd unit from the `source` checkout. */
 export function hostFiles(name: ProgramName, { source }: { readonly source: string }): PackedFile[] {
   return [
     {
@@ -28,7 +28,7 @@ export function hostFiles(name: ProgramName, { source }: { readonly source: stri
   ];
 }
 
-/** The example of a cluster, with each variable as a comment, except the one that protects the console. */
+/** The example cluster config, with every variable commented out except the one that protects the console. */
 export function storeConfig(): string {
   return read("../../deploy/systemd/logstore.env.example").replaceAll(
     /^(?=ETCD_(?!CONSOLE_REQUIRE_SECRET=))/gm,
@@ -36,7 +36,7 @@ export function storeConfig(): string {
   );
 }
 
-/** A script is scripts/common.sh and then scripts/FORMAT-HOOK.sh, where there is one. `$name` is the program's name. */
+/** Each script is scripts/common.sh followed by scripts/FORMAT-HOOK.sh, if that exists. `$name` is the program. */
 export function maintainerScripts(name: ProgramName, format: "deb" | "rpm"): Map<Hook, string> {
   const head = `#!/bin/sh\nset -e\nname=${name}\n\n${read("scripts/common.sh")}\n`;
   return new Map(

@@ -1,19 +1,19 @@
 import { globSync, readFileSync } from "node:fs";
 import path from "node:path";
 
-/** Licences of what is compiled into a library's native part, below the library's folder. */
+/** Licences of code compiled into a library's native addon, relative to the library's folder. */
 const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
   lmdb: ["dependencies/lmdb/libraries/liblmdb/{COPYRIGHT,LICENSE}", "dependencies/lz4/lib/LICENSE"],
   koffi: ["vendor/*/LICENSE*"],
 };
-/** Libraries that have their licences only in the comment at the top of these files. */
+/** Libraries whose licence appears only in the header comment of these files. */
 const IN_COMMENTS: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["dist/esm/index.js", "dist/esm/wire/varint.js"],
 };
 const OWN = "{LICEN[CS]E,Licen[cs]e,licen[cs]e,COPYING,NOTICE}*";
 const RULE = "=".repeat(79);
 
-/** The licences of npm packages, given by their folders, as one text in the order of their names. */
+/** Concatenates the licences of the npm packages in these folders, sorted by name. */
 export function licencesOf(folders: readonly string[]): string {
   return [...new Set(folders.map(licenceOf))].sort().join("\n");
 }

@@ -24,10 +24,10 @@ interface Job {
   readonly needs: Needs;
 }
 
-/** A packer holds some hundred MB. */
+/** Each packer uses a few hundred MB of memory. */
 const PACKERS_MAX = 8;
 
-/** Makes the packages and their SHA256SUMS in `options.out`. Resolves with the paths of the packages. */
+/** Builds the packages and their SHA256SUMS in `options.out`. Resolves with the paths of the packages. */
 export async function makePackages(options: PackageOptions): Promise<string[]> {
   const jobs = await planJobs(options);
   if (!options.isFast || options.formats.some((format) => format !== "tar")) await ensurePackers();
@@ -69,7 +69,7 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
   return jobs;
 }
 
-/** A package gets its name when it is whole. */
+/** Writes to a temporary name, and renames the package once it is complete. */
 async function pack({ target, files, needs }: Job, folder: string, tarballs: TarballWriter): Promise<string> {
   const file = path.join(folder, fileNameOf(target));
   const out = `${file}.part`;

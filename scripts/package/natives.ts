@@ -1,16 +1,16 @@
 import type { Arch } from "./programs.ts";
 
-/** Machine code that a library loads. Each library has a loader that searches node_modules for it; a bundle has none of those. */
+/** A library's native addon. The library's loader searches node_modules, so a bundle has to replace it. */
 export interface Native {
-  /** The npm package that has the machine code, and the file in it. */
+  /** The npm package that contains the addon, and the file in it. */
   readonly origin: (arch: Arch) => { readonly name: string; readonly file: string };
   /** Matches the path of the library's loader. */
   readonly loader: RegExp;
-  /** The module that takes the loader's place. `load` is an expression that gives the machine code's exports. */
+  /** Source of the module that replaces the loader. `load` is an expression for the addon's exports. */
   readonly standIn: (load: string) => string;
 }
 
-/** By the name of the file in a package. */
+/** By installed file name. */
 export const NATIVES: Readonly<Record<string, Native>> = {
   "crc32.node": {
     origin: (arch) => ({ name: `@node-rs/crc32-linux-${arch}-gnu`, file: `crc32.linux-${arch}-gnu.node` }),

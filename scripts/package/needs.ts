@@ -1,20 +1,20 @@
 import { readFileSync } from "node:fs";
 
-/** The shared libraries that machine code links to, each with the versions of symbols that it asks of it. */
+/** Shared library → the symbol versions that our binaries require from it. */
 export type Needs = ReadonlyMap<string, ReadonlySet<string>>;
 
 const SECTION_OF_VERSION_NEEDS = 0x6ffffffe;
-/** The release of GCC whose libstdc++ first had a version of symbols (its manual, "ABI Policy and Guidelines"). */
+/** The first GCC release whose libstdc++ has each symbol version (libstdc++ manual, "ABI Policy and Guidelines"). */
 const GCC_OF_GLIBCXX: Readonly<Record<string, string>> = {
   "3.4.21": "5.2",
   "3.4.22": "6",
   "3.4.29": "11",
   "3.4.30": "12",
 };
-/** Node's CXXABI_1.3.11 came with this release. */
+/** Node needs CXXABI_1.3.11, which came with this release. */
 const GCC_MIN = "7";
 
-/** Reads them from the files, so that a newer Node or native part cannot need more than the package says. */
+/** Reads them from the binaries, so that the declared dependencies follow upgrades of Node and the addons. */
 export function needsOf(files: readonly string[]): Needs {
   const needs = new Map<string, Set<string>>();
   for (const file of files)
@@ -35,14 +35,14 @@ export function debDepends(needs: Needs): string[] {
   ];
 }
 
-/** As rpmbuild writes them. They hold on each distribution, whatever it calls its packages. */
+/** In rpmbuild's format, which does not depend on a distribution's package names. */
 export function rpmRequires(needs: Needs): string[] {
   return Array.from(needs)
     .flatMap(([library, versions]) => Array.from(versions, (version) => `${library}(${version})(64bit)`))
     .sort();
 }
 
-/** The newest version of a family of symbols, such as "2.28" of GLIBC. */
+/** The newest required version in a symbol family, such as "2.28" for GLIBC. */
 export function newest(needs: Needs, family: "GLIBC" | "GLIBCXX"): string {
   const versions = Array.from(needs.values(), (set) => [...set]).flat();
   const numbers = versions
@@ -53,7 +53,7 @@ export function newest(needs: Needs, family: "GLIBC" | "GLIBCXX"): string {
 
 const byVersion = new Intl.Collator("en", { numeric: true }).compare;
 
-/** The section .gnu.version_r of a little-endian ELF file of 64 bits (elf(5), and the LSB's "Symbol Versioning"). */
+/** Parses .gnu.version_r of a 64-bit little-endian ELF file. See elf(5), and "Symbol Versioning" in the LSB. */
 function* versionNeeds(elf: Buffer): Generator<[library: string, version: string]> {
   const header = (index: number) => Number(elf.readBigUInt64LE(0x28)) + index * elf.readUInt16LE(0x3a);
   const start = (section: number) => Number(elf.readBigUInt64LE(section + 0x18));
@@ -71,7 +71,7 @@ function* versionNeeds(elf: Buffer): Generator<[library: string, version: string
   }
 }
 
-/** Both kinds of entries end with the distance to the next, which is 0 for the last. */
+/** Elf64_Verneed and Elf64_Vernaux both end with the offset to the next entry, which is 0 in the last. */
 function* chain(elf: Buffer, first: number): Generator<number> {
   for (let at = first, step = 1; step !== 0; at += step) {
     yield at;

@@ -11,14 +11,14 @@ import { fileNameOf, type Target } from "./target.ts";
 
 type SystemTarget = Target & { readonly format: "deb" | "rpm" };
 
-/** dpkg reads zstd only since Debian 12. rpm reads it since RHEL 8.2, and it packs three times as fast as xz. */
+/** dpkg supports zstd only since Debian 12. rpm has since RHEL 8.2, and zstd compresses three times as fast as xz. */
 const COMPRESSION = {
   strong: { deb: "xz", rpm: "zstd:19" },
   fast: { deb: "zstd:1", rpm: "zstd:1" },
 } as const;
 const MAINTAINER = "The logagent maintainers";
 
-/** Makes a .deb or an .rpm as the file `out`. */
+/** Builds a .deb or an .rpm at the path `out`. */
 export async function packWithNfpm(
   target: SystemTarget,
   {
@@ -101,6 +101,6 @@ function configOf(
 function typeOf({ content, kind }: PackedFile, format: "deb" | "rpm"): string {
   if (content === undefined) return "dir";
   if (kind === "config") return "config|noreplace";
-  // nfpm would leave these kinds out of a .deb.
+  // nfpm would omit files of these types from a .deb.
   return format === "rpm" && kind !== undefined ? kind : "";
 }

@@ -14,12 +14,12 @@ export interface PackageOptions {
   readonly source: string;
 }
 
-/** What dpkg, rpm and npm all take as a version. */
+/** Versions that dpkg, rpm and npm all accept. */
 const VERSION = /^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$/;
 
-/** Ends the process after `--help`, and with exit code 2 after wrong usage. */
+/** Exits the process after `--help`, and with code 2 after a usage error. */
 export function readOptions(argv: readonly string[]): PackageOptions {
-  // npm runs a script in the project's folder, and says where it was typed.
+  // npm runs scripts in the project root. INIT_CWD is the user's working directory.
   const folder = (name: string) => path.resolve(process.env.INIT_CWD ?? ".", name);
   const flags = new Command("npm run package --")
     .description("Makes the packages of the agent and the store, and prints their paths.")

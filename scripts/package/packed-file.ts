@@ -1,21 +1,21 @@
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
-/** One file or folder of a package. Nothing in it comes from the machine that builds: not its umask, owner or time. */
+/** A file or folder in a package. It inherits nothing from the build machine: no umask, owner or mtime. */
 export interface PackedFile {
-  /** Where it is installed, such as /usr/bin/logagent. */
+  /** The installed path, such as /usr/bin/logagent. */
   readonly path: string;
-  /** A folder has none. */
+  /** Absent for a folder. */
   readonly content?: string | Buffer | { readonly file: string };
   readonly mode: number;
-  /** Both are root unless they are given. A maintainer script makes them before the files are unpacked. */
+  /** Both default to root. A maintainer script creates the user and group before the files are unpacked. */
   readonly owner?: string;
   readonly group?: string;
-  /** An update never overwrites a `config`. rpm can be told to leave out a `doc`, and never leaves out a `licence`. */
+  /** An upgrade never overwrites a `config`. rpm's --excludedocs skips a `doc`, but never a `licence`. */
   readonly kind?: "config" | "doc" | "licence";
 }
 
-/** Writes the files below `folder`. They belong to the user who builds. */
+/** Writes the files below `folder`, owned by the current user. */
 export function writeFiles(files: readonly PackedFile[], folder: string): void {
   for (const { path: place, content, mode } of files) {
     const target = path.join(folder, place);

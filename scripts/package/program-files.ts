@@ -4,16 +4,16 @@ import { NATIVES } from "./natives.ts";
 import type { PackedFile } from "./packed-file.ts";
 import type { Arch, CommandName, ProgramName } from "./programs.ts";
 
-/** The machine code of a package, as files of the machine that builds. */
+/** The binaries of a package, as paths on the build machine. */
 export interface MachineCode {
   readonly node: string;
-  /** By their names in the package. */
+  /** By installed file name. */
   readonly natives: ReadonlyMap<string, string>;
 }
 
 /**
- * Variables by which the machine would change what our Node loads, trusts or writes. They are meant for the machine's own Node.
- * NODE_EXTRA_CA_CERTS and NODE_DISABLE_COMPILE_CACHE hold, as the manual says.
+ * Variables that would change what the bundled Node loads, trusts or writes. They are meant for the system's Node.
+ * NODE_EXTRA_CA_CERTS and NODE_DISABLE_COMPILE_CACHE still apply, as documented.
  */
 const FOREIGN_VARIABLES = [
   "NODE_OPTIONS",
@@ -51,7 +51,7 @@ export function programFiles(
   ];
 }
 
-/** The native parts that the bundles load. `folderOf` gives the folder of an npm package. */
+/** The native addons that the bundles load. `folderOf` returns the folder of an npm package. */
 export async function nativesOf(
   bundles: readonly Bundle[],
   arch: Arch,

@@ -9,7 +9,7 @@ export const SOURCES = { logagent: "logagent", logstore: "store", logctl: "ctl" 
 export type CommandName = keyof typeof SOURCES;
 
 export const PROGRAM_NAMES = ["logagent", "logstore"] as const;
-/** The name of a package, of its unit and of its user. */
+/** The name of a package, its systemd unit and its user. */
 export type ProgramName = (typeof PROGRAM_NAMES)[number];
 
 export interface Program {

@@ -12,13 +12,13 @@ const NAME_BYTES_MAX = 100;
 const COMPRESSED_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
- * Makes tarballs. Nearly all the time goes into Node, which the agent's and the store's have in common. So each file of the
- * machine that builds is compressed once, as a stream of its own: xz and gzip read streams that follow each other as one.
+ * Writes tarballs. Compressing Node takes nearly all the time, so it is compressed once per architecture, as a separate
+ * stream that the tarballs share. xz and gzip both decompress concatenated streams as one.
  */
 export class TarballWriter {
   readonly #streams = new Map<string, Promise<Buffer>>();
 
-  /** What a package has in /usr is at the top of its tarball, so that it can be copied to /usr/local. */
+  /** The package's /usr is at the top level of the tarball, so that it can be copied to /usr/local. */
   async write(
     target: Target,
     { files, out }: { readonly files: readonly PackedFile[]; readonly out: string },
@@ -48,7 +48,7 @@ export class TarballWriter {
   }
 }
 
-/** It makes the user and restarts the unit with the functions of the maintainer scripts. */
+/** The install script. It shares the maintainer scripts' functions for creating the user and restarting the unit. */
 async function installer({ name }: Target): Promise<PackedFile> {
   const read = (file: string) => readFile(path.join(import.meta.dirname, file), "utf8");
   const shared = `name=${name}\n${await read("scripts/common.sh")}`;
@@ -56,12 +56,12 @@ async function installer({ name }: Target): Promise<PackedFile> {
   return { path: "/install", content, mode: 0o755 };
 }
 
-/** The files by their names in the tarball, in order, each behind the folders that it lies in. */
+/** The files under their archive paths, sorted, each after its parent folders. */
 function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
   const all = new Map<string, PackedFile>();
   for (const file of files) {
     const name = path.join(top, file.path.replace(/^\/usr\//, ""));
-    // Here a config is a pattern without a secret, and has no group that could read it.
+    // The config is only a template here. It has no secrets, and its group does not exist yet.
     all.set(name, { ...file, path: name, ...(file.kind === "config" && { mode: 0o644 }) });
     for (let folder = path.dirname(name); folder !== "." && !all.has(folder); folder = path.dirname(folder))
       all.set(folder, { path: folder, mode: 0o755 });

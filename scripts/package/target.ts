@@ -1,15 +1,15 @@
 import type { Arch, Format, ProgramName } from "./programs.ts";
 
-/** One package to make. */
+/** One package to build. */
 export interface Target {
   readonly name: ProgramName;
   readonly arch: Arch;
   readonly format: Format;
   /** As in package.json: 1.2.3, or 1.2.3-rc.1. */
   readonly version: string;
-  /** The time of each file in it, since 1970. */
+  /** The mtime of every file in it, in seconds since the Unix epoch. */
   readonly timeSeconds: number;
-  /** Weak compression, for tests. */
+  /** Use fast, weak compression, for tests. */
   readonly isFast: boolean;
 }
 
@@ -18,7 +18,7 @@ const ARCH_NAMES = {
   rpm: { x64: "x86_64", arm64: "aarch64" },
 } as const;
 
-/** By the habits of each format. With `~`, dpkg and rpm sort a candidate before its release. */
+/** Follows each format's convention. `~` makes dpkg and rpm sort a prerelease before its release. */
 export function fileNameOf(target: Target): string {
   const { name, arch, format, isFast } = target;
   const version = target.version.replace("-", "~");
@@ -34,7 +34,7 @@ export function fileNameOf(target: Target): string {
   }
 }
 
-/** The one folder that a tarball unpacks to. */
+/** The tarball's top-level folder. */
 export function folderNameOf({ name, version, arch }: Target): string {
   return `${name}-${version}-linux-${arch}`;
 }

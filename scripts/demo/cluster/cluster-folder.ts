@@ -18,9 +18,9 @@ export interface ClusterFolder {
 }
 
 /**
- * Takes `folder` for a cluster of `size` members: the one that is there, at its addresses, or a new one, at etcd's ports where
- * they are free. `keeps`: false forgets the one that is there. Throws CodedError ELOCKED when another process uses it, and
- * EFOLDER when it has another size.
+ * Locks `folder` for a cluster of `size` members. Reuses an existing cluster and its addresses if `keep` is true. A new
+ * cluster gets etcd's default ports if they are free. Throws CodedError "ELOCKED" if another process uses the folder,
+ * and "EFOLDER" if the size differs.
  */
 export async function openClusterFolder(
   folder: string,

@@ -3,9 +3,9 @@ import { errorMessage } from "../../../base/errors.ts";
 
 export interface ClusterOptions {
   readonly size: 3 | 5;
-  /** Goes on with the cluster in it, if it has one; absent: a new cluster in the default folder. */
+  /** Resumes the cluster in this folder, if there is one. Undefined starts a new cluster in the default folder. */
   readonly folder: string | undefined;
-  /** For each logstore. */
+  /** Passed to every logstore. */
   readonly storeFlags: readonly string[];
 }
 
@@ -15,7 +15,6 @@ export const USAGE = `Usage: npm run cluster [-- [--members 3|5] [--folder DIR] 
   -- FLAG…        flags of logstore, for each member: -- --snapshot-count=1000
 `;
 
-/** Reads the command line; a string is what is wrong with it, and "help" that it asks for the usage. */
 export function readClusterOptions(
   argv: readonly string[],
 ): ClusterOptions | "help" | { readonly problem: string } {

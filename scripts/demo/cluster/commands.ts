@@ -5,19 +5,19 @@ import type { StatusResult } from "../../../store/client/types.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import type { LocalMember } from "./local-member.ts";
 
-/** A command that makes no sense as it was typed. */
+/** An invalid command. */
 export class CommandProblem extends Error {}
 
 interface Command {
-  /** Names what follows the verb: a member, or nothing. */
+  /** The argument that follows the verb. */
   readonly takes: "member" | "nothing";
   readonly help: string;
-  /** Resolves with what is to be said. */
+  /** Resolves with the text to print. */
   readonly run: (cluster: LocalCluster, member: LocalMember) => Promise<string>;
 }
 
 const MOVE_TIMEOUT_MS = 10_000;
-/** An election with the default timeouts takes one to two seconds: a command that comes meanwhile waits for it. */
+/** Commands wait this long for a leader. An election takes one to two seconds with the default timeouts. */
 const ELECTION_WAIT_MS = 5_000;
 
 const COMMANDS: Readonly<Record<string, Command>> = {
@@ -78,8 +78,8 @@ const ENDING = ["quit", "exit"];
 const VERBS = [...Object.keys(COMMANDS), "help", "quit"];
 
 /**
- * Does what a line says, and resolves with what is to be said about it; "quit" is for the caller to do. Throws
- * {@link CommandProblem} for a line that makes no sense, and what the members answer.
+ * Runs a command, and resolves with the text to print, or "quit" for the caller to handle. Throws {@link
+ * CommandProblem} for an invalid command. Errors from the members propagate.
  */
 export async function runCommand(line: string, cluster: LocalCluster): Promise<string | "quit"> {
   const [verb = "", name, ...rest] = line.trim().split(/\s+/);
@@ -134,7 +134,7 @@ function mayHaveLeader({ members }: LocalCluster): boolean {
   return members.filter(({ state }) => state === "running").length * 2 > members.length;
 }
 
-/** The leader, or the one that is being elected. */
+/** Waits for an election in progress, if a quorum is running. */
 async function leaderSoon(cluster: LocalCluster): Promise<LocalMember | undefined> {
   if (!mayHaveLeader(cluster)) return undefined;
   return cluster.waitForLeader({ timeoutMs: ELECTION_WAIT_MS }).catch(() => undefined);

@@ -2,12 +2,12 @@ import { freePort, isFree } from "../free-port.ts";
 import type { MemberAddress } from "./local-member.ts";
 
 const HOST = "127.0.0.1";
-/** Client and peer port of the first member; each further one's are 10,000 or so higher, as in etcd's own local cluster. */
+/** Each member's client port, as in etcd's Procfile. The peer port is one higher. */
 const DEFAULT_PORTS = [2379, 22379, 32379, 42379, 52379];
 
 /**
- * Addresses for members `m1`, `m2`, … on this machine. `preferDefaults`: etcd's ports (2379 and 2380, 22379 and 22380, …)
- * for each member that finds both free.
+ * Allocates local addresses for members `m1`, `m2`, … With `preferDefaults`, a member gets etcd's ports (2379 and 2380,
+ * 22379 and 22380, …) if both are free.
  */
 export async function localAddresses(options: {
   readonly size: number;

@@ -3,14 +3,14 @@ import { localAddresses } from "./local-addresses.ts";
 import { LocalMember, type MemberAddress, until } from "./local-member.ts";
 
 export interface LocalClusterOptions {
-  /** Holds a folder for each member, named as it; made when absent, and kept. */
+  /** Holds a subfolder per member. It is created if missing, and never deleted. */
   readonly folder: string;
-  /** The first members; {@link localAddresses} finds them. */
+  /** The initial members, from {@link localAddresses}. */
   readonly addresses: readonly MemberAddress[];
   readonly token?: string;
-  /** More flags, for each member at each start. */
+  /** Extra flags for every member. */
   readonly args?: readonly string[];
-  /** More variables, for each member at each start. */
+  /** Extra environment variables for every member. */
   readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
@@ -19,7 +19,7 @@ const LEADER_TIMEOUT_MS = 30_000;
 const LEADER_POLL_MS = 50;
 
 /**
- * A cluster of `logstore` processes on this machine. None of them outlives {@link close}, nor this process, however it ends.
+ * A cluster of local `logstore` processes. None outlives {@link close} or this process, even after SIGKILL.
  *
  *     await using cluster = await LocalCluster.start({ folder });
  *     const leader = await cluster.waitForLeader();
@@ -35,7 +35,7 @@ export class LocalCluster implements AsyncDisposable {
     for (const address of options.addresses) this.#make(address, { initialCluster, state: "new" });
   }
 
-  /** `size` members (3) on free ports; resolves when each of them serves, and one leads. */
+  /** Starts `size` members (default 3) on free ports. Resolves when all are serving and there is a leader. */
   static async start(
     options: Omit<LocalClusterOptions, "addresses"> & { readonly size?: number },
   ): Promise<LocalCluster> {
@@ -50,7 +50,7 @@ export class LocalCluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** Starts every member that is stopped; resolves when each of them serves, and one leads. */
+  /** Starts all stopped members. Resolves with the leader once all are serving. */
   async start(): Promise<LocalMember> {
     await Promise.all(this.members.map((member) => member.start()));
     return this.waitForLeader();
@@ -60,27 +60,24 @@ export class LocalCluster implements AsyncDisposable {
     return [...this.#members.values()];
   }
 
-  /** Client URLs of all members, whether they run or not. */
+  /** Client URLs of all members, running or not. */
   get endpoints(): readonly string[] {
     return this.members.map(({ clientUrl }) => clientUrl);
   }
 
-  /** Throws for a name that no member has. */
+  /** Throws for an unknown name. */
   member(name: string): LocalMember {
     const member = this.#members.get(name);
     if (member !== undefined) return member;
     throw new Error(`There is no member ${name}; the members are ${[...this.#members.keys()].join(", ")}`);
   }
 
-  /**
-   * A further member, to be started after `member add`; `initialCluster` is what that printed (names and peer URLs of all
-   * members, this one among them).
-   */
+  /** Adds a member, to be started after `member add`. `initialCluster` is the value which that command printed. */
   join(address: MemberAddress, initialCluster: string): LocalMember {
     return this.#make(address, { initialCluster, state: "existing" });
   }
 
-  /** The member that leads, in its own words and in those of more than half of the members. */
+  /** The member that reports itself as leader, if a majority agrees in the same term. */
   async leader(): Promise<LocalMember | undefined> {
     const answers = await Promise.all(
       this.members.map(async (member) => ({ member, status: await member.status() })),
@@ -95,7 +92,7 @@ export class LocalCluster implements AsyncDisposable {
     return found?.member;
   }
 
-  /** Throws when there is none in time. */
+  /** Throws on timeout. */
   waitForLeader(
     options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
   ): Promise<LocalMember> {
@@ -109,7 +106,7 @@ export class LocalCluster implements AsyncDisposable {
     });
   }
 
-  /** Stops all members for good, by SIGKILL where SIGTERM takes too long. Idempotent. */
+  /** Stops all members permanently, with SIGKILL if SIGTERM takes too long. Idempotent. */
   async close(): Promise<void> {
     await Promise.all(this.members.map((member) => member.close()));
   }

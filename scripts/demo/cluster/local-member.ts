@@ -4,28 +4,26 @@ import { StoreClient } from "../../../store/client/client.ts";
 import type { StatusResult } from "../../../store/client/types.ts";
 import { type Exit, MemberProcess } from "./member-process.ts";
 
-/** Where a member is. */
 export interface MemberAddress {
   readonly name: string;
   /** `--listen-client-urls` and `--advertise-client-urls`. */
   readonly clientUrl: string;
-  /** `--initial-advertise-peer-urls`: where the others look for it. */
+  /** `--initial-advertise-peer-urls`. */
   readonly peerUrl: string;
-  /** `--listen-peer-urls`, if it is not the same: a proxy stands between. */
+  /** `--listen-peer-urls`, if a proxy makes it differ from `peerUrl`. */
   readonly listenPeerUrl?: string;
 }
 
 export interface LocalMemberOptions extends MemberAddress {
-  /** Its own: `data`, and `log` with what it prints. */
+  /** Holds the member's `data` folder and `log` file. */
   readonly folder: string;
-  /** `--initial-cluster …`, and more flags. */
+  /** `--initial-cluster` and any other flags. */
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
 export type MemberState = "stopped" | "running" | "paused";
 
-/** Ended without having been asked to. */
 export interface UnexpectedEnd {
   readonly exit: Exit;
   readonly lastLines: readonly string[];
@@ -33,14 +31,14 @@ export interface UnexpectedEnd {
 
 const STATUS_TIMEOUT_MS = 1_000;
 
-/** A member of a cluster on this machine, through all its runs. */
+/** A local cluster member, across restarts of its process. */
 export class LocalMember {
   readonly name: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
   readonly dataFolder: string;
   readonly logFile: string;
-  /** Called when a run ends by itself. */
+  /** Called when the process exits without `stop` or `kill`. */
   onUnexpectedEnd: ((end: UnexpectedEnd) => void) | undefined;
   readonly #options: LocalMemberOptions;
   #process: MemberProcess | undefined;
@@ -66,12 +64,12 @@ export class LocalMember {
     return this.state === "stopped" ? undefined : this.#process?.pid;
   }
 
-  /** What the present run, or the last one, printed. */
+  /** The output of the current or last process. */
   output(): string {
     return this.#process?.output() ?? "";
   }
 
-  /** Starts it, if it is stopped, and returns at once: a member of several serves when the others are there too. */
+  /** Starts the process if it is stopped. Does not wait, because a member serves only once a quorum is up. */
   spawn(): void {
     if (this.#isClosed) throw new Error(`Cannot start member ${this.name}: its cluster is closed`);
     if (this.state !== "stopped") return;
@@ -94,7 +92,7 @@ export class LocalMember {
     void this.#watch(member);
   }
 
-  /** Waits until it serves, which takes a leader. Throws, with its last lines, when it ends instead, or the time is over. */
+  /** Waits until it serves, which needs a leader. Throws, with the end of its log, if it exits or times out. */
   async ready(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     if (this.#process === undefined)
       throw new Error(`Member ${this.name} is not ready: it was never started`);
@@ -107,19 +105,19 @@ export class LocalMember {
     await this.ready();
   }
 
-  /** SIGKILL, also when it is paused. */
+  /** Sends SIGKILL, which also ends a paused process. */
   async kill(): Promise<void> {
     this.#isEndExpected = true;
     await this.#process?.kill();
   }
 
-  /** SIGTERM, and SIGKILL after a limit; resolves with how it ended, undefined if it was never started. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves with undefined if it was never started. */
   async stop(): Promise<Exit | undefined> {
     this.#isEndExpected = true;
     return this.#process?.stop();
   }
 
-  /** {@link stop}, for good: it cannot be started again. */
+  /** Like {@link stop}, but it cannot be started again. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.stop();
@@ -135,18 +133,18 @@ export class LocalMember {
     if (this.state === "paused") this.#process?.resume();
   }
 
-  /** Stops it if it runs, and starts it on the data it has; resolves when it serves, which takes a leader. */
+  /** Restarts it on its existing data. Resolves when it serves, which needs a leader. */
   async restart(): Promise<void> {
     await this.stop();
     await this.start();
   }
 
-  /** Resolves when the present run has ended, however that comes; at once when there is none. */
+  /** Resolves when the current process has exited, or immediately if there is none. */
   async ended(): Promise<Exit | undefined> {
     return this.#process?.exited;
   }
 
-  /** Its own answer to a status request; undefined when it gives none within a second. */
+  /** Its response to a Status RPC, or undefined if that fails or times out. */
   async status(options: { readonly timeoutMs?: number } = {}): Promise<StatusResult | undefined> {
     if (this.state !== "running") return undefined;
     const timeoutMs = options.timeoutMs ?? STATUS_TIMEOUT_MS;
@@ -157,7 +155,7 @@ export class LocalMember {
     try {
       return await client.status(this.clientUrl, { signal: AbortSignal.timeout(timeoutMs) });
     } catch {
-      // Not up yet, paused meanwhile, cut off: the caller asks again or says so.
+      // Not up yet, paused or partitioned. The caller retries or reports it.
       return undefined;
     }
   }
@@ -169,7 +167,7 @@ export class LocalMember {
   }
 }
 
-/** Asks until the answer suits; throws what `otherwise` says when the time is over. */
+/** Polls until `probe` returns a value. On timeout, throws with the message from `otherwise`. */
 export async function until<T>(
   ask: () => Promise<T | undefined>,
   options: {

@@ -6,7 +6,7 @@ const CHUNK_BYTES = 65_536;
 
 export interface Source {
   readonly name: string;
-  /** Need not be there yet. */
+  /** May not exist yet. */
   readonly logFile: string;
 }
 
@@ -16,10 +16,7 @@ interface Line {
   readonly time: string;
 }
 
-/**
- * Gives each line that is appended to several pino logs from now on. By looking ten times a second: lines of one look are
- * put in order of their time across the logs.
- */
+/** Follows several pino logs from their current end. The lines of each poll are sorted by time across the logs. */
 export class LogFollower {
   readonly #logs: readonly FollowedLog[];
   readonly #onLine: (name: string, line: string) => void;
@@ -31,14 +28,14 @@ export class LogFollower {
     this.#timer = setInterval(() => this.catchUp(), POLL_MS);
   }
 
-  /** Gives every whole line that is there by now. */
+  /** Emits all complete lines written so far. */
   catchUp(): void {
     const lines = this.#logs.flatMap((log) => log.newLines());
     lines.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0));
     for (const { name, text } of lines) this.#onLine(name, text);
   }
 
-  /** {@link catchUp}, for the last time. */
+  /** Stops polling, after a final {@link catchUp}. */
   end(): void {
     clearInterval(this.#timer);
     this.catchUp();
@@ -77,7 +74,7 @@ class FollowedLog {
     }
   }
 
-  /** A line without one (a crash of Node) stays below the line before it. */
+  /** A line without a timestamp, such as Node's crash output, inherits that of the previous line. */
   #timeOf(text: string): string {
     this.#time = /"time":"([^"]+)"/.exec(text)?.[1] ?? this.#time;
     return this.#time;

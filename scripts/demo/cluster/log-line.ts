@@ -11,14 +11,13 @@ const LEVELS: ReadonlyMap<number, { readonly name: string; readonly color: Color
   [50, { name: "ERROR", color: "red" }],
   [60, { name: "FATAL", color: "magenta" }],
 ]);
-/** Said by the line's other parts, or the same on each line. */
+/** Fields that are printed separately, or are the same on every line. */
 const NOT_SHOWN = new Set(["time", "level", "msg", "daemon", "stack"]);
 const LEVEL_WIDTH = 5;
 
 /**
- * A line of a pino log for a person: time of day, level in its colour, message, and the fields as key=value; a stack
- * follows on lines of its own. What is no such line (a crash of Node) comes back as it is. Colours are left out when
- * stdout is no terminal.
+ * Pretty-prints a pino log line: time of day, level, message, key=value fields, then any stack trace. Other lines, such
+ * as Node's crash output, are returned unchanged. Uses colours only if stdout is a terminal.
  */
 export function readableLine(line: string): string {
   const record = parseRecord(line);
@@ -50,7 +49,7 @@ function parseRecord(line: string): Readonly<Record<string, unknown>> | undefine
   }
 }
 
-/** From ISO 8601, which the members write in UTC. */
+/** The members log ISO 8601 times in UTC. */
 function timeOfDay(time: unknown): string {
   return typeof time === "string" ? time.slice(time.indexOf("T") + 1).replace("Z", "") : "";
 }

@@ -14,9 +14,9 @@ import { readableLine } from "./log-line.ts";
 import { Screen } from "./screen.ts";
 
 /**
- * `npm run cluster`: members of a store on this machine, what they log, and commands to hurt them with, from stdin.
- * Runs until `quit`, SIGINT, SIGTERM, SIGHUP or the end of stdin, and leaves no process behind. Exit code 0; 1 when the
- * cluster does not start; 2 for wrong usage.
+ * `npm run cluster`: runs a local store cluster, shows its logs, and reads fault injection commands from stdin. Ends at
+ * `quit`, SIGINT, SIGTERM, SIGHUP or EOF, and leaves no process behind. Exits with 1 if the cluster does not start, and
+ * 2 for a usage error.
  */
 const root = join(import.meta.dirname, "../../..");
 const DEFAULT_FOLDER = ".cluster";
@@ -43,7 +43,7 @@ async function run(options: ClusterOptions, { lock, addresses }: ClusterFolder):
   const screen = new Screen(cluster.members.map(({ name }) => name));
   const follower = follow(cluster, screen);
   const stopping = stopRequest();
-  // Asked for at once: a line that came while nobody listened would be lost.
+  // Create the iterator now, because readline drops lines that arrive without a listener.
   const input = openInput(screen, stopping);
   const lines = input[Symbol.asyncIterator]();
   try {
@@ -64,7 +64,7 @@ async function run(options: ClusterOptions, { lock, addresses }: ClusterFolder):
   }
 }
 
-/** False when they did not start, or were not let. */
+/** Returns false if the start failed or was aborted. */
 async function startUnlessStopped(
   cluster: LocalCluster,
   signal: AbortSignal,
@@ -80,7 +80,7 @@ async function startUnlessStopped(
   }
 }
 
-/** Command after command, until one of them says so, or there are no more, or somebody else does. */
+/** Runs commands until `quit`, EOF or an abort. */
 async function obey(
   lines: AsyncIterator<string>,
   cluster: LocalCluster,
@@ -129,7 +129,7 @@ function openInput(screen: Screen, stopping: AbortController): Interface {
     input: process.stdin,
     ...(isTerminal && { output: process.stdout, terminal: true, prompt: "cluster> " }),
   });
-  // On a terminal readline takes Ctrl-C for itself.
+  // On a terminal, readline intercepts Ctrl-C.
   input.on("SIGINT", () => stopping.abort());
   input.on("close", () => {
     screen.prompt = undefined;

@@ -18,27 +18,26 @@ export interface Exit {
 
 export interface MemberProcessOptions {
   readonly args: readonly string[];
-  /** Added to this process's environment; undefined takes a variable out. This process's own ETCD_* are not passed on. */
+  /** Overrides this process's environment; undefined unsets a variable. ETCD_* variables are not inherited. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Takes what it prints; appended to. */
+  /** stdout and stderr are appended to this file. */
   readonly logFile: string;
 }
 
-/** One run of `logstore`. It ends when the process that started it does, at the latest. */
+/** One `logstore` process. It never outlives its parent. */
 export class MemberProcess {
   readonly pid: number;
-  /** Resolves when it has ended, however that came. */
   readonly exited: Promise<Exit>;
   readonly #child: ChildProcess;
   readonly #logFile: string;
-  /** Bytes of the log that are of earlier runs. */
+  /** The log's size before this process started. */
   readonly #logStart: number;
   #ended = false;
   #isPaused = false;
 
   private constructor(child: ChildProcess, logFile: string, logStart: number) {
     if (child.pid === undefined) {
-      // The reason comes as an event, which ends this process if nobody takes it.
+      // The cause arrives later as an "error" event, which is fatal if unhandled.
       throw new Error(`Cannot start ${process.execPath} for logstore`);
     }
     this.pid = child.pid;
@@ -46,7 +45,7 @@ export class MemberProcess {
     this.#logFile = logFile;
     this.#logStart = logStart;
     killOnExit(this.pid);
-    // Whoever forgot to stop it is not kept from ending.
+    // A member that was never stopped must not keep this process alive.
     child.unref();
     this.exited = new Promise((resolve) => {
       child.once("exit", (code, signal) => {
@@ -57,17 +56,17 @@ export class MemberProcess {
     });
   }
 
-  /** Starts it and returns at once; {@link ready} waits. */
+  /** Returns immediately. Use {@link ready} to wait. */
   static spawn({ args, env, logFile }: MemberProcessOptions): MemberProcess {
     mkdirSync(dirname(logFile), { recursive: true });
-    // Output goes to a file: a busy or stopped reader of a pipe would hold the member up.
+    // Output goes to a file, because a pipe with a slow or stopped reader would block the member.
     const log = openSync(logFile, "a");
     try {
       const logStart = fstatSync(log).size;
       const child = spawn(process.execPath, [BIN, ...args], {
         env: { ...withoutEtcdVariables(process.env), ...env },
         stdio: ["ignore", log, log],
-        // A group of its own: Ctrl-C at the terminal is for the one who decides about all members.
+        // A separate process group, so that Ctrl-C reaches only the parent, which then stops the members.
         detached: true,
       });
       return new MemberProcess(child, logFile, logStart);
@@ -84,7 +83,7 @@ export class MemberProcess {
     return this.#isPaused;
   }
 
-  /** What this run printed so far. */
+  /** The output of this process so far. */
   output(): string {
     const log = openSync(this.#logFile, "r");
     try {
@@ -95,16 +94,15 @@ export class MemberProcess {
     }
   }
 
-  /** The end of what it printed, for a message. */
   lastLines(count = LAST_LINES): readonly string[] {
     return this.output().trimEnd().split("\n").slice(-count);
   }
 
-  /** Resolves when it serves clients, which takes a leader. Throws, with its last lines, when it ends first. */
+  /** Resolves when it serves clients, which needs a leader. Throws, with the end of its log, if it exits or times out. */
   async ready(timeoutMs = READY_TIMEOUT_MS): Promise<void> {
     const deadline = performance.now() + timeoutMs;
     for (;;) {
-      // Asked before the output is read: what it printed last is not missed.
+      // Check before reading the output, so that the last lines are not missed.
       const ended = this.#ended;
       const late = performance.now() >= deadline;
       if (this.output().includes(READY_TEXT)) return;
@@ -118,7 +116,7 @@ export class MemberProcess {
     }
   }
 
-  /** SIGSTOP: it keeps its connections and answers nobody. */
+  /** SIGSTOP: its connections stay open, but it does not respond. */
   pause(): void {
     this.#isPaused = this.#child.kill("SIGSTOP");
   }
@@ -138,7 +136,7 @@ export class MemberProcess {
     return this.exited;
   }
 
-  /** SIGTERM, also when it is paused; SIGKILL after a limit. */
+  /** Sends SIGTERM and SIGCONT, then SIGKILL after a timeout. */
   async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<Exit> {
     if (this.#ended) return this.exited;
     this.#child.ref();

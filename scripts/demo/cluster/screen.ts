@@ -5,11 +5,11 @@ type Color = Parameters<typeof styleText>[0];
 
 const COLORS: readonly Color[] = ["cyan", "yellow", "magenta", "blue", "green"];
 
-/** Stdout: what the members log and what the tool says, around a line that somebody may be typing. */
+/** Prints member logs and the tool's messages without garbling the line that the user is typing. */
 export class Screen {
   readonly #colors = new Map<string, Color>();
   readonly #width: number;
-  /** On a terminal: is shown again, with what is typed so far, below each line. */
+  /** On a terminal, the prompt and its pending input are redrawn after each line. */
   prompt: Interface | undefined;
 
   constructor(names: readonly string[]) {
@@ -19,7 +19,7 @@ export class Screen {
     });
   }
 
-  /** A line, or several, of a member. */
+  /** Prints a member's output, with its name before each line. */
   log(name: string, text: string): void {
     const prefix = styleText(this.#colors.get(name) ?? "white", `${name.padEnd(this.#width)} │`);
     for (const line of text.split("\n")) this.#print(`${prefix} ${line}`);
@@ -29,7 +29,7 @@ export class Screen {
     this.#print(styleText("bold", text));
   }
 
-  /** For a program to read, too: no colour. */
+  /** No colour, so that scripts can parse it. */
   plain(text: string): void {
     this.#print(text);
   }

@@ -6,9 +6,9 @@ import { runAgent } from "../../../logagent/agent.ts";
 import { agentConfigOf, hostsOf } from "./hosts.ts";
 
 /**
- * Many agents in one process, until SIGTERM or SIGINT. Each is the agent of `logagent run`, with a connection, a data folder and a file
- * sink of its own. They share the heap, the event loop, and the log on stderr, where the field `host` tells them apart.
- *   node scripts/demo/fleet/crowd.ts FOLDER ENDPOINT FROM TO      the hosts with the numbers FROM to TO - 1
+ * Runs many simulated agents in one process until SIGTERM or SIGINT. Each is a full `logagent run` with its own
+ * connection, data folder and file sink. They share the heap, the event loop and stderr, where `host` identifies them.
+ *   node scripts/demo/fleet/crowd.ts FOLDER ENDPOINT FROM TO      runs hosts FROM to TO - 1
  */
 const START_PAUSE_MS = 10;
 
@@ -22,8 +22,8 @@ for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => stop.abort(new 
 for (const host of hostsOf(folder, Number(to)).slice(Number(from))) {
   if (stop.signal.aborted) break;
   const config = agentConfigSchema.parse(agentConfigOf(host, endpoint));
-  // An agent that fails ends the process, with its error.
+  // If an agent fails, the unhandled rejection ends the process.
   void runAgent(config, log.child({ host: host.ip }), signals, { sharesProcess: true });
-  // A thousand starts in one moment would hold the event loop for longer than a connection may take.
+  // Starting a thousand agents at once would block the event loop for longer than the connect timeout.
   await sleep(START_PAUSE_MS);
 }

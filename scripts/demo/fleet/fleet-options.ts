@@ -4,11 +4,11 @@ import { errorMessage } from "../../../base/errors.ts";
 export interface FleetOptions {
   readonly agents: number;
   readonly keeps: boolean;
-  /** Absent: the default folder. */
+  /** Undefined selects the default folder. */
   readonly folder: string | undefined;
 }
 
-/** The scenario needs hosts that a first step does not reach. Each whole agent costs CPU time while it looks at its files. */
+/** The scenario needs hosts that the first rollout step does not reach. The maximum is set by the CPU cost of polling. */
 const AGENTS = { min: 4, max: 2_000 } as const;
 
 export const USAGE = `Usage: npm run fleet [-- [--agents N] [--keep] [--folder DIR]]

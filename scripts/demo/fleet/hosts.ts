@@ -1,17 +1,17 @@
 import { join } from "node:path";
 
-/** Addresses in each of the fleet's networks. */
+/** Hosts per /24 subnet. */
 const NETWORK_HOSTS = 250;
-/** A task whose topic takes nothing is given up after this time, and not after the usual ten seconds. */
+/** Shortens the default of ten seconds, so that a task with a stalled topic stops quickly. */
 const DRAIN_MS = 2_000;
 
-/** A server of the fleet. All that it has lies in one folder. */
+/** A simulated host. All its files are in one folder. */
 export interface Host {
   /** Its identity. Nothing is ever sent to this address. */
   readonly ip: string;
-  /** Where its programs write. */
+  /** The folder of its log files. */
   readonly logs: string;
-  /** The folder of its agent's file sink. */
+  /** The output folder of its file sink. */
   readonly delivered: string;
   readonly dataDir: string;
 }
@@ -22,12 +22,12 @@ export function hostsOf(folder: string, count: number): readonly Host[] {
   );
 }
 
-/** The path of an entry that names this file on each host. */
+/** An entry path that matches this file on every host. */
 export function logOnEachHost(folder: string, name: string): string {
   return join(hostAt(folder, `\${ip}`).logs, name);
 }
 
-/** What the file of its agent would say. */
+/** The equivalent of the host's agent.yaml. */
 export function agentConfigOf({ ip, logs, delivered, dataDir }: Host, endpoint: string) {
   return {
     ip,

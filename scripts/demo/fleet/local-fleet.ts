@@ -8,14 +8,14 @@ import { cancelKillOnExit, killOnExit } from "../reaper.ts";
 import { type Actor, type Cue, consoleCue, ownEnvironment, start } from "../tour/stage.ts";
 
 const LOGCTL = join(import.meta.dirname, "../../../ctl/bin.js");
-/** A process costs as much memory as a hundred agents in it. So there is one more only for a hundred more agents and a free core. */
+/** A process uses as much memory as a hundred agents in it, so add one only per hundred agents and per core. */
 const AGENTS_PER_PROCESS_MIN = 100;
 
-/** The processes of the fleet. None outlives this one, however it ends. */
+/** The processes of the fleet. None outlives this process. */
 export class LocalFleet implements AsyncDisposable {
   readonly folder: string;
   readonly endpoint: string;
-  /** Of the console. */
+  /** The console's URL. */
   readonly url: string;
   readonly #stores: Actor[] = [];
   readonly #consoles: Actor[] = [];
@@ -28,13 +28,13 @@ export class LocalFleet implements AsyncDisposable {
     this.url = url;
   }
 
-  /** It starts nothing yet. The store gets a port of its own, so that no agent or `logctl` on this machine takes it for theirs. */
+  /** Starts nothing. The store gets a random port, so that other agents and `logctl` do not connect by accident. */
   static async open(folder: string): Promise<LocalFleet> {
     const freeUrl = async () => `http://127.0.0.1:${await freePort()}`;
     return new LocalFleet({ folder, endpoint: await freeUrl(), url: await freeUrl() });
   }
 
-  /** Aborted when the store, the console or a process of agents has ended. */
+  /** Aborted when the store, the console or an agent process exits. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -69,7 +69,7 @@ export class LocalFleet implements AsyncDisposable {
     return count;
   }
 
-  /** Runs it in the fleet's folder, and resolves with its exit code. */
+  /** Runs `logctl` in the fleet's folder, and resolves with its exit code. */
   async logctl(
     args: readonly string[],
     { onLine, signal }: { readonly onLine: (line: string) => void; readonly signal: AbortSignal },
@@ -92,7 +92,7 @@ export class LocalFleet implements AsyncDisposable {
     }
   }
 
-  /** The agents go first, because they take their statuses out of the store. */
+  /** Stops the agents first, because they remove their status keys from the store. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const actors of [this.#crowds, this.#consoles, this.#stores])
       await Promise.all(actors.map((actor) => actor.end("SIGTERM")));

@@ -4,11 +4,11 @@ import { createInterface } from "node:readline";
 import { type Account, Tally } from "../tour/account.ts";
 import type { Host } from "./hosts.ts";
 
-/** Each host has these logs. Their lines go to topics of the same names. */
+/** The logs of each host. Each ships to the topic of the same name. */
 export const LOGS = ["access", "error"] as const;
 export type LogName = (typeof LOGS)[number];
 
-/** Each file grows this often. More would cost a laptop its cores, for each growth is a batch and a sync in some agent's sink. */
+/** Interval between appends to a file. Each costs an agent a batch and an fsync, so more would overload a laptop. */
 const ROUND_MS = 4_000;
 const TICK_MS = 100;
 const MESSAGES: Readonly<Record<LogName, readonly string[]>> = {
@@ -16,10 +16,10 @@ const MESSAGES: Readonly<Record<LogName, readonly string[]>> = {
   error: ["upstream timed out"],
 };
 
-/** Writes the logs of all hosts, as their programs would. Each line has a number, so that the account can tell a lost one. */
+/** Writes the logs of all hosts. Lines are numbered, so that lost ones can be detected. */
 export class LogWriter implements Disposable {
   readonly #hosts: readonly Host[];
-  /** How often each host's files have grown. */
+  /** Appends per host so far. */
   readonly #rounds = new Map<Host, number>();
   #timer: NodeJS.Timeout | undefined;
   #ticks = 0;
@@ -28,7 +28,7 @@ export class LogWriter implements Disposable {
     this.#hosts = hosts;
   }
 
-  /** Each file has lines when it returns. It goes on where it has stopped. */
+  /** Starts or resumes writing. Every file has lines when this returns. */
   start(): void {
     for (const host of this.#hosts) {
       mkdirSync(host.logs, { recursive: true });
@@ -41,7 +41,7 @@ export class LogWriter implements Disposable {
     clearInterval(this.#timer);
   }
 
-  /** Of one log, over all hosts: what was written, and what of it their sinks hold now. */
+  /** Compares the written and the delivered lines of one log, over all hosts. */
   async account(name: LogName): Promise<Account> {
     const accounts: Account[] = [];
     for (const host of this.#hosts) {

@@ -11,8 +11,8 @@ import { LogWriter } from "./log-writer.ts";
 import { invite, sayEnd, tellScenario } from "./scenario.ts";
 
 /**
- * `npm run fleet`: a store and hundreds of agents on this machine, and the scenario of three changes to all of them. It leaves no process
- * behind. Exit code 0 only if the scenario held and no line was lost; 2 for wrong usage.
+ * `npm run fleet`: runs a store and hundreds of local agents, and rolls out three changes. Leaves no process behind.
+ * Exits with 0 only if the scenario succeeded and no line was lost, and with 2 for a usage error.
  */
 const DEFAULT_FOLDER = join(import.meta.dirname, "../../../.fleet");
 

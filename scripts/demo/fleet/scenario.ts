@@ -20,7 +20,7 @@ export interface Stage {
 
 const FILE = "fleet.yaml";
 const STEPS = "1%,10%,50%,100%";
-/** Short, for the scenario's sake. A bad topic shows only when a line is there for it. */
+/** Short, to keep the demo quick. A bad topic is only noticed once a line is sent to it. */
 const BAKE = { good: "2s", bad: "6s" } as const;
 const TYPO = "acess";
 const GOOD = { access: "access", error: "error" } as const;
@@ -28,7 +28,7 @@ const WAIT_LIMIT_MS = 300_000;
 const DELIVERY_LIMIT_MS = 60_000;
 const POLL_MS = 250;
 
-/** Throws when something goes otherwise than it is told. */
+/** Throws if a step does not have the expected result. */
 export async function tellScenario(stage: Stage): Promise<void> {
   const { fleet, hosts, signal } = stage;
   heading(`1. A store and ${hosts.length} agents start`);
@@ -58,7 +58,7 @@ export async function tellScenario(stage: Stage): Promise<void> {
   await account(stage);
 }
 
-/** What a person may try while the fleet stays up. */
+/** Prints commands to try while the fleet keeps running. */
 export function invite({ fleet, hosts }: Stage): void {
   heading("All of it stays up until Ctrl-C. In another terminal:");
   const file = join(shown(fleet.folder), FILE);
@@ -125,7 +125,7 @@ function inSteps({ bake, message }: Readonly<Record<"bake" | "message", string>>
   return ["apply", "-f", FILE, "--steps", STEPS, "--bake", bake, "--message", message];
 }
 
-/** `topics`: of the logs that are shipped. */
+/** `topics` maps each log to ship to its topic. */
 async function writeFleetFile(
   { fleet, hosts }: Stage,
   topics: Partial<Record<LogName, string>>,
@@ -146,7 +146,7 @@ async function logctl({ fleet, signal }: Stage, args: readonly string[], { code 
     throw new Error(`logctl ${args[0]} has ended with exit code ${ended}, expected ${code}.`);
 }
 
-/** Of the lists that the hosts run, as soon as each runs what the keys say. */
+/** Waits until every host has applied the current lists, and returns their digests. */
 async function digestOfAll(stage: Stage, live: LiveKeys): Promise<string> {
   const hosts = () => fleetHosts(live.current);
   await until(stage, "All hosts run what the keys say", () =>

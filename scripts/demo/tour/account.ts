@@ -1,17 +1,17 @@
-/** The end of the tour: what was written, and what of it arrived. Lines are told apart by name and number. */
+/** Written versus delivered lines of one log. A line is identified by its writer's name and its number. */
 export interface Account {
   readonly name: string;
   readonly written: number;
   readonly delivered: number;
   readonly lost: number;
   readonly duplicated: number;
-  /** Lines that came before one with a lower number that had not come yet. */
+  /** Lines that arrived after one with a higher number. */
   readonly outOfOrder: number;
 }
 
 const LINE = /^\S+ (\S+) #(\d+) /;
 
-/** Gathers delivered lines, in the order of their arrival. */
+/** Counts delivered lines. Add them in order of arrival. */
 export class Tally {
   readonly #seen = new Map<
     string,
@@ -24,7 +24,7 @@ export class Tally {
     return this.#lines;
   }
 
-  /** Throws on a line that no writer of the tour wrote: a torn or mixed line is damage, not noise. */
+  /** Throws on a line in an unknown format, because a torn or interleaved line is corruption. */
   add(line: string): void {
     const match = LINE.exec(line);
     const [, name, digits] = match ?? [];
@@ -39,12 +39,12 @@ export class Tally {
     entry.highest = Math.max(entry.highest, number);
   }
 
-  /** Different lines that have arrived from `name`. */
+  /** The number of distinct lines that have arrived from `name`. */
   delivered(name: string): number {
     return this.#entry(name).numbers.size;
   }
 
-  /** `written` lines, numbered from 1, were written by `name`. */
+  /** `name` wrote the lines numbered 1 to `written`. */
   account(name: string, written: number): Account {
     const { numbers, arrived, late } = this.#entry(name);
     let delivered = 0;

@@ -5,12 +5,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Tail } from "tail";
 import { Tally } from "./account.ts";
 
-/** Where the tour's lines end up, as the tour sees it: a config for the agent, and something to look at. */
+/** Where the tour's lines go: a sink config for the agent, and a way to read them back. */
 export interface Destination extends AsyncDisposable {
   readonly title: string;
   /** The `sink:` section of the agent's config. */
   readonly sink: Readonly<Record<string, unknown>>;
-  /** Shows lines of `topic` to a person as they arrive; it may miss some, the account does not use it. */
+  /** Streams the lines of `topic` for display. It may miss some, so the final count uses `tally`. */
   watch(topic: string, onLine: (line: string) => void): void;
   /** Everything that has arrived so far. */
   tally(topics: readonly string[]): Promise<Tally>;
@@ -18,7 +18,7 @@ export interface Destination extends AsyncDisposable {
 
 const FILE_APPEARS_POLL_MS = 50;
 
-/** The file sink: a file by topic, in `folder`. */
+/** The file sink, with one file per topic in `folder`. */
 export function fileDestination(folder: string): Destination {
   const closing = new AbortController();
   const tails: Tail[] = [];

@@ -6,7 +6,7 @@ import { Tally } from "./account.ts";
 import type { Destination } from "./destination.ts";
 
 /**
- * A real broker: the one that KAFKA_BROKERS names, or one fetched and started for the tour. What arrived is counted by
+ * A real broker: the one in KAFKA_BROKERS, or one downloaded and started for the tour. Lines are read back with
  * kafkajs, which shares no code with the agent's sink.
  */
 export async function kafkaDestination(options: {

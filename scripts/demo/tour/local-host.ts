@@ -16,21 +16,21 @@ export type List = readonly { readonly path: string; readonly topic: string }[];
 interface Setting {
   readonly folder: string;
   readonly isInstalled: boolean;
-  /** Where they are free. */
+  /** Use the default ports if they are free. */
   readonly hasUsualPorts: boolean;
   /** The `sink:` section of the agent's config. */
   readonly sink: Readonly<Record<string, unknown>>;
 }
 
-/** `url`: of the console. `http`: of the agent, without a scheme. */
+/** `url` is the console's. `http` is the agent's, without a scheme. */
 type Addresses = Readonly<Record<"endpoint" | "peer" | "http" | "url", string>>;
 
-/** The processes of the tour. Each of the product's is shown as the command that starts it. None outlives this one. */
+/** The processes of the tour. Prints the command line of each product process. None outlives this process. */
 export class LocalHost implements AsyncDisposable {
   readonly addresses: Addresses;
   readonly #setting: Setting;
   readonly #cast: Actor[] = [];
-  /** Of the last put by hand. */
+  /** The revision of the last `logctl put`. */
   #putRevision = 0;
 
   private constructor(setting: Setting, addresses: Addresses) {
@@ -38,7 +38,7 @@ export class LocalHost implements AsyncDisposable {
     this.addresses = addresses;
   }
 
-  /** It starts nothing yet. */
+  /** Starts nothing yet. */
   static async open(setting: Setting): Promise<LocalHost> {
     const { folder, hasUsualPorts, sink } = setting;
     const at = async (usual: number) => `127.0.0.1:${await (hasUsualPorts ? choosePort(usual) : freePort())}`;
@@ -53,7 +53,7 @@ export class LocalHost implements AsyncDisposable {
     return new LocalHost(setting, { endpoint, peer, http, url });
   }
 
-  /** The file that the program of this name writes. */
+  /** The log file of the writer with this name. */
   log(name: string): string {
     return this.#file(`logs/${name}.log`);
   }
@@ -107,7 +107,7 @@ export class LocalHost implements AsyncDisposable {
     this.#putRevision = JSON.parse(answer).header.revision;
   }
 
-  /** A put leaves no record. This does, and the console's history shows it. */
+  /** Unlike a put, this adds an entry to the history that the console shows. */
   async apply(list: List, message: string): Promise<void> {
     const file = this.#file("fleet.yaml");
     await writeFile(
@@ -118,7 +118,7 @@ export class LocalHost implements AsyncDisposable {
     await this.#logctl(["apply", "-f", file, "-m", message]);
   }
 
-  /** Those that came last go first: the agent before the store that it keeps its status in. */
+  /** Stops in reverse order, so that the agent can still remove its status from the store. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const actor of this.#cast.splice(0).reverse()) await actor.end("SIGTERM");
   }

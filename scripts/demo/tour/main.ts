@@ -11,8 +11,9 @@ import { isStartedAtTerminal } from "./staying.ts";
 import { readTourOptions, type TourOptions, USAGE } from "./tour-options.ts";
 
 /**
- * `npm start`: a store, an agent and two programs that write logs, all on this machine, in a folder of its own. It tells the scenario as it
- * happens and ends with an account. For a person it then stays up, with the console. Exit code 0 only if nothing was lost; 2 for wrong usage.
+ * `npm start`: runs a store, an agent and two log writers in a local folder, narrates a scenario, and counts the
+ * delivered lines. On a terminal it then keeps running, with the console. Exits with 0 only if no line was lost, and
+ * with 2 for a usage error.
  */
 const DEFAULT_FOLDER = join(import.meta.dirname, "../../../.tour");
 

@@ -9,22 +9,22 @@ export function say(text: string): void {
   print(`  ${text}`);
 }
 
-/** A command line as a person would type it. A word with a space gets quotes. */
+/** Prints a command line, and quotes words that contain a space. */
 export function showCommand(words: readonly string[]): void {
   showLine(words.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" "));
 }
 
-/** A command line that is quoted already. */
+/** Prints a command line that is already quoted. */
 export function showLine(line: string): void {
   print(styleText("green", `  $ ${line}`));
 }
 
-/** The address ends its line, so a terminal makes a link of it. */
+/** The URL comes last on its line, so that terminals turn it into a link. */
 export function showConsole(text: string, url: string): void {
   say(`${text} ${styleText(["bold", "underline"], url)}`);
 }
 
-/** A line that a command has printed. */
+/** Prints a line of a command's output. */
 export function showOutput(line: string): void {
   print(line === "" ? "" : `    ${line}`);
 }

@@ -2,7 +2,7 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { relative, resolve } from "node:path";
 import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
 
-/** An empty folder for one run. Only the `usual` one is ever emptied, and not while another run has it. */
+/** Locks an empty folder for one run. Only the default folder is ever emptied, and not while another run uses it. */
 export async function takeFolder({
   given,
   usual,
@@ -21,7 +21,7 @@ export async function takeFolder({
   return lockFolder(folder);
 }
 
-/** As a person would type it. */
+/** The path relative to the working directory, if it is inside it. */
 export function shown(path: string): string {
   const near = relative(process.cwd(), path);
   return near === "" || near.startsWith("..") ? path : near;

@@ -12,14 +12,14 @@ import { stay } from "./staying.ts";
 export interface Stage {
   readonly host: LocalHost;
   readonly destination: Destination;
-  /** All of it stays up after the scenario. Otherwise nobody could look at a console, and none starts. */
+  /** Keep everything running after the scenario. The console starts only in that case. */
   readonly stays: boolean;
   readonly signal: AbortSignal;
 }
 
 const PROGRAMS = ["app", "api"] as const;
 const LINES_PER_SECOND = 200;
-/** After the scenario. It may stay up all night, so the logs grow slowly. */
+/** The rate after the scenario. It is low because the demo may be left running overnight. */
 const CALM_LINES_PER_SECOND = 10;
 const DELIVERY_LIMIT_MS = 60_000;
 const SAMPLE_EVERY = 200;
@@ -68,7 +68,7 @@ export async function tellScenario(stage: Stage): Promise<number> {
   return lost;
 }
 
-/** Until the person ends it. The console's address is the last thing that it prints. */
+/** Runs until the user stops it. Prints the console's URL last. */
 export async function stayUp({ host, destination, signal }: Stage): Promise<void> {
   const { endpoint, http, url } = host.addresses;
   for (const name of PROGRAMS) await host.startWriter(name, CALM_LINES_PER_SECOND);
@@ -100,7 +100,7 @@ async function begin({ host, destination, stays }: Stage): Promise<Actor> {
     await host.startConsole();
     showConsole("Watch the scenario in the console:", host.addresses.url);
   }
-  // The history knows nothing of a put that is older than its first change.
+  // The history does not show puts that precede its first change.
   await host.apply([], "the host begins with an empty list");
   const agent = await host.startAgent();
   say(
@@ -123,7 +123,7 @@ async function rotate(host: LocalHost, name: string, writers: ReadonlyMap<string
   writers.get(name)?.signal("SIGHUP");
 }
 
-/** Ends the writers, and waits until every line has arrived, or nothing more comes. */
+/** Stops the writers, and waits until every line has arrived or the time limit has passed. */
 async function settle(
   { destination, signal }: Stage,
   writers: ReadonlyMap<string, Actor>,
@@ -153,7 +153,7 @@ async function arrived({ destination, signal }: Stage, name: string, lines: numb
   }
 }
 
-/** One line in a few hundred, with its age: enough to see them come. */
+/** Prints a sample of the arriving lines, with their latency. */
 function showArrivals(destination: Destination, topic: string): Disposable {
   let count = 0;
   let isShown = true;
@@ -185,7 +185,7 @@ function printAccount(accounts: readonly Account[]): number {
   return lost;
 }
 
-/** Nothing writes to these files any more. So the console goes on showing the same figures, in the same words. */
+/** These files no longer grow, so the console shows the same sizes in the same format. */
 async function printRotated(host: LocalHost): Promise<void> {
   for (const name of PROGRAMS) {
     const { size } = await stat(`${host.log(name)}.1`);

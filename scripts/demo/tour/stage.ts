@@ -10,32 +10,32 @@ const PROBE_INTERVAL_MS = 50;
 const READY_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 20_000;
 
-/** A process of the tour. Its log goes to a file of its own; what it prints on stdout is kept. */
+/** A child process of a demo. Its stderr goes to a log file, and its stdout is kept in memory. */
 export interface Actor {
   readonly pid: number;
-  /** Resolves with its exit code when the process has ended, and all that it printed is read. Null: a signal ended it. */
+  /** Resolves with the exit code, or null after a signal, once the process has exited and its output is read. */
   readonly ended: Promise<number | null>;
   readonly stdout: () => string;
-  /** Sends the signal and resolves when the process has ended; SIGKILL follows after a limit. */
+  /** Sends the signal, then SIGKILL after a timeout. Resolves when the process has exited. */
   end(signal: NodeJS.Signals): Promise<void>;
   signal(signal: NodeJS.Signals): void;
 }
 
 export interface Cue {
-  /** Path of the script, from the root of the clone. */
+  /** Relative to the repository root. */
   readonly script: string;
-  /** A command of the PATH that is started in its place. */
+  /** A command on the PATH to run instead of `script`. */
   readonly installed?: string | undefined;
   readonly args: readonly string[];
-  /** File that takes its stderr. */
+  /** The file for its stderr. */
   readonly log: string;
-  /** The process is ready when its log or its stdout holds this text; absent: at once. */
+  /** The process is ready once its stderr or stdout contains this text. */
   readonly readyText?: string;
   /** The process is ready when this URL responds with 200. */
   readonly readyUrl?: string;
 }
 
-/** Starts a program of this project, and waits until it is ready. Throws with the end of its log if it does not get there. */
+/** Starts one of the project's programs and waits until it is ready. Otherwise throws, with the end of its log. */
 export async function start(cue: Cue): Promise<Actor> {
   const args = cue.installed === undefined ? [join(root, cue.script), ...cue.args] : cue.args;
   const child = spawn(cue.installed ?? process.execPath, args, {
@@ -74,14 +74,14 @@ export async function start(cue: Cue): Promise<Actor> {
   };
 }
 
-/** Without the caller's `ETCDCTL_*` and `LOGCTL_*`, which are for another store. */
+/** The environment without `ETCDCTL_*` and `LOGCTL_*`, which are meant for the user's own store. */
 export function ownEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(?:ETCDCTL|LOGCTL)_/.test(name)),
   );
 }
 
-/** What starts `logctl console` at `url`, for the store at `endpoint`. */
+/** Runs `logctl console` at `url`, for the store at `endpoint`. */
 export function consoleCue({
   endpoint,
   url,
@@ -118,7 +118,7 @@ async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<
   }
 }
 
-/** `preferred` when nobody listens on it, otherwise a free one. */
+/** Returns `preferred` if it is free, and otherwise any free port. */
 export async function choosePort(preferred: number): Promise<number> {
   return (await freePort(preferred)) ?? (await freePort(0)) ?? preferred;
 }

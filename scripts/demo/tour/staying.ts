@@ -1,22 +1,22 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** For what was typed during the scenario to be read and dropped. */
+/** Time to read and discard what was typed during the scenario. */
 const TYPED_AHEAD_MS = 250;
 
-/** Somebody can press Ctrl-C, wherever the output goes: `npm start | tee tour.txt` stays up too. */
+/** Checks only stdin, so that `npm start | tee tour.txt` also keeps running until Ctrl-C. */
 export function isStartedAtTerminal(): boolean {
   return process.stdin.isTTY === true;
 }
 
-/** Where the output goes into a pipe, the keys may be meant for a pager. */
+/** If stdout is a pipe, key presses may be meant for a pager. */
 function isAtTerminal(): boolean {
   return isStartedAtTerminal() && process.stdout.isTTY === true;
 }
 
 /**
- * Resolves when `signal` is aborted, or at a terminal when the person presses Enter. An impatient Enter from before does not count.
- * `invite` gets the keys that end it, in words.
+ * Resolves when `signal` is aborted or, on a terminal, when the user presses Enter. Earlier input is ignored. `prompt`
+ * receives the names of the keys that end the wait.
  */
 export async function stay(invite: (keys: string) => void, signal: AbortSignal): Promise<void> {
   const entered = new AbortController();

@@ -7,7 +7,7 @@ export interface TourOptions {
   readonly useKafka: boolean;
   readonly isInstalled: boolean;
   readonly keeps: boolean;
-  /** Absent: the default folder. */
+  /** Undefined selects the default folder. */
   readonly folder: string | undefined;
 }
 

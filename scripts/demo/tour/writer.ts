@@ -2,10 +2,10 @@ import { createWriteStream } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * A small program that writes a log, as any program would: it knows nothing of who reads it.
+ * An ordinary program that writes a log, and knows nothing about the agent.
  *   node scripts/demo/tour/writer.ts FILE NAME LINES_PER_SECOND
- * Each line carries a number, so that the account at the end can tell a lost line from one that came twice. SIGHUP:
- * opens FILE anew, as programs do after logrotate renamed it. SIGTERM: ends after a whole line and prints the count.
+ * Lines are numbered, so that losses and duplicates can be counted. SIGHUP reopens FILE, as after logrotate. SIGTERM
+ * stops after a complete line and prints the count.
  */
 const TICK_MS = 20;
 const MESSAGES = ["GET /", "GET /cart", "POST /order", "GET /item/4711", "cache miss", "user signed in"];

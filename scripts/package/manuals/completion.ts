@@ -1,7 +1,7 @@
 import { SCRIPTS } from "../../../ctl/cli/completion.ts";
 import { allVerbs, type Verb } from "./verbs.ts";
 
-/** The completion of a command for bash. That of logctl asks the program. The others have their words in them, and start nothing. */
+/** Bash completion for a command. logctl's script calls the program; the others are static. */
 export function bashCompletion(command: Verb): string {
   const [name = ""] = command.words;
   if (name === "logctl" && SCRIPTS.bash !== undefined) return SCRIPTS.bash;
@@ -56,7 +56,7 @@ complete -o default -F _${name} ${name}
 `;
 }
 
-/** Verbs, flags and choices are our own words, and have no quote in them. */
+/** Needs no escaping, because our verbs, flags and choices contain no quotes. */
 function quoted(words: readonly string[]): string {
   return `'${words.join(" ")}'`;
 }

@@ -12,7 +12,7 @@ export interface Edition {
   readonly timeSeconds: number;
 }
 
-/** What no definition of a flag says. */
+/** The hand-written parts of a man page. */
 interface Notes {
   readonly summary: string;
   readonly description: readonly string[];
@@ -76,7 +76,7 @@ const EXIT_CODES = [
 ];
 const PAGES = ["logagent(1)", "logagent.yaml(5)", "logctl(1)", "logstore(1)"];
 
-/** The page of a command, for section 1. */
+/** A command's man page, for section 1. */
 export function commandPage(name: CommandName, command: Verb, edition: Edition): string {
   const { summary, description, files, examples } = NOTES[name];
   const verbs = allVerbs(command)
@@ -141,7 +141,7 @@ function page(
   const manual = `/usr/share/doc/${name.startsWith("logagent") ? "logagent" : "logstore"}/README.md`;
   const lines = [
     `.TH ${name.toUpperCase()} ${number} ${day} "logagent ${text(version)}" "logagent manual"`,
-    // A flag or a path that is hyphenated cannot be copied.
+    // Turn off hyphenation, which would break copying a flag or a path.
     ...[".nh", ".ad l"],
     ...section("NAME", [`${name} \\- ${text(summary)}`]),
     ...body,

@@ -1,6 +1,6 @@
 import type { Term } from "./verbs.ts";
 
-/** Text as man(7) shows it letter by letter. What stands in backticks is bold. */
+/** Escapes text for man(7). Text in backticks becomes bold. */
 export function text(plain: string): string {
   return plain
     .replaceAll("\\", "\\e")
@@ -13,7 +13,7 @@ export function text(plain: string): string {
     .replace(/^\./gm, "\\&.");
 }
 
-/** roff would print these as a hyphen, curly quotes and accents, which no shell takes. */
+/** roff would render these as a hyphen, curly quotes and accents, which break when pasted into a shell. */
 const SIGNS: Readonly<Record<string, string>> = {
   "-": "\\-",
   "'": "\\(aq",
@@ -22,7 +22,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   "~": "\\(ti",
 };
 
-/** Nothing if there is no body. */
+/** An empty section is omitted. */
 export function section(title: string, body: readonly string[]): string[] {
   return body.length === 0 ? [] : [`.SH ${title}`, ...body];
 }
@@ -31,7 +31,7 @@ export function paragraphs(...texts: readonly string[]): string[] {
   return texts.flatMap((one, index) => [...(index === 0 ? [] : [".PP"]), text(one)]);
 }
 
-/** Each term is bold, but for its `<placeholders>`. */
+/** Terms are bold, except for their `<placeholders>`. */
 export function terms(list: readonly Term[]): string[] {
   return list.flatMap(({ term, description }) => [
     ".TP",
@@ -40,7 +40,7 @@ export function terms(list: readonly Term[]): string[] {
   ]);
 }
 
-/** Lines that are shown as they are. */
+/** Lines that are shown verbatim. */
 export function example(lines: readonly string[]): string[] {
   return [".EX", ...lines.map(text), ".EE"];
 }

@@ -9,11 +9,11 @@ import { addVerbs, createProgram as createLogctl } from "../../../ctl/program.ts
 import { createProgram as createLogagent } from "../../../logagent/main.ts";
 import type { CommandName } from "../programs.ts";
 
-/** A command, or a word behind it, as its own definition has it. Man pages and completion are written from this. */
+/** A command or subcommand, taken from its definition. Man pages and completion are generated from this. */
 export interface Verb {
-  /** From the command on: ["logctl", "lease", "grant"]. */
+  /** For example ["logctl", "lease", "grant"]. */
   readonly words: readonly string[];
-  /** What follows the words. */
+  /** The part of the synopsis after `words`. */
   readonly usage: string;
   readonly description: string;
   readonly operands: readonly Term[];
@@ -29,7 +29,7 @@ export interface Term {
 
 export interface Flag extends Term {
   readonly long: string;
-  /** What its value may be; empty if that is free. Absent: it takes none. */
+  /** The allowed values; empty if any is allowed. Absent if the flag takes no value. */
   readonly values?: readonly string[];
 }
 
@@ -53,7 +53,7 @@ export async function describeCommand(name: CommandName): Promise<Verb> {
   return fromCommander(program, []);
 }
 
-/** A verb, and all below it. */
+/** A verb and all its descendants. */
 export function allVerbs(verb: Verb): Verb[] {
   return [verb, ...verb.verbs.flatMap(allVerbs)];
 }
