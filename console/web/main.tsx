@@ -1,6 +1,6 @@
 import "./style/variables.css";
 import "./style/elements.css";
-import "./style/parts.css";
+import "./style/components.css";
 import "./style/shell.css";
 import { render } from "preact";
 import { App } from "./shell/app.tsx";

@@ -1,7 +1,7 @@
 import { ChangeView } from "./change/change-view.tsx";
 import { FleetView } from "./fleet/fleet-view.tsx";
-import { Host } from "./host/host.tsx";
-import { Tail } from "./host/tail.tsx";
+import { Host } from "./host/host-view.tsx";
+import { Tail } from "./host/tail-view.tsx";
 import type { View } from "./shell/app.tsx";
 import { StoreView } from "./store/store-view.tsx";
 

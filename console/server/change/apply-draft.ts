@@ -13,12 +13,12 @@ import {
 import { digestOrNull } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { Pace } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import type { Applied, Apply } from "../../protocol/change.ts";
-import type { Visit } from "../http/part.ts";
-import { Refusal } from "../http/refusal.ts";
-import type { Breather } from "./breather.ts";
-import { checkDraft, reviewDraft } from "./judge-draft.ts";
-import { inBackground, toTheEnd } from "./steering.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { Visit } from "../http/module.ts";
+import { inBackground, toTheEnd } from "./drive-rollout.ts";
 import { settingOf } from "./target.ts";
+import { checkDraft, reviewDraft } from "./validate-draft.ts";
+import type { Breather } from "./work-throttle.ts";
 
 /** Throws ApiError or ClientError. */
 export async function applyDraft(visit: Visit, apply: Apply, breather: Breather): Promise<Applied> {

@@ -4,7 +4,7 @@ import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
 import { byName } from "../../../ctl/format/text.ts";
 import type { Group } from "../../protocol/change.ts";
-import type { Member } from "./members.ts";
+import type { Member } from "./host-groups.ts";
 
 const PATHS_MAX = 3;
 

@@ -2,8 +2,8 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { readTasksAnswer, TASKS_QUESTION, type TasksAnswer } from "../../../conf/fleet/tasks-query.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
-import type { Visit } from "../http/part.ts";
-import { Asker } from "./asker.ts";
+import type { Visit } from "../http/module.ts";
+import { Asker } from "./agent-query.ts";
 
 const ASK_EVERY_MS = 2_000;
 /** Responses stay in the store's history until compaction, so large ones are polled less often. */

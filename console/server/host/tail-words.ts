@@ -1,7 +1,7 @@
 import { linesRightKey, type TailRefusal } from "../../../conf/fleet/tail-query.ts";
 import type { TailState } from "../../protocol/tail.ts";
-import type { Visit } from "../http/part.ts";
-import { Refusal } from "../http/refusal.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { Visit } from "../http/module.ts";
 
 const ADVERTISE = "--advertise-url of logctl console, or --advertise-console-url of logstore";
 

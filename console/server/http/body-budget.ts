@@ -1,4 +1,4 @@
-import { Refusal } from "./refusal.ts";
+import { Refusal } from "./api-error.ts";
 
 /** The total size of the request bodies of all running actions. */
 export const BODIES_BYTES_MAX = 32 * 1024 * 1024;

@@ -1,6 +1,6 @@
 import { doubledMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/async/clock.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal } from "./api-error.ts";
 
 /** Wrong tries that cost no wait: for one name from one address, for all names from one address, and for one name from anywhere. */
 export const FREE_TRIES = { name: 5, address: 30, anywhere: 20 };

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { Refusal } from "./api-error.ts";
 import type { BodyShare } from "./body-budget.ts";
-import { Refusal } from "./refusal.ts";
 
 const BODY_MS_MAX = 60_000;
 

@@ -1,13 +1,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "../../../base/log/logger.ts";
-import { ACTIONS_PATH, HEADER_TOPIC, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../../protocol/wire.ts";
+import { ACTIONS_PATH, HEADER_TOPIC, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../../protocol/api.ts";
+import { isUnexpected, problemOf, Refusal, STATUS_OF } from "./api-error.ts";
+import type { Admission, Gate } from "./authenticator.ts";
 import { BodyBudget } from "./body-budget.ts";
 import type { BuiltPage } from "./built-page.ts";
-import type { Admission, Gate } from "./gate.ts";
 import { GUARDING_HEADERS, readJson, sendJson } from "./messages.ts";
+import type { Action, Door, Part, Topic, Visit } from "./module.ts";
 import { type PageFile, pageFiles } from "./page-files.ts";
-import type { Action, Door, Part, Topic, Visit } from "./part.ts";
-import { isUnexpected, problemOf, Refusal, STATUS_OF } from "./refusal.ts";
 import { requesterOf } from "./requester.ts";
 import type { StoreUser } from "./store-user.ts";
 import { serveStream } from "./stream.ts";

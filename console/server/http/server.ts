@@ -2,11 +2,11 @@ import { setMaxListeners } from "node:events";
 import { untilAborted } from "../../../base/async/abort.ts";
 import type { Random } from "../../../base/random.ts";
 import { StoreClient } from "../../../store/client/client.ts";
+import { Refusal } from "./api-error.ts";
+import { type Admission, Gate, type GateOptions } from "./authenticator.ts";
 import type { BuiltPage } from "./built-page.ts";
-import { type Admission, Gate, type GateOptions } from "./gate.ts";
 import { type ListenOptions, listen } from "./listeners.ts";
-import type { Part, Visit } from "./part.ts";
-import { Refusal } from "./refusal.ts";
+import type { Part, Visit } from "./module.ts";
 import { Routes } from "./routes.ts";
 import { Users } from "./users.ts";
 

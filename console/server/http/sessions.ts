@@ -1,7 +1,7 @@
 import { hash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Clock } from "../../../base/async/clock.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal } from "./api-error.ts";
 
 /** A session with an open page is never idle. */
 export const SESSION_IDLE_MS = 12 * 3_600_000;

@@ -4,7 +4,7 @@ import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import { isStoreAway, Refusal } from "./refusal.ts";
+import { isStoreAway, Refusal } from "./api-error.ts";
 
 /** How long the fleet watch stays open after the user's last page closes. */
 export const LINGER_MS = 5 * 60_000;

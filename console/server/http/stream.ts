@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { BEAT_EVERY_MS, type Frame } from "../../protocol/wire.ts";
-import type { Topic, ViewParams, Visit } from "./part.ts";
-import { isUnexpected, problemOf } from "./refusal.ts";
+import { BEAT_EVERY_MS, type Frame } from "../../protocol/api.ts";
+import { isUnexpected, problemOf } from "./api-error.ts";
+import type { Topic, ViewParams, Visit } from "./module.ts";
 
 /** A page that reads nothing for this long is disconnected. It gets a new snapshot when it reconnects. */
 const STALL_MS_MAX = 30_000;

@@ -3,7 +3,7 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClientOptions } from "../../../store/client/client.ts";
-import { isUnexpected, Refusal } from "./refusal.ts";
+import { isUnexpected, Refusal } from "./api-error.ts";
 import { Sessions } from "./sessions.ts";
 import { CHECK_EVERY_MS, LINGER_MS, StoreUser } from "./store-user.ts";
 

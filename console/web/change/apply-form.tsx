@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
 import type { Applied, Apply } from "../../protocol/change.ts";
-import { countedText, sentence } from "../parts/format.ts";
-import { Notice } from "../parts/parts.tsx";
-import { ProblemNotice } from "../parts/problem.tsx";
+import { Notice } from "../components/basic.tsx";
+import { countedText, sentence } from "../components/format.ts";
+import { ProblemNotice } from "../components/problem.tsx";
 import { useAction } from "../shell/hooks.ts";
 import { toTop } from "../shell/to-top.ts";
 

@@ -1,7 +1,7 @@
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Target, Uptake } from "../../protocol/change.ts";
-import { countedText, countText, sentence } from "../parts/format.ts";
-import { Badge, Notice, Title } from "../parts/parts.tsx";
+import { Badge, Notice, Title } from "../components/basic.tsx";
+import { countedText, countText, sentence } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
 import { editorHref, HostLinks, titleOf } from "./links.tsx";
 

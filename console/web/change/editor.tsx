@@ -1,17 +1,17 @@
 import { printable } from "../../../base/text/printable.ts";
-import { countedText } from "../parts/format.ts";
-import { Badge, Card, Notice } from "../parts/parts.tsx";
+import { Badge, Card, Notice } from "../components/basic.tsx";
+import { countedText } from "../components/format.ts";
 import { ApplyForm } from "./apply-form.tsx";
 import { EditorHead } from "./editor-head.tsx";
-import { Effect } from "./effect.tsx";
 import { Fields } from "./fields.tsx";
 import { History } from "./history.tsx";
 import { titleOf } from "./links.tsx";
+import { Effect } from "./preview.tsx";
 import { Progress } from "./rollout.tsx";
 import { TextBox } from "./text-box.tsx";
-import { addEntry, addField } from "./typing.ts";
+import { addEntry, addField } from "./text-commands.ts";
 import { type Edited, useEditing } from "./use-editing.ts";
-import type { Judgement } from "./use-judgement.ts";
+import type { Judgement } from "./use-validation.ts";
 
 const LIST = {
   title: "Entries",

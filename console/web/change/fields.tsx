@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Field } from "../../protocol/change.ts";
-import { Card } from "../parts/parts.tsx";
+import { Card } from "../components/basic.tsx";
 
 export function Fields({
   fields,

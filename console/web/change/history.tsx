@@ -1,8 +1,8 @@
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Moment } from "../../protocol/change.ts";
-import { countedText, dateText, sentence } from "../parts/format.ts";
-import { Badge, Card, Empty } from "../parts/parts.tsx";
-import { Difference } from "./difference.tsx";
+import { Badge, Card, Empty } from "../components/basic.tsx";
+import { countedText, dateText, sentence } from "../components/format.ts";
+import { Difference } from "./diff.tsx";
 import { editorHref } from "./links.tsx";
 
 const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as const;

@@ -1,7 +1,7 @@
 import { Fragment } from "preact";
 import { printable } from "../../../base/text/printable.ts";
 import type { Hosts, Target } from "../../protocol/change.ts";
-import { countText } from "../parts/format.ts";
+import { countText } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
 
 export function titleOf({ kind, name }: Target): string {

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Group, Target } from "../../protocol/change.ts";
-import { countText } from "../parts/format.ts";
-import { Badge, Card, Title } from "../parts/parts.tsx";
+import { Badge, Card, Title } from "../components/basic.tsx";
+import { countText } from "../components/format.ts";
 import { go } from "../shell/route.ts";
 import { History } from "./history.tsx";
 import { editorHref, HostLinks } from "./links.tsx";

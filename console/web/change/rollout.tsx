@@ -1,13 +1,13 @@
 import { useRef, useState } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, Rollout } from "../../protocol/change.ts";
-import { countText, dateText, durationText, sentence } from "../parts/format.ts";
-import { Icon, type Tone } from "../parts/icon.tsx";
-import { Badge, Card, Notice } from "../parts/parts.tsx";
-import { ProblemNotice } from "../parts/problem.tsx";
+import { Badge, Card, Notice } from "../components/basic.tsx";
+import { countText, dateText, durationText, sentence } from "../components/format.ts";
+import { Icon, type Tone } from "../components/icon.tsx";
+import { ProblemNotice } from "../components/problem.tsx";
 import { useAction, useNow } from "../shell/hooks.ts";
 import { toTop } from "../shell/to-top.ts";
-import { Difference } from "./difference.tsx";
+import { Difference } from "./diff.tsx";
 import { HostLinks } from "./links.tsx";
 
 interface Share {

@@ -2,9 +2,9 @@ import type { RefObject } from "preact";
 import { useId } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import type { Findings } from "../../protocol/change.ts";
-import { sentence } from "../parts/format.ts";
-import { Icon } from "../parts/icon.tsx";
-import { breakLine, goToLine } from "./typing.ts";
+import { sentence } from "../components/format.ts";
+import { Icon } from "../components/icon.tsx";
+import { breakLine, goToLine } from "./text-commands.ts";
 
 interface Props extends Findings {
   readonly area: RefObject<HTMLTextAreaElement | null>;

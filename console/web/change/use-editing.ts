@@ -1,9 +1,9 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { ChangeMessage, Moment, Rights, Target, Version } from "../../protocol/change.ts";
-import { replaceAll } from "./typing.ts";
-import { useAnswer } from "./use-answer.ts";
+import { replaceAll } from "./text-commands.ts";
 import { useDraft } from "./use-draft.ts";
-import { type Judgement, useJudgement } from "./use-judgement.ts";
+import { useAnswer } from "./use-query.ts";
+import { type Judgement, useJudgement } from "./use-validation.ts";
 
 const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
   untouched: "Nothing is changed yet.",

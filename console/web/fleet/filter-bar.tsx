@@ -1,10 +1,10 @@
 import { useEffect, useRef } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
 import { HEALTHS, type HealthCounts } from "../../protocol/fleet.ts";
-import { countText } from "../parts/format.ts";
-import { Icon } from "../parts/icon.tsx";
+import { countText } from "../components/format.ts";
+import { Icon } from "../components/icon.tsx";
 import { type Filters, isHealth } from "./fleet-state.ts";
-import { HEALTH_LOOKS } from "./healths.ts";
+import { HEALTH_LOOKS } from "./health-styles.ts";
 
 interface Props {
   readonly filters: Filters;

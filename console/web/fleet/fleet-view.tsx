@@ -1,9 +1,9 @@
 import "./fleet.css";
 import { useMemo, useRef } from "preact/hooks";
 import { type FleetMessage, FORGET_ACTION, type ForgetHosts, type HostRow } from "../../protocol/fleet.ts";
-import { countedText, durationText } from "../parts/format.ts";
-import { Empty, Loading, Title } from "../parts/parts.tsx";
-import { Pending, ProblemNotice } from "../parts/problem.tsx";
+import { Empty, Loading, Title } from "../components/basic.tsx";
+import { countedText, durationText } from "../components/format.ts";
+import { Pending, ProblemNotice } from "../components/problem.tsx";
 import type { ViewProps } from "../shell/app.tsx";
 import { useAction, useNow, useTopic } from "../shell/hooks.ts";
 import { go, hrefOf } from "../shell/route.ts";

@@ -1,9 +1,9 @@
 import { printable } from "../../../base/text/printable.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
-import { bytesText, durationText, rateText, sentence } from "../parts/format.ts";
-import { Badge } from "../parts/parts.tsx";
+import { Badge } from "../components/basic.tsx";
+import { bytesText, durationText, rateText, sentence } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
-import { HEALTH_LOOKS } from "./healths.ts";
+import { HEALTH_LOOKS } from "./health-styles.ts";
 
 /** Shorter waits are normal latency. */
 const WAIT_MS_SHOWN_MIN = 1_000;

@@ -3,7 +3,7 @@ import "./host-list.css";
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { HostRow } from "../../protocol/fleet.ts";
-import { Icon } from "../parts/icon.tsx";
+import { Icon } from "../components/icon.tsx";
 import { HostCells } from "./host-cells.tsx";
 import { drawnRows, offsetsOf } from "./row-window.ts";
 import { usePlace } from "./use-place.ts";

@@ -1,8 +1,8 @@
 /** Three fleet-wide stats, each with a sparkline. */
 import { useMemo, useState } from "preact/hooks";
 import { SAMPLE_EVERY_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
-import { Chart, type Series } from "../parts/chart.tsx";
-import { bytesText, durationText, rateText, timeText } from "../parts/format.ts";
+import { Chart, type Series } from "../components/chart.tsx";
+import { bytesText, durationText, rateText, timeText } from "../components/format.ts";
 
 /** Samples further apart aren't joined: no page was open in between, or the store was unavailable. */
 const GAP_MS = 5 * SAMPLE_EVERY_MS;

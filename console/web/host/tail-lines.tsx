@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { bytesText, countedText, timeText } from "../parts/format.ts";
+import { bytesText, countedText, timeText } from "../components/format.ts";
 import type { Row } from "./tail-rows.ts";
 
 /** Within this distance, the view counts as scrolled to the end. */

@@ -7,8 +7,8 @@ import type {
   ShippedFile,
   UnusedEntry,
 } from "../../protocol/host.ts";
-import { bytesText, countedText, dateText, rateText, sentence } from "../parts/format.ts";
-import { Badge, Card, Empty, Meter, type Tone } from "../parts/parts.tsx";
+import { Badge, Card, Empty, Meter, type Tone } from "../components/basic.tsx";
+import { bytesText, countedText, dateText, rateText, sentence } from "../components/format.ts";
 import { editorHref, listText, tailHref } from "./links.ts";
 
 export const TONES: Readonly<Record<Severity, Tone>> = {

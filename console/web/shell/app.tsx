@@ -1,16 +1,16 @@
 import type { ComponentType } from "preact";
 import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
-import { timeText } from "../parts/format.ts";
-import { Empty, Notice, Title } from "../parts/parts.tsx";
-import { ProblemNotice } from "../parts/problem.tsx";
+import { Empty, Notice, Title } from "../components/basic.tsx";
+import { timeText } from "../components/format.ts";
+import { ProblemNotice } from "../components/problem.tsx";
 import { useCell } from "./cell.ts";
 import { useHeader } from "./hooks.ts";
 import { LoginForm } from "./login.tsx";
 import { hrefOf, type Route, useRoute } from "./route.ts";
 import { isOutdated, type Link, link } from "./stream.ts";
 import { toTop } from "./to-top.ts";
-import { type Tab, Top } from "./top.tsx";
+import { type Tab, Top } from "./top-bar.tsx";
 
 export interface ViewProps {
   readonly route: Route;

@@ -1,4 +1,4 @@
-import type { Frame } from "../../protocol/wire.ts";
+import type { Frame } from "../../protocol/api.ts";
 
 /** Parses server-sent events into frames. A chunk may end anywhere, and each is scanned only once. */
 export class FrameReader {

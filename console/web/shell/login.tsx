@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { LOGIN_PATH, LOGOUT_PATH, type Login, type Problem } from "../../protocol/wire.ts";
-import { Notice } from "../parts/parts.tsx";
+import { LOGIN_PATH, LOGOUT_PATH, type Login, type Problem } from "../../protocol/api.ts";
+import { Notice } from "../components/basic.tsx";
 import { post } from "./post.ts";
 import { header, reconnect } from "./stream.ts";
 

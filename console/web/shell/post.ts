@@ -1,4 +1,4 @@
-import type { Problem } from "../../protocol/wire.ts";
+import type { Problem } from "../../protocol/api.ts";
 
 export type Answer<Value> =
   | { readonly ok: true; readonly value: Value }

@@ -8,9 +8,9 @@ import {
   QUOTA_SHARE_MAX,
   type StoreMessage,
 } from "../../protocol/store.ts";
-import { bytesText, countedText, countText, dateText, durationText } from "../parts/format.ts";
-import { Badge, Card, Figure, Figures, Meter, Notice, Title, type Tone } from "../parts/parts.tsx";
-import { Pending } from "../parts/problem.tsx";
+import { Badge, Card, Figure, Figures, Meter, Notice, Title, type Tone } from "../components/basic.tsx";
+import { bytesText, countedText, countText, dateText, durationText } from "../components/format.ts";
+import { Pending } from "../components/problem.tsx";
 import { useTopic } from "../shell/hooks.ts";
 
 const ROLES: Readonly<Record<MemberRow["role"], readonly [string, Tone]>> = {

@@ -1,7 +1,7 @@
 import { rename, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { styleText } from "node:util";
-import { bytesText } from "../../../console/web/parts/format.ts";
+import { bytesText } from "../../../console/web/components/format.ts";
 import type { Account } from "./account.ts";
 import type { Destination } from "./destination.ts";
 import { CONFIG_KEY, type LocalHost } from "./local-host.ts";

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { BODIES_BYTES_MAX } from "../../../console/server/http/body-budget.ts";
-import type { Part, Visit } from "../../../console/server/http/part.ts";
+import type { Part, Visit } from "../../../console/server/http/module.ts";
 import { ACTION_BYTES_MAX, REQUESTS_MAX } from "../../../console/server/http/routes.ts";
 import { LINGER_MS } from "../../../console/server/http/store-user.ts";
 import { StoreClient } from "../../../store/client/client.ts";

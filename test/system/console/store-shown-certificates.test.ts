@@ -6,7 +6,7 @@ import {
   ASK_AGAIN_MS,
   ASK_SILENT_AGAIN_MS,
   ShownCertificates,
-} from "../../../console/server/store/shown-certificates.ts";
+} from "../../../console/server/store/certificate-cache.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 import { Authority } from "../../unit/store/tls/tls-fixture.ts";

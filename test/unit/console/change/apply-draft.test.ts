@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { applyDraft } from "../../../../console/server/change/apply-draft.ts";
-import { Breather } from "../../../../console/server/change/breather.ts";
-import type { Visit } from "../../../../console/server/http/part.ts";
+import { Breather } from "../../../../console/server/change/work-throttle.ts";
+import type { Visit } from "../../../../console/server/http/module.ts";
 
 test("applyDraft() judges a draft in its turn at the breather", async (t) => {
   const empty = async () => ({ header: { revision: 1 }, kvs: [], responses: [] });

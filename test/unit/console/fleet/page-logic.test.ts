@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { countHealths, type HostRow } from "../../../../console/protocol/fleet.ts";
+import { bytesText, durationText, rateText, sentence } from "../../../../console/web/components/format.ts";
 import { selectHosts, withMessage } from "../../../../console/web/fleet/fleet-state.ts";
 import { drawnRows, offsetsOf } from "../../../../console/web/fleet/row-window.ts";
-import { bytesText, durationText, rateText, sentence } from "../../../../console/web/parts/format.ts";
 import { FrameReader } from "../../../../console/web/shell/frames.ts";
 
 const row = (id: string, more: Partial<HostRow> = {}): HostRow => ({

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { pino } from "pino";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import type { Topic, Visit } from "../../../../console/server/http/part.ts";
+import type { Topic, Visit } from "../../../../console/server/http/module.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { PATIENT } from "../../../e2e/console/harness/harness.ts";

@@ -3,7 +3,7 @@ import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import type { Frame } from "../../../../console/protocol/wire.ts";
+import type { Frame } from "../../../../console/protocol/api.ts";
 import { eventually } from "../../../support/process.ts";
 
 export const PATIENT = { timeoutMs: 90_000 };

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { pino } from "pino";
 import { z } from "zod";
 import { type ConsoleOptions, startConsole } from "../../../../console/server/console.ts";
-import { action, type Part } from "../../../../console/server/http/part.ts";
+import { action, type Part } from "../../../../console/server/http/module.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 import { PATIENT } from "./caller.ts";

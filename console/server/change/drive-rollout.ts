@@ -1,0 +1,62 @@
+/** Runs the rollout engine for a request. A started operation continues after the page is closed. */
+import { hostname } from "node:os";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
+import { setKey } from "../../../ctl/fleet/rollout/storage/batches.ts";
+import { type Ports, type RolloutClient, withTxn } from "../../../ctl/fleet/rollout/storage/context.ts";
+import { rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import { isReadOnly } from "../../../store/client/encode-operations.ts";
+import type { Rights } from "../../protocol/change.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { Visit } from "../http/module.ts";
+
+const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
+
+export function portsOf({ client, prefix, user, clock, random, log, signal }: Visit): Ports {
+  const report = (line: string) => log.info({ line }, "a rollout has moved");
+  return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
+}
+
+/** Runs an engine call to completion, even if the page disconnects. Throws ApiError or ClientError. */
+export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Promise<Value>): Promise<Value> {
+  using kept = visit.keep();
+  try {
+    return await call(portsOf(kept));
+  } catch (error) {
+    if (CONFLICTS.includes(errorCode(error) ?? "")) throw new Refusal("conflict", errorMessage(error));
+    if (!isDenied(error)) throw error;
+    throw new Refusal("denied", rightsNeeded(visit));
+  }
+}
+
+/** Probes write access to the rollout keys without writing: the store authorizes both branches of a transaction. */
+export async function rightsOf(visit: Visit): Promise<Rights> {
+  const { client, prefix, user, signal } = visit;
+  if (user === undefined) return { lack: null };
+  const failure = [setKey(rolloutKeys(prefix).root, null)];
+  const answer = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
+  return { lack: answer === undefined ? rightsNeeded(visit) : null };
+}
+
+function rightsNeeded({ prefix }: Visit): string {
+  return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
+}
+
+/** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
+export async function inBackground(visit: Visit, call: (ports: Ports) => Promise<unknown>): Promise<void> {
+  const written = Promise.withResolvers<void>();
+  const ended = toTheEnd(visit, (ports) =>
+    call({ ...ports, client: telling(ports.client, written.resolve) }),
+  );
+  await Promise.race([written.promise, ended]);
+  ended.catch((error) => visit.log.warn({ err: error }, "the console no longer steers a rollout"));
+}
+
+function telling(client: RolloutClient, onWrite: () => void): RolloutClient {
+  return withTxn(client, async (transaction, options) => {
+    const answer = await client.txn(transaction, options);
+    if (answer.succeeded && !isReadOnly(transaction)) onWrite();
+    return answer;
+  });
+}

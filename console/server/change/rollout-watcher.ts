@@ -1,0 +1,156 @@
+import { keyOfSetting, settingOfKey } from "../../../conf/fleet/keys.ts";
+import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import { mayTouch } from "../../../ctl/fleet/live-keys.ts";
+import { Observer, shownHosts } from "../../../ctl/fleet/rollout/gates/observer.ts";
+import { type History, readEdits, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
+import type { Ports } from "../../../ctl/fleet/rollout/storage/context.ts";
+import { readStanding, type Standing } from "../../../ctl/fleet/rollout/storage/lock.ts";
+import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import type { ChangeMessage, Rollout, Target } from "../../protocol/change.ts";
+import { differenceLines } from "./differences.ts";
+import { noteOf, withPageTimes } from "./format.ts";
+import { historyOf } from "./history.ts";
+import { settingOf, someHosts } from "./target.ts";
+
+interface Running {
+  readonly id: string;
+  readonly edits: readonly Edit[];
+  readonly difference: readonly string[];
+  readonly observer: Observer;
+}
+
+/** Caches the running rollout and the history for one page. A watch invalidates the cache. */
+export class Ledger {
+  readonly #ports: Ports;
+  readonly #target: Target | undefined;
+  readonly #onChange: () => void;
+  #isWatching = false;
+  #isDenied = false;
+  #failure: { readonly error: unknown } | undefined;
+  /** This and `#history` are undefined when they need to be read again. */
+  #standing: Promise<Standing> | undefined;
+  #history: Promise<History> | undefined;
+  #running: Running | undefined;
+  #told: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
+
+  /** Runs until the engine context's signal aborts. */
+  constructor(
+    ports: Ports,
+    { target, onChange }: { readonly target: Target | undefined; readonly onChange: () => void },
+  ) {
+    this.#ports = ports;
+    this.#target = target;
+    this.#onChange = onChange;
+  }
+
+  /** Invalidates the formatted history, which also lists manual puts. */
+  noteKeys(keys: readonly string[] | undefined): void {
+    const isPlainSetting = (key: string) => settingOfKey(this.#ports.prefix, key)?.isStaged === false;
+    if (mayTouch(keys, isPlainSetting)) this.#told = undefined;
+  }
+
+  /** Returns a function that renders both fields from the fleet's keys. If permission is denied, both are null. */
+  async read(): Promise<(fleet: FleetKeys) => Pick<ChangeMessage, "rollout" | "history">> {
+    try {
+      if (!this.#isDenied) return await this.#read();
+    } catch (error) {
+      if (!isDenied(error)) throw error;
+      this.#isDenied = true;
+    }
+    return () => ({ rollout: null, history: null });
+  }
+
+  async #read() {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    this.#standing ??= readStanding(this.#ports);
+    const standing = await this.#standing;
+    if (!this.#isWatching) this.#watch(standing.revision);
+    const running = await this.#runningOf(standing.state);
+    this.#history ??= readHistory(this.#ports);
+    const history = await this.#history;
+    return (fleet: FleetKeys) => {
+      if (this.#told?.of !== history)
+        this.#told = { of: history, history: historyOf(history, { fleet, target: this.#target }) };
+      const rollout = running && this.#rolloutOf(standing, { running, fleet });
+      return { rollout: rollout ?? null, history: this.#told.history ?? null };
+    };
+  }
+
+  #watch(revision: number): void {
+    const { client, prefix, signal } = this.#ports;
+    const keys = rolloutKeys(prefix);
+    const follow = async () => {
+      for await (const item of client.watch({
+        key: keys.root,
+        prefix: true,
+        startRevision: revision + 1,
+        signal,
+      })) {
+        if (item.kind !== "events") continue;
+        if (item.events.some(({ kv }) => String(kv.key).startsWith(keys.changes))) this.#history = undefined;
+        this.#standing = undefined;
+        this.#onChange();
+      }
+      // A watch ends without an error only if its revision was compacted.
+      [this.#isWatching, this.#standing, this.#history] = [false, undefined, undefined];
+    };
+    this.#isWatching = true;
+    void follow()
+      .catch((error) => {
+        this.#failure = { error };
+      })
+      .finally(this.#onChange);
+  }
+
+  async #runningOf(state: RolloutState | undefined): Promise<Running | undefined> {
+    if (state === undefined) this.#running = undefined;
+    else if (this.#running?.id !== state.change.id || this.#running.edits.length === 0) {
+      const { id } = state.change;
+      const edits = await readEdits(this.#ports, state.change);
+      const difference = differenceLines(this.#ports.prefix, edits);
+      this.#running = { id, edits, difference, observer: new Observer(this.#ports, { id, edits }) };
+    }
+    if (state?.phase === "stepping") await this.#running?.observer.readBaseline(state);
+    return this.#running;
+  }
+
+  #rolloutOf(
+    { state, steerer }: Standing,
+    { running, fleet }: { readonly running: Running; readonly fleet: FleetKeys },
+  ): Rollout | undefined {
+    if (state === undefined) return undefined;
+    const { change, phase, pace, reaches, paused } = state;
+    const key = this.#target && keyOfSetting(fleet.prefix, settingOf(this.#target));
+    const observed = phase === "stepping" ? running.observer.observe(state, fleet) : undefined;
+    const hosts = observed && shownHosts(observed);
+    return {
+      id: change.id,
+      user: change.user,
+      at: change.at,
+      what: change.what,
+      reason: change.message,
+      difference: running.difference,
+      isOfTarget: running.edits.some((edit) => edit.key === key),
+      steps: pace?.steps ?? [],
+      begun: (reaches.at(-1)?.step ?? -1) + 1,
+      stepAt: phase === "stepping" ? (reaches.at(-1)?.at ?? null) : null,
+      note: noteOf(state, steerer?.note ?? ""),
+      pausedBy: paused?.user ?? null,
+      steerer: steerer?.user ?? null,
+      isOpen: phase === "staging" || phase === "stepping",
+      failures: observed?.failures.map(({ why }) => withPageTimes(why)) ?? [],
+      hosts:
+        hosts === undefined
+          ? null
+          : {
+              failing: someHosts(hosts.failing),
+              applied: someHosts(hosts.applied),
+              waiting: someHosts(hosts.waiting),
+              refused: someHosts(hosts.refused),
+              notReached: someHosts(hosts.notReached),
+              atTheEnd: someHosts(hosts.atTheEnd),
+            },
+    };
+  }
+}

@@ -1,0 +1,39 @@
+import PQueue from "p-queue";
+import type { Clock } from "../../../base/async/clock.ts";
+import { Refusal } from "../http/api-error.ts";
+
+/** Limits each throttle's work to a quarter of the event loop's time, however many users are typing. */
+const REST_PER_WORK = 3;
+/** Twice the number of concurrent requests that one user may have. */
+export const WAITING_MAX = 128;
+
+interface Waiter {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** Runs CPU-heavy work in FIFO order, with pauses so that it doesn't starve other requests. */
+export class Breather {
+  readonly #queue = new PQueue({ concurrency: 1 });
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** Skips the work and rejects if the signal aborts first. Throws ApiError if the queue is full. */
+  async run<Result>(waiter: Waiter, work: () => Result): Promise<Result> {
+    if (this.#queue.size >= WAITING_MAX)
+      throw new Refusal("busy", "Too many pages wait for the console. Try again in a moment.");
+    return this.#queue.add(() => this.#afterRest(waiter, work), { signal: waiter.signal });
+  }
+
+  async #afterRest<Result>({ clock, signal }: Waiter, work: () => Result): Promise<Result> {
+    while (clock.monotonicMs() < this.#restsUntilMs)
+      await clock.sleep(Math.ceil(this.#restsUntilMs - clock.monotonicMs()), { signal });
+    signal.throwIfAborted();
+    const startMs = clock.monotonicMs();
+    try {
+      return work();
+    } finally {
+      const endMs = clock.monotonicMs();
+      this.#restsUntilMs = endMs + (endMs - startMs) * REST_PER_WORK;
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
+import { figuresKey } from "../../../conf/fleet/keys.ts";
+import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
+import { byText, type FleetMessage, type HostRow, worstOrder } from "../../protocol/fleet.ts";
+import type { Visit } from "../http/module.ts";
+import { type Board, type FleetSight, LOOK_EVERY_MS } from "./fleet-cache.ts";
+
+/** More than fit on a screen. */
+const FIRST_ROWS = 60;
+/** The most rows that a page can process without stuttering. */
+export const ROWS_MAX = 2_500;
+
+/** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
+export async function* fleetTopic(
+  visit: Pick<Visit, "fleet" | "storeAway" | "clock" | "signal">,
+  board: Board,
+): AsyncGenerator<FleetMessage> {
+  const { clock, signal } = visit;
+  let sent: FleetSight | undefined;
+  for (; !signal.aborted; await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal })) {
+    const live = await visit.fleet();
+    // The snapshot may be cached, but this throws at once if the watch has lost its permission.
+    const { prefix, keys } = live.current;
+    const sight = board.look(live, visit);
+    const everyMs = wishedEveryMs(keys.get(figuresKey(prefix)));
+    for (const part of partsOf(sight, sent)) yield { ...part, nowMs: clock.wallMs(), everyMs };
+    sent = sight;
+  }
+}
+
+function* partsOf(sight: FleetSight, sent: FleetSight | undefined): Generator<Omit<FleetMessage, "nowMs">> {
+  const { counts } = sight;
+  const { rows, removed } =
+    sent === undefined ? { rows: worstFirst(sight), removed: [] } : changes(sight, sent);
+  const last = sent?.samples.at(-1);
+  const samples = sight.samples.slice(last === undefined ? 0 : sight.samples.lastIndexOf(last) + 1);
+  if (sent !== undefined && rows.length + removed.length + samples.length === 0) return;
+  const first = sent === undefined ? FIRST_ROWS : ROWS_MAX;
+  const hasMore = (at: number) => sent === undefined && at < rows.length;
+  yield { counts, rows: rows.slice(0, first), removed, samples, hasMore: hasMore(first) };
+  for (let at = first; at < rows.length; at += ROWS_MAX) {
+    const next = at + ROWS_MAX;
+    yield { counts, rows: rows.slice(at, next), removed: [], samples: [], hasMore: hasMore(next) };
+  }
+}
+
+function worstFirst({ rows }: FleetSight): HostRow[] {
+  return Array.from(rows.values(), (row) => ({ row, order: worstOrder(row) }))
+    .sort((a, b) => byText(a.order, b.order))
+    .map(({ row }) => row);
+}
+
+function changes({ rows }: FleetSight, sent: FleetSight): { rows: HostRow[]; removed: string[] } {
+  if (rows === sent.rows) return { rows: [], removed: [] };
+  return {
+    rows: [...rows.values()].filter((row) => sent.rows.get(row.key) !== row),
+    removed: [...sent.rows.keys()].filter((key) => !rows.has(key)),
+  };
+}

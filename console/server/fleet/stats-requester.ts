@@ -1,0 +1,51 @@
+import { figuresKey } from "../../../conf/fleet/keys.ts";
+import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
+import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import { ClientError, isDenied } from "../../../store/client/client-error.ts";
+import type { Visit } from "../http/module.ts";
+
+/** The key outlives the last page by this long, so agents don't notice a reload or a change of view. */
+const LEASE_SECONDS = 15;
+const RENEW_EVERY_MS = 4_000;
+const DENIED_AGAIN_MS = 60_000;
+/** Every put reaches all agents. Sizing the interval for a slightly larger fleet avoids a put per new host. */
+const GROWTH = 1.1;
+
+interface Wisher extends Pick<Visit, "clock" | "signal"> {
+  readonly client: Pick<Visit["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
+}
+
+/** Maintains the leased key that asks agents for frequent statuses. Another console's key is reused if it fits. */
+export class WishKeeper {
+  #lease: bigint | undefined;
+  #dueAtMs = 0;
+
+  /** Rate-limited, so it can be called often. Store errors are swallowed, and a later call retries. */
+  async keep(visit: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
+    const { clock, signal } = visit;
+    if (wish.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;
+    this.#dueAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
+    try {
+      await this.#renew(visit, wish);
+    } catch (error) {
+      if (!(error instanceof ClientError) && !signal.aborted) throw error;
+      if (isDenied(error)) this.#dueAtMs = clock.monotonicMs() + DENIED_AGAIN_MS;
+    }
+  }
+
+  async #renew(
+    { client, signal }: Wisher,
+    { fleet, hosts }: { readonly fleet: FleetKeys; readonly hosts: number },
+  ): Promise<void> {
+    const key = figuresKey(fleet.prefix);
+    const kv = fleet.keys.get(key);
+    const [asked = 0, least] = [wishedEveryMs(kv), figuresEveryMs(hosts)];
+    if (kv !== undefined && asked >= least && asked <= 2 * least) {
+      if (kv.lease === this.#lease) await client.leaseKeepAlive(kv.lease, { signal });
+      return;
+    }
+    const { id: lease } = await client.leaseGrant(LEASE_SECONDS, { signal });
+    this.#lease = lease;
+    await client.put(key, encodeWish(figuresEveryMs(Math.floor(hosts * GROWTH))), { lease, signal });
+  }
+}

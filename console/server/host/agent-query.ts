@@ -1,0 +1,94 @@
+import { doubledMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
+import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
+import type { Operation } from "../../../store/client/types.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { Visit } from "../http/module.ts";
+import { lackOfRoom } from "../http/store-quota.ts";
+
+/** How long the queries of a killed console remain in the store. */
+const LEASE_SECONDS = 15;
+/** An agent responds at once to a query that it supports, and ignores any other. */
+const SILENT_AFTER_MS = 5_000;
+/** An agent writes each response once, and a member failure can lose it, so an unanswered query is resent. */
+export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
+
+/** Queries one agent through the store, one query at a time. Disposing of it deletes its keys. */
+export class Asker implements AsyncDisposable {
+  readonly #visit: Visit;
+  readonly #folder: string;
+  readonly #lease: LeaseKeeper;
+  /** Aborts the wait for a lease. Replaced whenever the lease's state changes, so that past errors don't count. */
+  #trouble = new AbortController();
+  #lastKey: string | undefined;
+
+  constructor(visit: Visit, id: string) {
+    const { client, clock, random, prefix } = visit;
+    this.#visit = visit;
+    this.#folder = hostKeys(prefix, id).questions;
+    const onTrouble = (reason: string) => this.#trouble.abort(new Refusal("failed", reason));
+    const onState = () => {
+      this.#trouble = new AbortController();
+    };
+    this.#lease = LeaseKeeper.start({ client, clock, random, ttlSeconds: LEASE_SECONDS, onTrouble, onState });
+  }
+
+  /**
+   * Yields each response until the query's key is deleted. If the first response is late, yields "silent" once and
+   * keeps waiting, since an agent that starts later finds the query. Throws ApiError, ClientError or the abort reason.
+   */
+  async *ask(question: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
+    const { client, clock } = this.#visit;
+    for (let attempt = 0; ; attempt++) {
+      const { key, revision } = await this.#put(question, signal);
+      const over = new AbortController();
+      const waiting = { signal: AbortSignal.any([signal, over.signal]) };
+      const answers = answersIn(client.watch({ key, startRevision: revision + 1, ...waiting }));
+      try {
+        const first = answers.next();
+        const comesWithin = async (ms: number) =>
+          (await Promise.race([first, sleepUnlessAborted(clock, ms, waiting)])) !== undefined ||
+          signal.aborted;
+        if (attempt === 0 && !(await comesWithin(SILENT_AFTER_MS))) yield "silent";
+        if (!(await comesWithin(doubledMs(attempt, ASK_AGAIN)))) continue;
+        for (let next = await first; !next.done; next = await answers.next()) yield next.value;
+        return;
+      } finally {
+        over.abort(new Error("the question is over"));
+        await answers.return();
+      }
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#lease[Symbol.asyncDispose]();
+  }
+
+  /** An agent responds to a key only once, so each query gets a new key. */
+  async #put(
+    value: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly key: string; readonly revision: number }> {
+    const { client, random } = this.#visit;
+    const lack = lackOfRoom(this.#visit, value === TASKS_QUESTION ? "figures" : "lines");
+    if (lack !== undefined) throw new Refusal("busy", lack);
+    const lease =
+      this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
+    const key = this.#folder + random.uint64().toString(16);
+    const success: Operation[] = [{ kind: "put", key, value, lease }];
+    if (this.#lastKey !== undefined) success.push({ kind: "delete", key: this.#lastKey });
+    this.#lastKey = key;
+    return { key, revision: (await client.txn({ success }, { signal })).header.revision };
+  }
+}
+
+async function* answersIn(watch: ReturnType<Visit["client"]["watch"]>): AsyncGenerator<Buffer, void, void> {
+  for await (const item of watch) {
+    for (const { type, kv } of item.kind === "events" ? item.events : []) {
+      if (type === "delete") return;
+      yield kv.value;
+    }
+  }
+}

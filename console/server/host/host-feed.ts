@@ -1,0 +1,112 @@
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
+import { groupsFolder } from "../../../conf/fleet/keys.ts";
+import { readIdentity, unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
+import { type AgentReport, identityReports, joinedReports } from "../../../ctl/fleet/agents/report.ts";
+import { explain } from "../../../ctl/fleet/explain/explanation.ts";
+import type { FleetKeys, KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import { fleetHost, fleetHosts } from "../../../ctl/fleet/hosts.ts";
+import { hostHint, namesOf } from "../../../ctl/fleet/known-names.ts";
+import { type LiveKeys, mayTouch } from "../../../ctl/fleet/live-keys.ts";
+import { readRunningLists } from "../../../ctl/fleet/running-lists.ts";
+import type { HostMessage } from "../../protocol/host.ts";
+import type { Boards } from "../fleet/fleet-cache.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { ViewParams, Visit } from "../http/module.ts";
+import { hostView } from "./host-view.ts";
+import { type Asked, keepAsking } from "./keep-asking.ts";
+
+/** The minimum and maximum interval between updates. */
+const PAUSE_MS = { least: 200, most: 5_000 } as const;
+
+/** The `host/ID` feed. It polls the agent while it runs; a hidden page closes its stream, which stops the polling. */
+export async function* hostTopic(
+  boards: Boards,
+  visit: Visit,
+  params: ViewParams,
+): AsyncGenerator<HostMessage> {
+  const { clock, prefix, signal } = visit;
+  const id = hostIdOf(params);
+  const live = await fleetIfAny(visit);
+  const pause = new Wakeable(clock);
+  const folders = [`${prefix}/${id}/`, groupsFolder(prefix)];
+  using _listener = live?.listen((keys) => {
+    if (mayTouch(keys, (key) => folders.some((folder) => key.startsWith(folder)))) pause.wake();
+  });
+  const over = new AbortController();
+  let asked: Asked = { kind: "asking" };
+  let asking: Promise<void> | undefined;
+  let wasAlive = false;
+  const isDownInFleet = () =>
+    live !== undefined && boards.of(visit).look(live, visit).rows.get(id)?.isGone === true;
+  try {
+    for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
+      const read = await readHost(visit, { id, live, asked });
+      if (read.kind === "host") wasAlive = read.health !== "down";
+      const message: HostMessage =
+        read.kind === "unknown" && (wasAlive || isDownInFleet()) ? { kind: "gone" } : read;
+      if (message.kind === "host" && message.agent !== undefined)
+        asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
+          asked = news;
+          pause.wake();
+        });
+      const text = JSON.stringify(message);
+      if (text !== sent) yield message;
+      sent = text;
+      await sleepUnlessAborted(clock, PAUSE_MS.least, { signal });
+    }
+  } finally {
+    over.abort(new Error("nobody looks at the host"));
+    await asking;
+  }
+}
+
+/** Undefined if the user may not read the fleet or FLEETS_MAX is reached. The caller then polls the host's keys. */
+async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
+  try {
+    return await unlessDenied(visit.fleet());
+  } catch (error) {
+    if (error instanceof Refusal && error.code === "busy") return undefined;
+    throw error;
+  }
+}
+
+/** Throws ApiError if the path could address anything but one host's keys. */
+export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
+  if (id === "" || id.includes("/") || rest.length > 0)
+    throw new Refusal("invalid", "This address names no host.");
+  return id;
+}
+
+async function readHost(
+  visit: Visit,
+  { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
+): Promise<HostMessage> {
+  const nowMs = visit.clock.wallMs();
+  const { fleet, reports } = live
+    ? identityIn(live.current, { id, nowMs })
+    : await readIdentity({ ...visit, nowMs }, id);
+  // If agents share the identity, the first is the one that holds the status key.
+  const [report] = reports;
+  if (report === undefined)
+    return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
+  const { status } = report;
+  const running = status && (await readRunningLists(visit, { host: { ip: id, status }, fleet }));
+  return hostView(report, explain(report, { fleet, running }), asked);
+}
+
+/** Like `readIdentity()`, but from cached keys. */
+function identityIn(
+  fleet: FleetKeys,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+): { readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] } {
+  // The machine with this address may use another identity.
+  const others = fleetHost(fleet, id).status
+    ? []
+    : fleetHosts(fleet).filter(({ status }) => status?.address === id);
+  const ids = new Set([id, ...others.map(({ ip }) => ip)]);
+  return {
+    fleet,
+    reports: joinedReports(identityReports(fleet, { nowMs, ids })).filter((one) => one.id === id),
+  };
+}

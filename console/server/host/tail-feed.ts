@@ -1,0 +1,138 @@
+import { untilAborted } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { linesRightKey, readTailAnswer, tailQuestion } from "../../../conf/fleet/tail-query.ts";
+import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
+import { statusKeyOf } from "../../../ctl/fleet/key-names.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import type { TailMessage, TailState } from "../../protocol/tail.ts";
+import { Refusal } from "../http/api-error.ts";
+import type { ViewParams, Visit } from "../http/module.ts";
+import { Asker } from "./agent-query.ts";
+import { hostIdOf } from "./host-feed.ts";
+import type { Expected, LinesDoor } from "./tail-endpoint.ts";
+import { noRightToAsk, noRightToLines, refusedState, silentState, UNREADABLE } from "./tail-words.ts";
+
+/** A revoked permission ends a running tail within this time. */
+const CHECK_RIGHT_EVERY_MS = 2_000;
+/** The delay before the next query, after an upload ended or the agent refused. */
+const RETRY_MS = { ended: 1_000, refused: 5_000 } as const;
+/** Longer than the agent's connect timeout. */
+const CALL_MS_MAX = 15_000;
+const PATH_CHARACTERS_MAX = 4_096;
+
+interface Look {
+  readonly id: string;
+  readonly path: string;
+  readonly door: LinesDoor;
+}
+
+/** The `tail/ID?path=` feed. It survives agent restarts and config changes. */
+export async function* tailTopic(
+  door: LinesDoor,
+  visit: Visit,
+  params: ViewParams,
+): AsyncGenerator<TailMessage> {
+  const id = hostIdOf(params);
+  const path = params.query.get("path") ?? "";
+  if (path === "" || path.length > PATH_CHARACTERS_MAX)
+    throw new Refusal("invalid", "This address names no task.");
+  await checkRight(visit, id);
+  const over = new AbortController();
+  const guarded = { ...visit, signal: AbortSignal.any([visit.signal, over.signal]) };
+  const guard = keepCheckingRight(guarded, id).catch((error) => over.abort(error));
+  try {
+    yield { state: { kind: "asking" }, items: [] };
+    for (;;) {
+      const refusal = yield* lookOnce(guarded, { id, path, door });
+      yield { state: refusal ?? { kind: "asking" }, items: [] };
+      await visit.clock.sleep(refusal ? RETRY_MS.refused : RETRY_MS.ended, guarded);
+    }
+  } catch (error) {
+    guarded.signal.throwIfAborted();
+    throw isDenied(error) ? noRightToAsk(hostKeys(visit.prefix, id).questions) : error;
+  } finally {
+    over.abort(new Error("nobody looks at the lines"));
+    await guard;
+  }
+}
+
+async function checkRight({ client, prefix, signal }: Visit, id: string): Promise<void> {
+  const read = await unlessDenied(client.get(linesRightKey(prefix, id), { signal }));
+  if (read === undefined) throw noRightToLines({ prefix, id });
+}
+
+/** Rejects when the permission is revoked or the store cannot confirm it. */
+async function keepCheckingRight(visit: Visit, id: string): Promise<never> {
+  for (;;) {
+    await visit.clock.sleep(CHECK_RIGHT_EVERY_MS, visit);
+    await checkRight(visit, id);
+  }
+}
+
+/** One query and one upload. Returns why the agent isn't sending, or undefined if the upload or the query ended. */
+async function* lookOnce(
+  visit: Visit,
+  { id, path, door }: Look,
+): AsyncGenerator<TailMessage, TailState | undefined> {
+  await using asker = new Asker(visit, id);
+  using expected = door.expect();
+  const over = new AbortController();
+  const signal = AbortSignal.any([visit.signal, over.signal]);
+  const answers = asker.ask(tailQuestion({ path, url: visit.advertisedUrl, id: expected.id }), signal);
+  try {
+    let first = await answers.next();
+    if (first.value === "silent") {
+      yield { state: silentState({ isAlive: await isAlive(visit, id) }), items: [] };
+      first = await answers.next();
+    }
+    const refusal = admit(first, { expected, visit });
+    if (first.done || refusal !== undefined) return refusal;
+    // The agent responds again if it cannot connect or its task is gone.
+    const last = answers.next().then((answer) => admit(answer, { expected, visit }));
+    const rows = await Promise.race([expected.call, last, lateCall(visit, signal)]);
+    signal.throwIfAborted();
+    if (rows === undefined || "kind" in rows) return rows;
+    yield { state: { kind: "live" }, items: [] };
+    const reader = rows[Symbol.asyncIterator]();
+    for (;;) {
+      const row = await untilAborted(reader.next(), { signal });
+      if (row.done) return undefined;
+      if (row.value.length > 0) yield { state: { kind: "live" }, items: row.value };
+    }
+  } finally {
+    over.abort(new Error("the look is over"));
+    await answers.return(undefined);
+  }
+}
+
+/** Authorizes the upload if the agent accepted. Otherwise returns why no lines will come. */
+function admit(
+  { value }: IteratorResult<Buffer | "silent">,
+  { expected, visit }: { readonly expected: Expected; readonly visit: Visit },
+): TailState | undefined {
+  if (!Buffer.isBuffer(value)) return undefined;
+  const answer = readTailAnswer(value);
+  if (answer === undefined) return UNREADABLE;
+  if ("why" in answer) return refusedState(answer, visit);
+  expected.admit(answer.secretHash);
+  return undefined;
+}
+
+/** Times out if the agent died after responding, or if a proxy buffers the whole request. */
+async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): Promise<TailState> {
+  await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
+  return refusedState(
+    {
+      why: "unreachable",
+      reason: `The agent has agreed, and has not called ${advertisedUrl}`,
+    },
+    { advertisedUrl },
+  );
+}
+
+/** Assumes that the agent is alive if the user may not read its status. */
+async function isAlive({ client, prefix, signal }: Visit, id: string): Promise<boolean> {
+  const read = await unlessDenied(client.get(statusKeyOf(hostKeys(prefix, id).list), { signal }));
+  return read === undefined || read.kv !== undefined;
+}

@@ -1,0 +1,190 @@
+import { hash } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { z } from "zod";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
+import { StoreClient } from "../../../store/client/client.ts";
+import { ClientError, isDenied } from "../../../store/client/client-error.ts";
+import { isStoreAway, Refusal } from "./api-error.ts";
+import { LoginBrake } from "./login-brake.ts";
+import { type Requester, requesterOf } from "./requester.ts";
+import { hasHash } from "./secrets.ts";
+import { endSession, newSecret, type Session, sessionCookie } from "./sessions.ts";
+import { CHECK_EVERY_MS, isLoginRefused, type StoreUser } from "./store-user.ts";
+import type { Identity, Users, UsersOptions } from "./users.ts";
+
+export interface GateOptions extends UsersOptions {
+  /** The common name of the console's client certificate for the store, if it has one. */
+  readonly certificateName?: string | undefined;
+  /** Use that certificate only to connect, and never lend its permissions to a visitor. */
+  readonly loginsOnly?: boolean | undefined;
+  /** Require the secret for local requests too while auth is disabled, since a local proxy may be undetectable. */
+  readonly requireSecret?: boolean | undefined;
+}
+
+/** The authenticated user of a request, held until this is disposed of. */
+export interface Admission extends Disposable {
+  readonly user: StoreUser;
+  readonly session: Session<StoreUser> | undefined;
+}
+
+const loginSchema = z.union([
+  z.strictObject({ user: z.string().min(1).max(1_024), password: z.string().min(1) }),
+  z.strictObject({ secret: z.string() }),
+]);
+
+const NOBODY: Identity = { name: undefined, credentials: undefined };
+
+const WORDS = {
+  login: "Log in with a user of the store.",
+  wrong: "The name or the password is wrong.",
+  secret:
+    "This console opens only with its secret link. logctl console prints the link, and logstore writes it to the file " +
+    "console-link in its data directory. Each start makes a new one.",
+  ownRefused: "The store refuses the credentials that logctl console was started with.",
+  plain:
+    "A login needs TLS, and this connection has none. Open the console by https://, or on its own machine by 127.0.0.1.",
+  notLocal:
+    "The store has no users, so the console serves only its own machine, by 127.0.0.1 or localhost and without a proxy. " +
+    "Use an SSH tunnel, or add users and run logctl auth enable.",
+  noUsers:
+    "The store lets in only clients with a certificate, and has no users. So the console cannot tell who you are. " +
+    "Add users and run logctl auth enable, or run logctl console with your own certificate.",
+  nobodyToLogIn: "The store has no users, so nobody can log in.",
+};
+
+/** Authenticates requests, and handles login and logout. */
+export class Gate {
+  /** Grants the console's own credentials, or access to a store with auth disabled. Undefined without a secret link. */
+  readonly secret: string | undefined;
+  readonly #options: GateOptions;
+  readonly #users: Users;
+  readonly #brake: LoginBrake;
+  /** Caches that auth is enabled. Otherwise every anonymous request would open a new connection to the store. */
+  #hasUsersUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(users: Users, options: GateOptions) {
+    const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
+    const hasLink = hasOwn ? !options.loginsOnly : options.requireSecret;
+    this.secret = hasLink ? newSecret() : undefined;
+    this.#options = options;
+    this.#users = users;
+    this.#brake = new LoginBrake(options.clock);
+  }
+
+  /** Throws ApiError or ClientError. */
+  async admit(request: IncomingMessage): Promise<Admission> {
+    const requester = requesterOf(request);
+    const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
+    if (session === undefined && this.#options.clock.monotonicMs() < this.#hasUsersUntilMs)
+      throw loginWanted(requester);
+    const user = session?.user ?? this.#users.of(NOBODY);
+    using held = new DisposableStack();
+    held.use(user.hold());
+    if (session === undefined) await this.#admitWithoutLogin(user, requester);
+    else {
+      session.requests += 1;
+      held.defer(() => {
+        session.requests -= 1;
+        session.seenMs = this.#options.clock.monotonicMs();
+      });
+      // The store may have disabled auth. The session has then ended, and the request counts as anonymous.
+      if (!(await user.stillCounts())) return await this.admit(request);
+    }
+    return Object.assign(held.move(), { user, session });
+  }
+
+  /** Returns the Set-Cookie value. Throws ApiError or ClientError. */
+  async logIn(request: IncomingMessage, body: unknown, { signal }: Abortable): Promise<string> {
+    const { address, hasTls, isPrivate } = requesterOf(request);
+    if (!isPrivate) throw new Refusal("refused", WORDS.plain);
+    const login = loginSchema.safeParse(body).data;
+    if (login === undefined) throw new Refusal("invalid", "Give a name and a password.");
+    const attempt = { address, name: "user" in login ? login.user : "", signal };
+    const identity = await this.#brake.try(attempt, async () =>
+      "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
+    );
+    if (identity === undefined) {
+      // Don't log the name: it may be a password typed into the wrong field.
+      this.#options.log.warn({ address }, "a login was refused");
+      throw "user" in login ? new Refusal("login", WORDS.wrong) : new Refusal("secret", WORDS.secret);
+    }
+    const user = this.#users.of(identity);
+    using _held = user.hold();
+    if (!(await user.stillCounts())) {
+      if (identity === NOBODY) throw new Refusal("login", WORDS.login);
+      throw new Refusal("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
+    }
+    this.#options.log.info({ address, user: user.name }, "logged in");
+    return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
+  }
+
+  /** Returns a Set-Cookie value that clears the session cookie. */
+  logOut(request: IncomingMessage): string {
+    const session = this.#users.sessions.find(request.headers);
+    if (session !== undefined) endSession(session);
+    return sessionCookie(request.headers, { id: undefined, hasTls: requesterOf(request).hasTls });
+  }
+
+  async #admitWithoutLogin(nobody: StoreUser, requester: Requester): Promise<void> {
+    const { store, certificateName, clock } = this.#options;
+    if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
+    const hasCertificate = certificateName !== undefined;
+    // No need to confirm that auth is disabled: this console has no credentials to lend, so the store decides.
+    const isTrusted = requester.isLocal && !hasCertificate && this.secret === undefined;
+    if (isTrusted && (await nobody.stillCounts())) return;
+    if (await hasUsers(nobody, hasCertificate)) {
+      this.#hasUsersUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
+      throw loginWanted(requester);
+    }
+    if (this.secret !== undefined) throw new Refusal("secret", WORDS.secret);
+    throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
+  }
+
+  /** Uses a new client, because one that already has a token wouldn't send the password. */
+  async #byPassword(
+    login: { readonly user: string; readonly password: string },
+    { signal }: Abortable,
+  ): Promise<Identity | undefined> {
+    const { store, prefix } = this.#options;
+    const credentials = { ...login, needsUsers: true };
+    using client = StoreClient.create({ ...store, credentials });
+    try {
+      await client.get(prefix, { serializable: true, signal });
+    } catch (error) {
+      if (error instanceof ClientError && error.detail === NOT_ENABLED)
+        throw new Refusal("refused", WORDS.nobodyToLogIn);
+      if (isLoginRefused(error)) return undefined;
+      if (!isDenied(error)) throw error;
+    }
+    return { name: login.user, credentials };
+  }
+
+  #bySecret(shown: string): Identity | undefined {
+    if (this.secret === undefined || !hasHash(shown, { hex: hash("sha256", this.secret) })) return undefined;
+    const {
+      store: { credentials },
+      certificateName,
+    } = this.#options;
+    if (credentials === undefined)
+      return certificateName === undefined ? NOBODY : { name: certificateName, credentials };
+    return { name: "user" in credentials ? credentials.user : undefined, credentials };
+  }
+}
+
+function loginWanted({ isPrivate }: Requester): Refusal {
+  return isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
+}
+
+/** Whether auth is enabled. Rejects if the store is unavailable. */
+async function hasUsers(nobody: StoreUser, hasCertificate: boolean): Promise<boolean> {
+  try {
+    await nobody.check();
+    // A client certificate passes that check either way, so ask for the auth status.
+    return hasCertificate && (await nobody.client.auth.status(nobody)).enabled;
+  } catch (error) {
+    if (isStoreAway(error) && !nobody.signal.aborted) throw error;
+    // The store requires a login, or is an older etcd without AuthStatus. A login attempt will show which.
+    return true;
+  }
+}

@@ -1,0 +1,54 @@
+import type { Problem } from "../../protocol/api.ts";
+import type { Checked, Draft, FileMatches, Finding, Review } from "../../protocol/change.ts";
+import { useAnswer } from "./use-query.ts";
+
+/** Debounce delays. Each stage costs more than the previous one and starts after it, so it needs a longer pause. */
+const AFTER_MS = { check: 200, review: 300, matches: 300 } as const;
+
+export interface Judgement {
+  /** "same": the draft equals the stored value. "valid": it can be applied. */
+  readonly verdict: "untouched" | "checking" | "same" | "refused" | "sound";
+  /** Whether the draft is known to differ from the current stored value. */
+  readonly differs: boolean;
+  readonly mistakes: readonly Finding[];
+  readonly warnings: readonly Finding[];
+  readonly difference: Checked["difference"];
+  readonly review: Review | undefined;
+  /** Undefined until the hosts respond. */
+  readonly matches: FileMatches | undefined;
+  readonly problem: Problem | undefined;
+}
+
+/** Validates a draft on the server. `against` changes with the store, which triggers a new validation. */
+export function useJudgement(draft: Draft | undefined, against: string): Judgement {
+  const input = draft && { ...draft, against };
+  const check = useAnswer<Checked>("change/check", input, AFTER_MS.check);
+  const checked = draft && check.value;
+  const mayPass = checked?.mistakes.length === 0 && checked.difference?.length !== 0;
+  const reviewed = useAnswer<Review>(
+    "change/review",
+    check.isCurrent && mayPass ? input : undefined,
+    AFTER_MS.review,
+  );
+  const review = mayPass ? reviewed.value : undefined;
+  // The hosts are queried again only when a path changes.
+  const questions = review?.questions.length ? { questions: review.questions } : undefined;
+  const matches = useAnswer<FileMatches>("change/matches", questions, AFTER_MS.matches);
+  const all = (kind: "mistakes" | "warnings") => [...(checked?.[kind] ?? []), ...(review?.[kind] ?? [])];
+  const verdict = (): Judgement["verdict"] => {
+    if (draft === undefined) return "untouched";
+    if (!check.isCurrent || (mayPass && !reviewed.isCurrent)) return "checking";
+    if (all("mistakes").length > 0) return "refused";
+    return mayPass ? "sound" : "same";
+  };
+  return {
+    verdict: verdict(),
+    differs: check.isCurrent && checked?.difference?.length !== 0,
+    mistakes: all("mistakes"),
+    warnings: all("warnings"),
+    difference: checked?.difference ?? null,
+    review,
+    matches: matches.isCurrent ? matches.value : undefined,
+    problem: check.problem ?? reviewed.problem ?? matches.problem,
+  };
+}

@@ -1,0 +1,34 @@
+import { printable } from "../../../base/text/printable.ts";
+import type { Problem, ProblemCode } from "../../protocol/api.ts";
+import { Loading, Notice } from "./basic.tsx";
+
+const TITLES: Readonly<Record<ProblemCode, string>> = {
+  login: "You are logged out",
+  secret: "This console needs its secret",
+  refused: "The console refuses this",
+  denied: "You have no right to this",
+  invalid: "That is not valid",
+  missing: "Not found",
+  conflict: "Somebody else was faster",
+  busy: "The console is busy",
+  "store-away": "The store does not answer",
+  failed: "That has failed",
+};
+
+/** Shows why a feed or an action failed. Renders nothing without a problem. */
+export function ProblemNotice({ problem }: { readonly problem: Problem | undefined }) {
+  if (problem === undefined) return null;
+  const tone = ["failed", "store-away", "invalid"].includes(problem.code) ? "bad" : "warn";
+  return (
+    <Notice tone={tone} title={TITLES[problem.code] ?? TITLES.failed} isAlert>
+      <p class="lines">{problem.message.split("\n").map(printable).join("\n")}</p>
+    </Notice>
+  );
+}
+
+/** A view's placeholder until its feed has state. `what` is a noun phrase, such as "the fleet". */
+export function Pending({ what, problem }: { readonly what: string; readonly problem: Problem | undefined }) {
+  // The banner at the top of the page already reports the outage.
+  if (problem?.code === "store-away") return <p class="empty">This shows {what} when the store answers.</p>;
+  return problem === undefined ? <Loading what={what} /> : <ProblemNotice problem={problem} />;
+}

@@ -1,0 +1,10 @@
+import type { Health } from "../../protocol/fleet.ts";
+import type { Tone } from "../components/icon.tsx";
+
+export const HEALTH_LOOKS: Readonly<Record<Health, { readonly word: string; readonly tone: Tone }>> = {
+  down: { word: "Down", tone: "bad" },
+  failing: { word: "Failing", tone: "bad" },
+  behind: { word: "Behind", tone: "warn" },
+  warning: { word: "Warning", tone: "warn" },
+  healthy: { word: "Healthy", tone: "good" },
+};

@@ -1,0 +1,213 @@
+import "./host.css";
+import { printable } from "../../../base/text/printable.ts";
+import type { HostAgent, HostFinding, HostLoss, HostMessage, HostView } from "../../protocol/host.ts";
+import { Badge, Card, Empty, Figure, Figures, Notice, Title } from "../components/basic.tsx";
+import { bytesText, countText, dateText, durationText, rateText, sentence } from "../components/format.ts";
+import { Pending, ProblemNotice } from "../components/problem.tsx";
+import { HEALTH_LOOKS } from "../fleet/health-styles.ts";
+import type { ViewProps } from "../shell/app.tsx";
+import { useTopic } from "../shell/hooks.ts";
+import { addressOf, hrefOf } from "../shell/route.ts";
+import { editorHref, groupsEditorHref, listText } from "./links.ts";
+import { Tasks, TONES } from "./tasks.tsx";
+
+const NO_FIGURE = "–";
+
+/** Shows one host: problems with advice, stats, tasks and losses. */
+export function Host({ route }: ViewProps) {
+  const id = route.path[0] ?? "";
+  const { state: host, problem } = useTopic<HostMessage>(addressOf(["host", ...route.path]));
+  if (host?.kind === "gone") return <Gone id={id} />;
+  if (host?.kind !== "host")
+    return (
+      <>
+        <Title text={printable(id) || "Host"} />
+        {host === undefined ? (
+          <Pending what="the host" problem={problem} />
+        ) : (
+          <Unknown id={id} hint={host.hint} />
+        )}
+      </>
+    );
+  const toDo = host.findings.filter(({ severity }) => severity !== "note");
+  const notes = host.findings.filter(({ severity }) => severity === "note");
+  return (
+    <>
+      <Heading host={host} />
+      {problem?.code !== "store-away" && <ProblemNotice problem={problem} />}
+      {toDo.length > 0 && (
+        <section class="stack findings" aria-label="What is the matter">
+          {/* Keyed by index: the text has changing numbers, and remounting would drop a link's focus. */}
+          {toDo.map((finding, place) => (
+            <Finding key={place} id={id} finding={finding} />
+          ))}
+        </section>
+      )}
+      {host.agent && <AgentFigures agent={host.agent} />}
+      <Tasks host={host} />
+      {host.losses.length > 0 && <Losses losses={host.losses} />}
+      {notes.length > 0 && <Notes notes={notes} />}
+    </>
+  );
+}
+
+function Gone({ id }: { readonly id: string }) {
+  return (
+    <>
+      <Title text={printable(id)}>
+        <Standing health="down" />
+      </Title>
+      <Notice tone="bad" title="No living agent: it has stopped, or cannot reach the store." isAlert>
+        <p>Start it, and read its log. This page goes on when it is back.</p>
+      </Notice>
+    </>
+  );
+}
+
+function Unknown({ id, hint }: { readonly id: string; readonly hint: string }) {
+  return (
+    <Empty title="No agent reports under this name">
+      <p>
+        {printable(sentence(`The store has neither a list nor a status for it${hint}`))} An agent that starts
+        appears here by itself.
+      </p>
+      <a href={hrefOf(["fleet"], { q: id })}>Look for it in the fleet</a>
+    </Empty>
+  );
+}
+
+function Heading({ host }: { readonly host: HostView }) {
+  const { id, agent, groups } = host;
+  const actions = (
+    <>
+      <a class="button" href={groupsEditorHref(id)}>
+        Edit groups
+      </a>
+      <a class="button" href={editorHref(id, { group: undefined })}>
+        Edit own list
+      </a>
+    </>
+  );
+  return (
+    <div class="host-heading">
+      <Title text={printable(id)} actions={actions}>
+        <Standing health={host.health} />
+        {host.config === "waiting" && <Badge tone="busy">Taking a new config</Badge>}
+      </Title>
+      <p class="row muted host-facts">
+        {agent && <span>{printable(agentText(agent))}</span>}
+        {groups.map((group) => (
+          <a
+            key={group}
+            class="tag"
+            href={hrefOf(["fleet"], { group })}
+            aria-label={`Hosts of group ${printable(group)}`}
+          >
+            {printable(group)}
+          </a>
+        ))}
+      </p>
+    </div>
+  );
+}
+
+function agentText({ hostname, version, startedAt }: HostAgent): string {
+  return [hostname, `agent ${version}`, `since ${dateText(Date.parse(startedAt))}`]
+    .filter(Boolean)
+    .join(" · ");
+}
+
+function Standing({ health }: Pick<HostView, "health">) {
+  const { tone, word } = HEALTH_LOOKS[health];
+  return <Badge tone={tone}>{word}</Badge>;
+}
+
+function Finding({ id, finding }: { readonly id: string; readonly finding: HostFinding }) {
+  const { severity, problem, next, lists } = finding;
+  return (
+    <Notice tone={TONES[severity]} title={printable(sentence(problem))}>
+      <p class="row next">
+        <span>{printable(sentence(next))}</span>
+        {lists.map((list) => (
+          <a key={list.group} href={editorHref(id, list)}>
+            Edit {listText(list)}
+          </a>
+        ))}
+      </p>
+    </Notice>
+  );
+}
+
+function AgentFigures({ agent }: { readonly agent: HostAgent }) {
+  const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
+  return (
+    <section class="card host-figures" aria-label="Figures">
+      <Figures>
+        <Figure label="Behind" value={bytesText(bytesBehind)}>
+          {ageMs === undefined ? "not yet delivered" : `as of ${durationText(ageMs)} ago`}
+        </Figure>
+        <Figure
+          label="Lines a second"
+          value={linesPerSecond === undefined ? NO_FIGURE : rateText(linesPerSecond)}
+        >
+          delivered
+        </Figure>
+        <Figure label="Longest wait" value={durationText(oldestUnackedAgeMs)}>
+          for the destination
+        </Figure>
+        <Figure label="Files" value={countText(files)}>
+          followed
+        </Figure>
+        <Figure label="Lines delivered" value={rateText(linesDelivered)}>
+          from its start to its last report
+        </Figure>
+        <Figure label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
+          since the agent started
+        </Figure>
+      </Figures>
+    </section>
+  );
+}
+
+/** Informational findings. They need no action, so they come last. */
+function Notes({ notes }: { readonly notes: readonly HostFinding[] }) {
+  return (
+    <Card title="Good to know">
+      <dl class="host-notes">
+        {notes.map(({ problem, next }) => (
+          <div key={problem}>
+            <dt>{printable(sentence(problem))}</dt>
+            <dd class="muted">{printable(sentence(next))}</dd>
+          </div>
+        ))}
+      </dl>
+    </Card>
+  );
+}
+
+function Losses({ losses }: { readonly losses: readonly HostLoss[] }) {
+  return (
+    <Card title="Last losses" isFlush>
+      <table class="losses">
+        <thead>
+          <tr>
+            <th>Source</th>
+            <th>Why</th>
+            <th class="number">Size</th>
+            <th class="number">Noticed</th>
+          </tr>
+        </thead>
+        <tbody>
+          {losses.map(({ path, bytes, reason, at }) => (
+            <tr key={`${at} ${path} ${bytes}`}>
+              <td class="mono">{printable(path)}</td>
+              <td>{printable(reason)}</td>
+              <td class="number">{bytes === undefined ? "not known" : bytesText(bytes)}</td>
+              <td class="number">{dateText(Date.parse(at))}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </Card>
+  );
+}

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { Breather, WAITING_MAX } from "../../../../console/server/change/work-throttle.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
+
+test("Breather.run() rests three times as long as it has worked, and drops work that nobody waits for", async () => {
+  let nowMs = 0;
+  const sleep = async (ms: number) => {
+    nowMs += ms;
+  };
+  const clock = { monotonicMs: () => nowMs, sleep } as unknown as Clock;
+  const breather = new Breather();
+  const starts: number[] = [];
+  const work = () => {
+    starts.push(nowMs);
+    nowMs += 100;
+  };
+  const { signal } = new AbortController();
+  await breather.run({ clock, signal }, work);
+  await assert.rejects(breather.run({ clock, signal: AbortSignal.abort() }, work));
+  await breather.run({ clock, signal }, work);
+  assert.deepEqual(starts, [0, 400]);
+});
+
+test("Breather.run() keeps the order, refuses beyond its limit, and frees the place of who has gone", async () => {
+  const clock = new ManualClock();
+  const breather = new Breather();
+  const done: number[] = [];
+  const run = (id: number, { signal } = new AbortController()) =>
+    breather.run({ clock, signal }, () => done.push(id));
+  await breather.run({ clock, signal: new AbortController().signal }, () => clock.advance(100));
+  const ids = Array.from({ length: WAITING_MAX }, (_, id) => id);
+  const waiting = ids.map((id) => run(id));
+  const leaving = new AbortController();
+  const left = run(-1, leaving);
+  await assert.rejects(run(-2), { code: "busy" });
+  leaving.abort();
+  await assert.rejects(left);
+  clock.advance(300);
+  await Promise.all([...waiting, run(WAITING_MAX)]);
+  assert.deepEqual(done, [...ids, WAITING_MAX]);
+});

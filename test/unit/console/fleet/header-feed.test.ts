@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import { pino } from "pino";
+import { type Board, LOOK_EVERY_MS } from "../../../../console/server/fleet/fleet-cache.ts";
+import { headerTopic, WARN_AGAIN_MS } from "../../../../console/server/fleet/header-feed.ts";
+import type { Visit } from "../../../../console/server/http/module.ts";
+import { MEASURE_EVERY_MS } from "../../../../console/server/http/store-quota.ts";
+import { SettlingClock } from "../../../support/settling-clock.ts";
+
+/** Two pages of one user, with a fleet of one host. */
+function twoPages(failure?: Error) {
+  const [clock, closing] = [new SettlingClock(), new AbortController()];
+  const world = { percentInUse: 0, wishes: 0, logged: [] as string[] };
+  const visit = {
+    ...{ clock, signal: closing.signal, endpoints: ["member"], storeAway: () => undefined },
+    log: pino({}, { write: (line) => world.logged.push(line) }),
+    client: { status: async () => ({ dbSizeInUse: world.percentInUse, dbSizeQuota: 100 }) },
+    fleet: async () => (failure ? Promise.reject(failure) : { current: { prefix: "/p", keys: new Map() } }),
+  } as unknown as Visit;
+  const board = {
+    look: () => ({ rows: new Map([["a", {}]]), counts: { down: 0, failing: 0 } }),
+    wish: { keep: async () => world.wishes++ },
+  } as unknown as Board;
+  const pages = [1, 2].map(() => Readable.from(headerTopic(visit, board)).toArray());
+  const close = async () => {
+    closing.abort(new Error("the pages have gone"));
+    await Promise.all(pages);
+  };
+  return { clock, world, [Symbol.asyncDispose]: close };
+}
+
+test("headerTopic() asks for no fresh figures while half of the store's quota is in use", async () => {
+  await using pages = twoPages();
+  const { clock, world } = pages;
+  const asksAt = async (percentInUse: number) => {
+    world.percentInUse = percentInUse;
+    await clock.advance(MEASURE_EVERY_MS + 2 * LOOK_EVERY_MS);
+    world.wishes = 0;
+    await clock.advance(4 * LOOK_EVERY_MS);
+    return world.wishes > 0;
+  };
+  assert.deepEqual([await asksAt(49), await asksAt(50), await asksAt(10)], [true, false, true]);
+});
+
+test("headerTopic() logs an error that lasts once in a while, for all pages of a user together", async () => {
+  await using pages = twoPages(new Error("unforeseen"));
+  const { clock, world } = pages;
+  await clock.advance(WARN_AGAIN_MS / 2);
+  assert.equal(world.logged.length, 1);
+  await clock.advance(WARN_AGAIN_MS);
+  assert.equal(world.logged.length, 2);
+});

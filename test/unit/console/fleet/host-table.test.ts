@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { AgentStatus, StatusTask } from "../../../../conf/diagnostics/agent-status.ts";
+import { hostRow } from "../../../../console/server/fleet/host-row.ts";
+import { Roster } from "../../../../console/server/fleet/host-table.ts";
+import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
+import { keyValue, NOW_MS, statusOf } from "../../ctl/fleet-keys.ts";
+
+const reports = (keys: Record<string, unknown>) =>
+  fleetReport(
+    "/p",
+    Object.entries(keys).map(([name, value]) => keyValue(`/p/${name}`, value, 7)),
+    NOW_MS,
+  );
+
+function rowOf(totals: Partial<AgentStatus["totals"]>, task: Partial<StatusTask> = {}, linesPerSecond = 0) {
+  const worst = [{ path: "/a.log", topic: "web", state: "running", bytesBehind: 5e6, problems: [], ...task }];
+  const status = statusOf({ totals: { ...statusOf().totals, ...totals }, worst, linesPerSecond });
+  return hostRow(reports({ "a/status": status, "a/collect_config": [] })[0]!);
+}
+
+suite("hostRow()", () => {
+  test("says why a host is behind: its rate limit, the destination, or its reading", () => {
+    const rows = [
+      rowOf({ bytesBehind: 5e6 }, { isHeldByRate: true }),
+      rowOf({ bytesBehind: 100, oldestUnackedAgeMs: 40_000 }),
+      rowOf({ bytesBehind: 5e6 }),
+    ];
+    assert.deepEqual(
+      rows.map(({ health, why }) => `${health}: ${why}`),
+      [
+        "behind: its rateLimit holds back 5.0 MB of /a.log",
+        "behind: topic web is slow: a line has waited 40s for it",
+        "behind: 5.0 MB of /a.log are not read yet, and the destination keeps up",
+      ],
+    );
+  });
+
+  test("does not say that a destination keeps up which has taken nothing for seconds", () => {
+    assert.match(rowOf({ bytesBehind: 5e6, oldestUnackedAgeMs: 5_000 }).why ?? "", /^topic web is slow/);
+  });
+
+  test("remarks at once on a host whose paths have found nothing", () => {
+    assert.match(rowOf({ tasks: 1, files: 0, linesAcked: 0, bytesBehind: 0 }).why ?? "", /found no file/);
+    assert.equal(rowOf({ tasks: 1, files: 0, linesAcked: 1, bytesBehind: 0 }).why, undefined);
+  });
+
+  test("words a death, a refusal and a loss for the page", () => {
+    const failed = { revision: 7, reason: "Cannot use collect config: entry 1 is bad" };
+    const loss = {
+      path: "/a.log",
+      from: 0,
+      to: 1_931_612,
+      reason: "deleted",
+      at: "2999-01-02T03:04:05.678Z",
+    };
+    const rows = reports({
+      "a/collect_config": [],
+      "b/status": statusOf({ config: { ...statusOf().config, failed } }),
+      "c/status": { ...statusOf(), losses: [loss] },
+    }).map(hostRow);
+    assert.deepEqual(rows.map(({ why }) => why).sort(), [
+      "lost 1.9 MB of /a.log: deleted, noticed 2999-01-02 03:04 UTC",
+      "no living agent: it has stopped, has never run, or cannot reach the store",
+      "revision 7 refused: entry 1 is bad",
+    ]);
+    assert.doesNotMatch(rows.map(({ next }) => next).join(), /logctl put/);
+  });
+
+  test("takes a busy host with a second of lines under way for healthy", () => {
+    assert.equal(rowOf({ bytesBehind: 5e6 }, {}, 50_000).health, "healthy");
+  });
+
+  test("puts an error before the lag that it causes, and the lag before a warning", () => {
+    const failing = rowOf({ bytesBehind: 5e6 }, { problems: ["Cannot deliver: UNKNOWN_TOPIC_OR_PARTITION"] });
+    assert.deepEqual([failing.health, failing.lags], ["failing", true]);
+    assert.match(failing.next ?? "", /^create the topic/);
+    const behind = rowOf({ bytesBehind: 5e6 }, { state: "waiting for file" });
+    assert.deepEqual([behind.health, behind.more], ["behind", 1]);
+  });
+});
+
+suite("Roster", () => {
+  const status = statusOf({ groups: ["web"] });
+  const after = (roster: Roster, keys: Record<string, unknown>) => {
+    roster.take(reports({ "groups/web/collect_config": [], ...keys }));
+    return [...roster.rows.values()].map(
+      (row) => `${row.key} ${row.name} ${row.groups} ${row.health === "down"}`,
+    );
+  };
+
+  test("keeps a host whose only key was its status as down, until it is back or forgotten", () => {
+    const roster = new Roster();
+    after(roster, { "a/status": status });
+    assert.deepEqual([after(roster, {}), after(roster, {})], [["a web-1 web true"], ["a web-1 web true"]]);
+    assert.deepEqual(after(roster, { "a/status": status }), ["a web-1 web false"]);
+    roster.forget(["a"]);
+    assert.deepEqual(after(roster, {}), ["a web-1 web true"]);
+    roster.forget(["a"]);
+    assert.deepEqual(after(roster, {}), []);
+  });
+
+  test("keeps the name and the groups of a dead host that has a list, and lets it go with that list", () => {
+    const roster = new Roster();
+    after(roster, { "a/status": status, "a/collect_config": [] });
+    assert.deepEqual(after(roster, { "a/collect_config": [] }), ["a web-1 web true"]);
+    assert.deepEqual(after(roster, {}), []);
+  });
+
+  test("misses an agent whose status it could not read", () => {
+    const roster = new Roster();
+    after(roster, { "a/status": "{" });
+    assert.deepEqual(after(roster, {}), ["a undefined  true"]);
+  });
+
+  test("takes neither a new identity nor the end of a duplicate for a death", () => {
+    const roster = new Roster();
+    const rival = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
+    assert.equal(after(roster, { "a/status": status, "a/status/b2": rival }).length, 2);
+    assert.deepEqual(after(roster, { "b/status": status }), ["b web-1 web false"]);
+  });
+
+  test("keeps the object of a row that has not changed, so that no page is sent it again", () => {
+    const roster = new Roster();
+    after(roster, { "a/status": status });
+    const row = roster.rows.get("a");
+    after(roster, { "a/status": status });
+    assert.equal(roster.rows.get("a"), row);
+  });
+});

@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { figuresKey } from "../../../../conf/fleet/keys.ts";
+import { WishKeeper } from "../../../../console/server/fleet/stats-requester.ts";
+import { ClientError } from "../../../../store/client/client-error.ts";
+import type { KeyValue } from "../../../../store/client/types.ts";
+import { SettlingClock } from "../../../support/settling-clock.ts";
+import { keyValue } from "../../ctl/fleet-keys.ts";
+
+function fixture({ mayWrite = true } = {}) {
+  const [clock, keys, calls] = [new SettlingClock(), new Map<string, KeyValue>(), [] as string[]];
+  const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
+  const client: Parameters<WishKeeper["keep"]>[0]["client"] = {
+    leaseGrant: async (ttlSeconds) => ({ header, id: BigInt(calls.length + 1), ttlSeconds }),
+    leaseKeepAlive: async (id) => {
+      calls.push("renew");
+      return { header, id, ttlSeconds: 15 };
+    },
+    put: async (key, value, { lease = 0n }) => {
+      calls.push(String(value));
+      if (!mayWrite)
+        throw new ClientError("Rejected", "denied", {
+          detail: "etcdserver: permission denied",
+          retryable: false,
+        });
+      keys.set(String(key), { ...keyValue(String(key), value, 1), lease });
+      return { header, prevKv: undefined };
+    },
+  };
+  /** Two pages look, and five seconds pass. */
+  const look = async (keeper: WishKeeper, hosts: number) => {
+    const visit = { client, clock, signal: new AbortController().signal };
+    const wish = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
+    await Promise.all([keeper.keep(visit, wish), keeper.keep(visit, wish)]);
+    await clock.advance(5_000);
+  };
+  return { keys, calls, look };
+}
+
+suite("WishKeeper.keep()", () => {
+  test("puts the key once, and again only when the fleet has grown by a tenth", async () => {
+    const [{ calls, look }, keeper] = [fixture(), new WishKeeper()];
+    for (const hosts of [0, 1_000, 1_001, 1_090, 2_000]) await look(keeper, hosts);
+    assert.deepEqual(calls, ['{"everyMs":55000}', "renew", "renew", '{"everyMs":110000}']);
+  });
+
+  test("leaves the key of another console alone, and takes over when that is gone", async () => {
+    const [{ keys, calls, look }, keeper] = [fixture(), new WishKeeper()];
+    await look(new WishKeeper(), 5);
+    await look(keeper, 5);
+    assert.equal(calls.length, 1);
+    keys.delete(figuresKey("/p"));
+    await look(keeper, 5);
+    assert.equal(calls.length, 2);
+  });
+
+  test("tries once a minute for a login that may not write", async () => {
+    const [{ calls, look }, keeper] = [fixture({ mayWrite: false }), new WishKeeper()];
+    for (let turn = 0; turn < 13; turn += 1) await look(keeper, 5);
+    assert.equal(calls.length, 2);
+  });
+});

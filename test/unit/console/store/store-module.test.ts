@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { StoreMessage } from "../../../../console/protocol/store.ts";
+import type { Visit } from "../../../../console/server/http/module.ts";
+import { storePart } from "../../../../console/server/store/store-module.ts";
+import { ClientError } from "../../../../store/client/client-error.ts";
+
+const ENDPOINT = "http://127.0.0.1:2379";
+const AWAY = new ClientError("Unreachable", "away", { detail: "", retryable: true });
+
+/** The client names the members, and reaches none of them. */
+function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
+  const away = () => Promise.reject(AWAY);
+  const visit = {
+    client: { memberList, status: away, alarms: away },
+    clock: { monotonicMs: () => 0, wallMs: () => 0, sleep: async () => undefined },
+    endpoints: [ENDPOINT],
+    signal: new AbortController().signal,
+  } as unknown as Visit;
+  const messages = storePart()
+    .topics?.store?.(visit, { path: [], query: new URLSearchParams() })
+    [Symbol.asyncIterator]();
+  return async () => (await messages?.next())?.value;
+}
+
+test("the view Store opens during an outage, and shows the members when the store names them", async () => {
+  let members: object[] | undefined;
+  const next = open(async () => (members ? { members } : Promise.reject(AWAY)));
+  const [trouble] = (await next()).troubles;
+  assert.equal(trouble?.problem, "No member of the store answers");
+  assert.ok(trouble.next.includes(ENDPOINT));
+  members = [{ id: 1n, name: "m1", clientUrls: [ENDPOINT], peerUrls: [], isLearner: false }];
+  assert.equal((await next()).members[0]?.name, "m1");
+  members = undefined;
+  assert.equal((await next()).members[0]?.name, "m1");
+});
+
+test("the view Store does not take a missing right for an outage", async () => {
+  const denied = new ClientError("Rejected", "denied", {
+    detail: "etcdserver: permission denied",
+    retryable: false,
+  });
+  await assert.rejects(open(() => Promise.reject(denied))(), denied);
+});
