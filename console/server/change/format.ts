@@ -1,7 +1,12 @@
 /** Formats diffs and rollout messages for the page. Stored messages use the CLI's wording: "baking", "2m0s". */
 
+import { counted } from "../../../base/text/format.ts";
 import { PHASES } from "../../../ctl/fleet/rollout/cli/status.ts";
+import { type Difference, differenceText } from "../../../ctl/fleet/rollout/history/history-text.ts";
 import type { RolloutState } from "../../../ctl/fleet/rollout/storage/schema.ts";
+
+const LINES_MAX = 200;
+const LINE_CHARACTERS_MAX = 1_000;
 
 /** Matches only the engine's own durations: the rest of a reason may be user text or a path. */
 const TIME = /(?<=baking for |no word after |a line has waited for )(?:(\d+)h)?(?:(\d+)m)?(\d+)s\b/g;
@@ -23,4 +28,18 @@ export function withPageTimes(text: string): string {
     const parts = Object.entries({ h, min, s }).filter(([, count]) => count !== "0");
     return parts.map(([unit, count]) => `${count} ${unit}`).join(" ") || "0 s";
   });
+}
+
+/** Formats a diff as `logctl rollout diff` does. */
+export function differenceLines(prefix: string, differences: readonly Difference[]): readonly string[] {
+  return someLines(differenceText(prefix, differences).split("\n").slice(0, -1));
+}
+
+export function someLines(lines: readonly string[]): readonly string[] {
+  const shown = lines
+    .slice(0, LINES_MAX)
+    .map((line) => (line.length > LINE_CHARACTERS_MAX ? `${line.slice(0, LINE_CHARACTERS_MAX)}…` : line));
+  return lines.length > LINES_MAX
+    ? [...shown, `and ${counted(lines.length - LINES_MAX, "more line")}`]
+    : shown;
 }

@@ -9,9 +9,8 @@ import {
   timelineOf,
 } from "../../../ctl/fleet/rollout/history/timeline.ts";
 import type { ChangeMessage, Moment, Target } from "../../protocol/change.ts";
-import { differenceLines } from "./differences.ts";
 import { draftText } from "./draft.ts";
-import { withPageTimes } from "./format.ts";
+import { differenceLines, withPageTimes } from "./format.ts";
 import { settingOf, targetOf } from "./target.ts";
 
 const MOMENTS_MAX = 30;

@@ -1,10 +1,19 @@
-import { hostKeys } from "../../../conf/fleet/keys.ts";
+import { pathOf } from "../../../conf/collect/raw-entry.ts";
+import { ALL, groupListKey, groupsFolder, hostKeys, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { type HostStanding, standingOf } from "../../../ctl/fleet/apply-state.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost, fleetHosts, listsMeantFor } from "../../../ctl/fleet/hosts.ts";
+import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
 import { byName } from "../../../ctl/format/text.ts";
-import type { Uptake } from "../../protocol/change.ts";
+import type { Group, Uptake } from "../../protocol/change.ts";
 import { someHosts } from "./target.ts";
+
+const PATHS_MAX = 3;
+
+type ListFacts = Pick<Group, "paths" | "entries" | "problem">;
+
+/** A cache, because the overview is recomputed on every status write. */
+const factsByValue = new WeakMap<Uint8Array, ListFacts>();
 
 export interface Member {
   readonly ip: string;
@@ -50,4 +59,43 @@ export function uptakeOf(members: readonly Member[]): Uptake {
     away: named(byStanding.get("away")),
     reason: typeof first === "object" ? first.reason : null,
   };
+}
+
+/** Every group that has a list or a host. Groups with an invalid list come first. */
+export function groupsOf({ prefix, keys }: FleetKeys, members: readonly Member[]): readonly Group[] {
+  const counts = new Map<string, { hosts: number; refusing: number }>();
+  const countOf = (name: string) => {
+    const count = counts.get(name) ?? { hosts: 0, refusing: 0 };
+    counts.set(name, count);
+    return count;
+  };
+  countOf(ALL);
+  const folder = groupsFolder(prefix);
+  for (const key of keys.keys()) {
+    const setting = key.startsWith(folder) ? settingOfKey(prefix, key) : undefined;
+    if (setting?.kind === "group list") countOf(setting.group);
+  }
+  for (const { groups, standing } of members) {
+    for (const count of groups.map(countOf)) {
+      count.hosts += 1;
+      if (typeof standing === "object") count.refusing += 1;
+    }
+  }
+  return [...counts]
+    .map(([name, count]) => ({ name, ...count, ...factsOf(keys.get(groupListKey(prefix, name))?.value) }))
+    .sort((a, b) => Number(a.problem === null) - Number(b.problem === null) || byName(a.name, b.name));
+}
+
+function factsOf(value: Uint8Array | undefined): ListFacts {
+  if (value === undefined) return { paths: [], entries: 0, problem: null };
+  const facts = factsByValue.get(value) ?? readFacts(value);
+  factsByValue.set(value, facts);
+  return facts;
+}
+
+function readFacts(value: Uint8Array): ListFacts {
+  const read = validEntriesIn(value);
+  if ("problem" in read) return { paths: [], entries: 0, problem: read.problem };
+  const paths = read.value.slice(0, PATHS_MAX).flatMap((entry) => pathOf(entry) ?? []);
+  return { paths, entries: read.value.length, problem: null };
 }

@@ -8,8 +8,7 @@ import { readStanding, type Standing } from "../../../ctl/fleet/rollout/storage/
 import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { ChangeMessage, Rollout, Target } from "../../protocol/change.ts";
-import { differenceLines } from "./differences.ts";
-import { noteOf, withPageTimes } from "./format.ts";
+import { differenceLines, noteOf, withPageTimes } from "./format.ts";
 import { historyOf } from "./history.ts";
 import { settingOf, someHosts } from "./target.ts";
 

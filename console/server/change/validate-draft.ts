@@ -6,8 +6,8 @@ import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/fleet/plan/choose-
 import { checkSetting, judgeSetting, type SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
 import { diffLines } from "../../../ctl/fleet/plan/plan-text.ts";
 import type { Checked, Draft, Findings, Review } from "../../protocol/change.ts";
-import { someLines } from "./differences.ts";
 import { findingOf, readDraft } from "./draft.ts";
+import { someLines } from "./format.ts";
 import { someHosts } from "./target.ts";
 
 /** A draft that passes `checkDraft()` and changes its key. */

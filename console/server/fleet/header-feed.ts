@@ -4,7 +4,7 @@ import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
-import type { Header } from "../../protocol/header.ts";
+import type { Header } from "../../protocol/api.ts";
 import { isUnexpected } from "../http/api-error.ts";
 import type { Visit } from "../http/module.ts";
 import { lackOfRoom } from "../http/store-quota.ts";

@@ -2,7 +2,7 @@
 
 import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
+import { definitionFor, type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";
 import type { Health } from "../../protocol/fleet.ts";
@@ -53,4 +53,13 @@ export function heldByRate(
   const amount = bytesBehind > 0 ? formatBytes(bytesBehind) : "lines";
   const params = { path, limit, backlog: amount, isCertain: isHeldByRate === true };
   return { ...finding(problem("rate-limited", params)), paths: [path] };
+}
+
+/** Uses a finding's console wording, which points to the editor and the history instead of logctl commands. */
+export function inPageWords(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {
+  return {
+    severity: finding.severity,
+    problem: finding.consoleText ?? finding.problem,
+    next: definitionFor(finding).consoleAdvice ?? finding.next,
+  };
 }

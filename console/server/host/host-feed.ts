@@ -13,8 +13,8 @@ import type { HostMessage } from "../../protocol/host.ts";
 import type { Boards } from "../fleet/fleet-cache.ts";
 import { Refusal } from "../http/api-error.ts";
 import type { ViewParams, Visit } from "../http/module.ts";
+import { type Asked, keepAsking } from "./agent-query.ts";
 import { hostView } from "./host-view.ts";
-import { type Asked, keepAsking } from "./keep-asking.ts";
 
 /** The minimum and maximum interval between updates. */
 const PAUSE_MS = { least: 200, most: 5_000 } as const;

@@ -12,8 +12,8 @@ import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 import { shownVariables } from "../../../ctl/fleet/hosts.ts";
 import { formatBytes } from "../../../ctl/format/go-text.ts";
 import type { HostTask } from "../../protocol/host.ts";
+import type { Asked } from "./agent-query.ts";
 import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
-import type { Asked } from "./keep-asking.ts";
 import { taskPaths } from "./task-paths.ts";
 
 const NO_FILE = "waiting for file";

@@ -7,10 +7,9 @@ import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
-import { healthOf, lagOf } from "./health.ts";
+import type { Asked } from "./agent-query.ts";
+import { healthOf, inPageWords, lagOf } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
-import type { Asked } from "./keep-asking.ts";
-import { inPageWords } from "./page-words.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;

@@ -4,7 +4,7 @@ import { Notice } from "../components/basic.tsx";
 import { countedText, sentence } from "../components/format.ts";
 import { ProblemNotice } from "../components/problem.tsx";
 import { useAction } from "../shell/hooks.ts";
-import { toTop } from "../shell/to-top.ts";
+import { toTop } from "../shell/route.ts";
 
 /** With this many live hosts or more, a stepped rollout is preselected. */
 const STEPS_FROM_HOSTS = 10;

@@ -6,7 +6,7 @@ import { countText, dateText, durationText, sentence } from "../components/forma
 import { Icon, type Tone } from "../components/icon.tsx";
 import { ProblemNotice } from "../components/problem.tsx";
 import { useAction, useNow } from "../shell/hooks.ts";
-import { toTop } from "../shell/to-top.ts";
+import { toTop } from "../shell/route.ts";
 import { Difference } from "./diff.tsx";
 import { HostLinks } from "./links.tsx";
 

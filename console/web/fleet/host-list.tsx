@@ -1,4 +1,5 @@
 /** A virtualized table. The page itself scrolls, which avoids nested scrolling on phones. */
+
 import "./host-list.css";
 import type { RefObject } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -6,7 +7,6 @@ import type { HostRow } from "../../protocol/fleet.ts";
 import { Icon } from "../components/icon.tsx";
 import { HostCells } from "./host-cells.tsx";
 import { drawnRows, offsetsOf } from "./row-window.ts";
-import { usePlace } from "./use-place.ts";
 
 /** In rem, to scale with the font size. A row with a problem has a second line for the advice. */
 const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
@@ -162,4 +162,28 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
   };
   const onFocusIn = (event: FocusEvent) => setKey((event.target as Element).closest("tr")?.dataset.key);
   return { current, handlers: { onKeyDown, onFocusIn, onClick } };
+}
+
+interface Place {
+  readonly top: number;
+  /** The key of the row that was opened. */
+  readonly key: string | undefined;
+}
+
+/**
+ * Restores the scroll position after Back, which the browser can't do because the rows load later. Returns a click
+ * handler that saves the position in `history.state`.
+ */
+export function usePlace(isWhole: boolean, onReturn: (key: Place["key"]) => void): (event: Event) => void {
+  const left = useRef<Place | undefined>(history.state?.place);
+  useLayoutEffect(() => {
+    if (!isWhole || left.current === undefined) return;
+    scrollTo(0, left.current.top);
+    onReturn(left.current.key);
+    left.current = undefined;
+  });
+  return ({ target }) => {
+    const place: Place = { top: scrollY, key: (target as Element).closest("tr")?.dataset.key };
+    history.replaceState({ place }, "");
+  };
 }

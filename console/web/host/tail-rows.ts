@@ -1,6 +1,6 @@
 /** The rows of a live tail. Independent of the DOM. */
 import { printable } from "../../../base/text/printable.ts";
-import type { TailItem } from "../../protocol/tail.ts";
+import type { TailItem } from "../../protocol/host.ts";
 
 /** Beyond either limit the oldest rows are dropped, so that a page left open stays responsive. */
 export const ROWS_MAX = 1_000;

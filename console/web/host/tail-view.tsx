@@ -1,7 +1,7 @@
 import "./tail.css";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
-import type { TailMessage, TailState } from "../../protocol/tail.ts";
+import type { TailMessage, TailState } from "../../protocol/host.ts";
 import { Badge, Empty, Notice, Title } from "../components/basic.tsx";
 import { countedText, countText } from "../components/format.ts";
 import { ProblemNotice } from "../components/problem.tsx";

@@ -7,9 +7,8 @@ import { ProblemNotice } from "../components/problem.tsx";
 import { useCell } from "./cell.ts";
 import { useHeader } from "./hooks.ts";
 import { LoginForm } from "./login.tsx";
-import { hrefOf, type Route, useRoute } from "./route.ts";
+import { hrefOf, type Route, toTop, useRoute } from "./route.ts";
 import { isOutdated, type Link, link } from "./stream.ts";
-import { toTop } from "./to-top.ts";
 import { type Tab, Top } from "./top-bar.tsx";
 
 export interface ViewProps {

@@ -1,7 +1,7 @@
 /** The hooks through which views talk to the server. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Header } from "../../protocol/api.ts";
 import { ACTIONS_PATH, type Problem } from "../../protocol/api.ts";
-import type { Header } from "../../protocol/header.ts";
 import { useCell } from "./cell.ts";
 import { type Answer, post } from "./post.ts";
 import { follow, header } from "./stream.ts";

@@ -1,4 +1,5 @@
 /** Hash routing, which gives each view a URL: `#/host/10.0.0.7?path=…`. */
+
 import { Cell, useCell } from "./cell.ts";
 
 export interface Route {
@@ -50,4 +51,10 @@ function decoded(part: string): string {
   } catch {
     return part;
   }
+}
+
+/** Moves the focus and the scroll position to the top: for a new view, or after the focused button disappears. */
+export function toTop(): void {
+  document.querySelector("main")?.focus({ preventScroll: true });
+  scrollTo(0, 0);
 }

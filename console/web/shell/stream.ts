@@ -1,7 +1,7 @@
 /** The page's single event stream. It carries the header and the current view's feed. */
 
+import type { Header } from "../../protocol/api.ts";
 import { BEAT_EVERY_MS, type Frame, HEADER_TOPIC, type Problem, STREAM_PATH } from "../../protocol/api.ts";
-import type { Header } from "../../protocol/header.ts";
 import { Cell } from "./cell.ts";
 import { FrameReader } from "./frames.ts";
 import { problemIn } from "./post.ts";

@@ -1,5 +1,5 @@
 import { printable } from "../../../base/text/printable.ts";
-import type { Header } from "../../protocol/header.ts";
+import type { Header } from "../../protocol/api.ts";
 import { countText } from "../components/format.ts";
 import { Icon, type Tone } from "../components/icon.tsx";
 import { useCell } from "./cell.ts";

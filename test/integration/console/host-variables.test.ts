@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import type { HostView } from "../../../console/protocol/host.ts";
-import type { TailMessage } from "../../../console/protocol/tail.ts";
+import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
 import { Boards } from "../../../console/server/fleet/fleet-cache.ts";
-import { hostRow } from "../../../console/server/fleet/host-row.ts";
+import { hostRow } from "../../../console/server/fleet/host-table.ts";
 import { hostPart } from "../../../console/server/host/host-module.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";

@@ -3,7 +3,7 @@ import { after, before, suite, test } from "node:test";
 import { z } from "zod";
 import { readAnswer } from "../../../conf/fleet/query.ts";
 import { readUntrusted, UNTRUSTED_CHARACTERS_MAX } from "../../../conf/fleet/untrusted-json.ts";
-import { hostRow } from "../../../console/server/fleet/host-row.ts";
+import { hostRow } from "../../../console/server/fleet/host-table.ts";
 import { hostView } from "../../../console/server/host/host-view.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { explain } from "../../../ctl/fleet/explain/explanation.ts";

@@ -5,7 +5,7 @@ import { copyFileSync, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { TLSSocket } from "node:tls";
-import { BODIES_BYTES_MAX } from "../../../console/server/http/body-budget.ts";
+import { BODIES_BYTES_MAX } from "../../../console/server/http/messages.ts";
 import type { Part, Visit } from "../../../console/server/http/module.ts";
 import { ACTION_BYTES_MAX, REQUESTS_MAX } from "../../../console/server/http/routes.ts";
 import { LINGER_MS } from "../../../console/server/http/store-user.ts";

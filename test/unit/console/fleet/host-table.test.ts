@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus, StatusTask } from "../../../../conf/diagnostics/agent-status.ts";
-import { hostRow } from "../../../../console/server/fleet/host-row.ts";
-import { Roster } from "../../../../console/server/fleet/host-table.ts";
+import { hostRow, Roster } from "../../../../console/server/fleet/host-table.ts";
 import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { keyValue, NOW_MS, statusOf } from "../../ctl/fleet-keys.ts";
 
