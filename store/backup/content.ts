@@ -1,4 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
+import { CodedError } from "../../base/errors.ts";
 import type { Backend, BackendPair, Bucket } from "../backend/port.ts";
 
 /** The limits for one synchronous read from a backend, which takes about a millisecond. */
@@ -46,4 +47,9 @@ export function* backendBatches(
     from = Buffer.concat([last.key, ZERO]);
     yield batch;
   }
+}
+
+/** The error for a corrupt file. `found` gives the location, the actual value and the expected one. */
+export function damaged(path: string, found: string): CodedError<"EDAMAGED"> {
+  return new CodedError("EDAMAGED", `Cannot read ${path}: ${found}`);
 }

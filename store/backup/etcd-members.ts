@@ -1,8 +1,7 @@
 import type { BackendPair } from "../backend/port.ts";
 import { byId, type Member } from "../membership/types.ts";
 import { idText } from "../raft/id-text.ts";
-import { type Content, readBucket } from "./content.ts";
-import { damaged } from "./damaged.ts";
+import { type Content, damaged, readBucket } from "./content.ts";
 
 /** A cluster's current and removed members. */
 export interface Roster {

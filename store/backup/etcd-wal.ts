@@ -1,7 +1,7 @@
 import { crc32c } from "@node-rs/crc32";
 import { errorCode } from "../../base/errors.ts";
 import { BinaryReader } from "../proto/binary-reader.ts";
-import { damaged } from "./damaged.ts";
+import { damaged } from "./content.ts";
 import { ProtoFields } from "./proto-fields.ts";
 import type { ReadOnlyFile } from "./read-only-file.ts";
 

@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
-import { damaged } from "./damaged.ts";
+import { damaged } from "./content.ts";
 
 export interface ReadOnlyFile {
   readonly path: string;

@@ -7,8 +7,7 @@ import { LmdbBackend } from "../backend/lmdb-backend.ts";
 import { META, META_MAGIC } from "../backend/lmdb-layout.ts";
 import { BUCKETS } from "../backend/port.ts";
 import { openBolt } from "./bolt-reader.ts";
-import { backendBatches, type Content } from "./content.ts";
-import { damaged } from "./damaged.ts";
+import { backendBatches, type Content, damaged } from "./content.ts";
 import { openReadOnly, type ReadOnlyFile } from "./read-only-file.ts";
 import { HASH_BYTES, hasHash } from "./snapshot-hash.ts";
 

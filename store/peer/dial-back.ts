@@ -1,11 +1,11 @@
 import { idText } from "../raft/id-text.ts";
-import { withDeadline } from "./deadline.ts";
-import { FieldReader } from "./field-reader.ts";
+import { FieldReader } from "./fields.ts";
 import { encodeFrame, FRAME_TYPE, type Frame } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import { CONNECTION_KINDS, type ConnectionKind, PeerRefusal } from "./handshake.ts";
 import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
+import { withDeadline } from "./timeouts.ts";
 
 /** A flag in a ping's first byte: the sender dials back on request. The first release ignores it. */
 const OFFERS_DIAL_BACK = 1;

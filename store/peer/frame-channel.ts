@@ -4,7 +4,7 @@ import { errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { FRAME_PAYLOAD_BYTES_MAX, type Frame, FrameDecoder } from "./frame.ts";
 import { HANDSHAKE_BYTES_MAX } from "./handshake.ts";
-import type { ByteMeter } from "./peer-counters.ts";
+import type { ByteMeter } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import type { PeerLimits } from "./peer-limits.ts";
 

@@ -1,5 +1,5 @@
 import { crc32c } from "@node-rs/crc32";
-import { FieldWriter } from "./field-writer.ts";
+import { FieldWriter } from "./fields.ts";
 import { PeerError } from "./peer-error.ts";
 
 /** The first byte of a frame's payload. Codes are never reused. */

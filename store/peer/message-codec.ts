@@ -1,8 +1,8 @@
 import { invariant } from "../../base/invariant.ts";
 import type { AppendMessage, Message, ProposeMessage } from "../raft/message.ts";
 import type { ConfState, Entry, EntryId, EntryKind, SnapshotMeta } from "../raft/types.ts";
-import { FieldReader } from "./field-reader.ts";
-import type { FieldWriter } from "./field-writer.ts";
+import type { FieldWriter } from "./fields.ts";
+import { FieldReader } from "./fields.ts";
 
 /** The limit for each ID list of a ConfState, far above any real cluster's size. */
 const CONF_STATE_IDS_MAX = 1_024;

@@ -1,14 +1,15 @@
 import { type Later, systemLater } from "../../base/async/clock.ts";
-import { CodedError } from "../../base/errors.ts";
-import { withDeadline } from "./deadline.ts";
-import { FieldReader } from "./field-reader.ts";
+import { CodedError, errorMessage } from "../../base/errors.ts";
+import { openChannel } from "./dial.ts";
+import { FieldReader } from "./fields.ts";
 import { encodeFrame, FRAME_PAYLOAD_BYTES_MAX, FRAME_TYPE, FRAME_TYPE_BYTES, type Frame } from "./frame.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import { HANDSHAKE_BYTES_MAX } from "./handshake.ts";
-import { openChannel } from "./open-channel.ts";
+import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import { PEER_LIMITS } from "./peer-limits.ts";
 import type { DialOptions } from "./peer-socket.ts";
+import { withDeadline } from "./timeouts.ts";
 
 /** An RPC between members, outside the Raft log: one request and one response on a dedicated connection. */
 export interface PeerCall {
@@ -138,4 +139,69 @@ function decodeAnswer(frame: Frame): Buffer {
   if (outcome === DONE) return source.bytes(source.remaining);
   if (outcome !== REFUSED) throw source.malformed(`no outcome has the code ${outcome}`);
   throw new CodedError(source.string(), source.string());
+}
+
+/** Handles calls from other members. A thrown CodedError is returned to the caller with its code and message. */
+export type CallHandler = (call: PeerCall, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
+
+/** The limit on concurrent calls. Further connections are closed at once. */
+const CALLS_MAX = 64;
+/** The time allowed between the handshake and the request. */
+const QUESTION_MS = 3_000;
+
+/** Serves incoming call connections. */
+export class CallServer {
+  readonly #context: Pick<PeerContext, "logger">;
+  readonly #handler: CallHandler;
+  readonly #channels = new Map<FrameChannel, Promise<void>>();
+
+  constructor(context: Pick<PeerContext, "logger">, handler: CallHandler) {
+    this.#context = context;
+    this.#handler = handler;
+  }
+
+  serve(channel: FrameChannel): void {
+    if (this.#channels.size >= CALLS_MAX) {
+      channel.destroy(new PeerError("EPEERCLOSED", `${CALLS_MAX} calls are being answered`));
+      return;
+    }
+    this.#channels.set(
+      channel,
+      this.#answer(channel).finally(() => this.#channels.delete(channel)),
+    );
+  }
+
+  /** Idempotent. */
+  async close(): Promise<void> {
+    const reason = new PeerError("EPEERCLOSED", "The member is closing");
+    for (const channel of this.#channels.keys()) channel.destroy(reason);
+    await Promise.all(this.#channels.values());
+  }
+
+  async #answer(channel: FrameChannel): Promise<void> {
+    const gone = new AbortController();
+    void channel.closed.then((reason) => gone.abort(reason));
+    const timer = setTimeout(
+      () => channel.destroy(new PeerError("EPEERTIMEOUT", `no call within ${QUESTION_MS} ms`)),
+      QUESTION_MS,
+    );
+    try {
+      const call = decodeCall(await channel.read());
+      clearTimeout(timer);
+      // Don't wait for a handler that ignores its signal.
+      const isGone = channel.closed.then((reason) => Promise.reject(reason));
+      writeAnswer(channel, await Promise.race([this.#handler(call, gone), isGone]));
+    } catch (error) {
+      if (error instanceof CodedError) writeAnswer(channel, error);
+      else if (!gone.signal.aborted) this.#logFault(error);
+    } finally {
+      clearTimeout(timer);
+      channel.end();
+    }
+  }
+
+  #logFault(error: unknown): void {
+    const stack = error instanceof Error ? error.stack : undefined;
+    this.#context.logger.error({ reason: errorMessage(error), stack }, "call of a peer failed");
+  }
 }

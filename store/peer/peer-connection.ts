@@ -4,13 +4,12 @@ import { errorMessage } from "../../base/errors.ts";
 import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message } from "../raft/message.ts";
+import { dialPeer } from "./dial.ts";
 import { type DialBack, isPeersOwnWord } from "./dial-back.ts";
-import { dialPeer } from "./dial-peer.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import { type ConnectionKind, PeerRefusal, type Refusal } from "./handshake.ts";
 import { MessageLink } from "./message-link.ts";
-import type { PeerContext } from "./peer-context.ts";
-import type { PeerCounters } from "./peer-counters.ts";
+import type { PeerContext, PeerCounters } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 
 /** The outcome of one connection attempt. */

@@ -1,7 +1,7 @@
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { FIRST_AUTH_REVISION } from "../../auth/auth-store.ts";
 import type { Member } from "../../membership/types.ts";
-import type { CallHandler } from "../../peer/call-server.ts";
+import type { CallHandler } from "../../peer/peer-call.ts";
 import { EMPTY_BYTES } from "../../proto/binary-reader.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { idText } from "../../raft/id-text.ts";

@@ -15,7 +15,7 @@ import { takeOverFromEtcd } from "../../backup/take-over.ts";
 import type { Lessor } from "../../lease/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, firstLog } from "../../membership/bootstrap-plan.ts";
 import { findMember, type Member } from "../../membership/types.ts";
-import type { CallHandler } from "../../peer/call-server.ts";
+import type { CallHandler } from "../../peer/peer-call.ts";
 import type { TcpTransport } from "../../peer/tcp-transport.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { LoopDelay } from "../../replica/loop-delay.ts";

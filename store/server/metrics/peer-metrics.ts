@@ -1,5 +1,5 @@
 import { Counter, Gauge, type Registry } from "prom-client";
-import type { PeerCounters } from "../../peer/peer-counters.ts";
+import type { PeerCounters } from "../../peer/peer-context.ts";
 import { idText } from "../../raft/id-text.ts";
 
 /** The part of a transport that its metrics are read from. */

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { CallHandler } from "../../peer/call-server.ts";
+import type { CallHandler } from "../../peer/peer-call.ts";
 import { PEER_LIMITS } from "../../peer/peer-limits.ts";
 import { TcpTransport } from "../../peer/tcp-transport.ts";
 import type { TlsDialer } from "../../tls/types.ts";

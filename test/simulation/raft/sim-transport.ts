@@ -1,6 +1,6 @@
-import type { CallHandler } from "../../../store/peer/call-server.ts";
-import { FieldWriter } from "../../../store/peer/field-writer.ts";
+import { FieldWriter } from "../../../store/peer/fields.ts";
 import { decodeMessage, encodeMessage } from "../../../store/peer/message-codec.ts";
+import type { CallHandler } from "../../../store/peer/peer-call.ts";
 import type { Peer, PeerHandler, PeerTransport, SnapshotContent } from "../../../store/peer/transport.ts";
 import type { Message, SnapshotMessage } from "../../../store/raft/message.ts";
 import type { MessageLog } from "./message-log.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { FieldWriter } from "../../../../store/peer/field-writer.ts";
+import { FieldWriter } from "../../../../store/peer/fields.ts";
 import {
   encodeFrame,
   FRAME_PAYLOAD_BYTES_MAX,

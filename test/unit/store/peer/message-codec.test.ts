@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { InvariantError } from "../../../../base/invariant.ts";
-import { FieldWriter } from "../../../../store/peer/field-writer.ts";
+import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { decodeMessage, encodeMessage } from "../../../../store/peer/message-codec.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
 import type { Message } from "../../../../store/raft/message.ts";

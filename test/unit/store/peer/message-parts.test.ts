@@ -2,16 +2,15 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { InvariantError } from "../../../../base/invariant.ts";
-import { FieldWriter } from "../../../../store/peer/field-writer.ts";
+import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { FRAME_HEADER_BYTES, FRAME_TYPE, type Frame, FrameDecoder } from "../../../../store/peer/frame.ts";
-import { MessageAssembler } from "../../../../store/peer/message-assembler.ts";
 import {
   decodeMessage,
   type EntryMessage,
   encodedBytes,
   encodeMessage,
 } from "../../../../store/peer/message-codec.ts";
-import { MessageParts, PART_HEADER_BYTES } from "../../../../store/peer/message-parts.ts";
+import { MessageAssembler, MessageParts, PART_HEADER_BYTES } from "../../../../store/peer/message-parts.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
 import { messageOf } from "./arbitrary-message.ts";
 import { append } from "./peer-fixture.ts";

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock, systemLater } from "../../../../base/async/clock.ts";
 import { seededRandom } from "../../../../base/random.ts";
+import { openChannel } from "../../../../store/peer/dial.ts";
 import type { FrameChannel } from "../../../../store/peer/frame-channel.ts";
-import { openChannel } from "../../../../store/peer/open-channel.ts";
 import { PEER_LIMITS, type PeerLimits } from "../../../../store/peer/peer-limits.ts";
 import { TcpTransport, type TcpTransportOptions } from "../../../../store/peer/tcp-transport.ts";
 import type { PeerHandler } from "../../../../store/peer/transport.ts";

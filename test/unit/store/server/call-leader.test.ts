@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
-import type { CallHandler } from "../../../../store/peer/call-server.ts";
+import type { CallHandler } from "../../../../store/peer/peer-call.ts";
 import { StoreError, type StoreErrorCode } from "../../../../store/proto/errors.ts";
 import type { SoftState } from "../../../../store/raft/types.ts";
 import { leaderAsker } from "../../../../store/server/peers/call-leader.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
-import { newPeerCounters, type PeerCounters } from "../../../../../store/peer/peer-counters.ts";
+import { newPeerCounters, type PeerCounters } from "../../../../../store/peer/peer-context.ts";
 import { registerPeerMetrics } from "../../../../../store/server/metrics/peer-metrics.ts";
 
 /** The samples of a scrape. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
-import { newPeerCounters } from "../../../../../store/peer/peer-counters.ts";
+import { newPeerCounters } from "../../../../../store/peer/peer-context.ts";
 import { sampleRoundTrips } from "../../../../../store/server/metrics/round-trips.ts";
 
 test("sampleRoundTrips() counts each ping once, also between scrapes, and forgets a member that has left", async () => {
