@@ -47,22 +47,22 @@ import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
 import { DataFolder } from "./state/data-folder.ts";
 
 export interface AgentSignals {
-  /** Aborted: stop reading, wait for acknowledgements within `shutdown.drainMs`, write checkpoints, end. */
+  /** Graceful shutdown: stop reading, wait up to `shutdown.drainMs` for acks, then write the checkpoints. */
   readonly stop: AbortSignal;
-  /** Aborted: do not wait for acknowledgements. */
+  /** Forced shutdown: don't wait for acks. */
   readonly hurry: AbortSignal;
 }
 
 export interface AgentPlace {
-  /** Other agents run in this process. Its memory is then not this agent's to limit or to shrink. */
+  /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
 }
 
 /**
- * Runs an agent until `stop` is aborted, and resolves when everything is written and closed. Throws, before anything is
- * read, CodedError: "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" for the data folder, "EBADCONFIG",
- * "ENOSTDOUT", "EMEMORY"; and DeliveryError as soon as standard output, where it is the sink, has no reader any more.
+ * Runs an agent until `signals.stop` is aborted, and resolves once everything is written and closed.
+ * At startup it throws CodedError "EDATADIR", "ELOCKED", "EVERSION" or "EUNREADABLE" (data folder), "EBADCONFIG",
+ * "ENOSTDOUT" or "EMEMORY". Later it throws DeliveryError if the sink is stdout and its reader goes away.
  */
 export async function runAgent(
   config: AgentConfig,
@@ -217,7 +217,7 @@ function viewOf(
   };
 }
 
-/** Most agents are never asked, so the code is loaded with the first question. */
+/** Most agents never receive a query, so the handler is loaded on the first one. */
 function answersOf(
   config: AgentConfig,
   {
@@ -234,7 +234,7 @@ function answersOf(
   };
 }
 
-/** What a newer agent wrote is not overwritten; damage shows later, when the file is needed. */
+/** Refuses to overwrite a newer agent's file. Corruption is reported later, when the file is needed. */
 async function refuseNewer(file: VersionedFile<object>): Promise<void> {
   try {
     await file.read();
@@ -243,7 +243,7 @@ async function refuseNewer(file: VersionedFile<object>): Promise<void> {
   }
 }
 
-/** Undefined: there is no limit. */
+/** Returns undefined if there is no limit. */
 function limitMemory(
   config: AgentConfig,
   parts: { readonly chunks: ChunkPool; readonly sink: BatchedSink; readonly log: Logger },
@@ -259,7 +259,7 @@ function limitMemory(
   logger.info({ limitBytes, readingBytes: fullBytes }, "memory is limited");
   const onBudget = (bytes: number) => {
     chunks.resize(Math.min(CHUNK_POOL_BYTES, bytes));
-    // Whoever holds a chunk when reading stops may still deliver it, alone.
+    // At least 1, so that chunks already read when the budget drops to 0 can be delivered one at a time.
     sink.limitInFlight(Math.max(1, bytes));
   };
   const collect = garbageCollector();

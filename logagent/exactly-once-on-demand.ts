@@ -11,7 +11,7 @@ import type { Beginning } from "./state/positions/beginning.ts";
 import type { Beginnings } from "./state/positions/beginnings.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/exactly-once.ts";
 
-/** It lies beside the checkpoints, which replace it. An older agent leaves it alone. */
+/** Stored in the checkpoint folder until checkpoints supersede it. Older agents ignore it. */
 export const BEGINNINGS_FILE = "beginnings.json";
 
 export interface OnDemandDeps
@@ -21,8 +21,8 @@ export interface OnDemandDeps
 }
 
 /**
- * Knows which entries ship exactly once. The code for that is loaded when the first of them starts: `loadSink` (open-sinks.ts) gives the
- * transactional sink, and positions/exactly-once.ts keeps one such sink and its sessions for the current identity.
+ * Tracks which entries ship exactly once, and loads the transactional sink and {@link ExactlyOnce} when the first of
+ * them starts.
  */
 export class ExactlyOnceOnDemand {
   readonly #deps: OnDemandDeps;
@@ -38,7 +38,7 @@ export class ExactlyOnceOnDemand {
     this.#deps = deps;
   }
 
-  /** Undefined: no exactly-once entry has started yet. */
+  /** Undefined until an exactly-once entry has started. */
   get sink(): TransactionalSink | undefined {
     return this.#loaded?.sink;
   }
@@ -52,13 +52,13 @@ export class ExactlyOnceOnDemand {
     return this.#loaded?.shipsTo(topic) === true;
   }
 
-  /** Call this with the whole list before anything of it starts or stops. */
+  /** Call with the full list before any of its tasks starts or stops. */
   follow(entries: readonly Entry[], whenNoTaskStops?: () => Promise<void>): void {
     this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
     this.#beginnings?.follow();
-    // The entries of the last run may be gone, or no longer new. Then no task asks for their beginnings.
+    // Prune the previous run's file now: if its entries are gone or have checkpoints, no task will open it.
     if (!this.#hasConfig && existsSync(this.#beginningsPath))
       this.#openBeginnings().catch((error: unknown) =>
         this.#deps.logger.warn({ reason: errorMessage(error) }, "new exactly-once entries cannot start"),
@@ -66,7 +66,7 @@ export class ExactlyOnceOnDemand {
     this.#hasConfig = true;
   }
 
-  /** Looks at the files of an entry that the checkpoints do not know. Rejects with the signal's reason, or as {@link Beginnings.open}. */
+  /** Records where a new entry starts in its files. Rejects if aborted, or if the file can't be opened. */
   async noteBeginning(
     entry: FileEntry,
     deps: TailDeps,
@@ -76,7 +76,7 @@ export class ExactlyOnceOnDemand {
     await (await this.#openBeginnings()).note(entry, deps, options);
   }
 
-  /** Call this after the merge. Undefined: the entry is not new. */
+  /** Call after the positions are merged. Returns undefined if the entry is not new. */
   enterBeginning(entry: FileEntry, deps: TailDeps): Beginning | undefined {
     return this.#beginnings?.enter(entry, deps);
   }
@@ -107,7 +107,7 @@ export class ExactlyOnceOnDemand {
     return join(this.#deps.checkpoints.folder, BEGINNINGS_FILE);
   }
 
-  /** After a failure the next call tries again. */
+  /** After a failure, the next call retries. */
   #openBeginnings(): Promise<Beginnings> {
     const isWanted = (path: string) => this.#modeOf(path) === true;
     this.#opening ??= import("./state/positions/beginnings.ts")

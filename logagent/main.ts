@@ -5,10 +5,10 @@ import { packageVersion } from "../base/version.ts";
 import { printError } from "./cli/commands/terminal.ts";
 import { allowCompilers, keepHeapSmall } from "./runtime/memory/heap.ts";
 
-/** Only the command that is asked for is loaded. */
+/** Commands are loaded lazily to keep startup fast. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   run: async () => {
-    // Loading alone would make the heap grow.
+    // Set before the import, which would otherwise grow the heap.
     keepHeapSmall();
     allowCompilers(false);
     return (await import("./cli/commands/run.ts")).runCommand();
@@ -20,13 +20,11 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   doctor: async () => (await import("./cli/commands/doctor.ts")).doctorCommand(),
 };
 
-/** Exit codes of every command. */
 const EXIT = { done: 0, failed: 1, usage: 2 } as const;
 
 /**
- * The command `logagent`. Takes the arguments behind the program's name and resolves with the exit code: 0 done, 1 failed
- * (the reason is on stderr), 2 wrong usage. A command is a function that makes a commander `Command` whose action throws
- * when it fails.
+ * Runs `logagent` with the arguments after the program name. Resolves with the exit code: 0 on success, 1 on failure
+ * (the reason is on stderr), 2 for a usage error. A command fails by throwing from its action.
  */
 export async function main(argv: readonly string[]): Promise<number> {
   const program = await createProgram(argv[0] ?? "");
@@ -38,14 +36,14 @@ export async function main(argv: readonly string[]): Promise<number> {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
     return EXIT.done;
   } catch (error) {
-    // Commander has said what it has to say by now; help and version end here too.
+    // Commander has already printed its message. It also throws for --help and --version.
     if (error instanceof CommanderError) return isHelp(error, argv) ? EXIT.done : EXIT.usage;
     printError(error);
     return EXIT.failed;
   }
 }
 
-/** The command line with the command that `word` names, or with all where it names none. */
+/** Builds the program with only the command named `word`, or with all commands if there is no such command. */
 export async function createProgram(word: string): Promise<Command> {
   const program = new Command("logagent")
     .description("ships log files to Kafka, as its config in the store says")
@@ -55,7 +53,7 @@ export async function createProgram(word: string): Promise<Command> {
   return program;
 }
 
-/** Commander answers help for any word with that of the program. The word alone it refuses, and names what was meant. */
+/** For `help UNKNOWN`, Commander prints the general help. Given the word alone, it fails and suggests a command. */
 function withoutHelpOfUnknown(program: Command, argv: readonly string[]): readonly string[] {
   const word = argv.find((argument) => !["help", "--help", "-h"].includes(argument));
   if (word === undefined || word.startsWith("-")) return argv;

@@ -9,7 +9,7 @@ import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
 import type { Sink } from "./outputs/port.ts";
 import { dataPath } from "./runtime/own-files/data-files.ts";
 
-/** The sink of the entries that ship at least once. Throws as {@link openSink} does. */
+/** Opens the at-least-once sink. Throws as {@link openSink} does. */
 export function openAgentSink(
   config: AgentConfig,
   deps: Pick<SinkDeps, "logger" | "observer" | "variables">,
@@ -17,7 +17,7 @@ export function openAgentSink(
   return openSink(sinkOptionsOf(config), { ...deps, clock, random });
 }
 
-/** The transactional sink shares the memory and the dead letters of `host`. */
+/** The transactional sink shares the memory budget and the dead letters of `host`. */
 export function openExactlyOnce(
   config: AgentConfig,
   host: BatchedSink,
@@ -30,7 +30,7 @@ export function openExactlyOnce(
   return new ExactlyOnceOnDemand({ ...deps, clock, random, disk, loadSink });
 }
 
-/** What both sinks know of a topic. Trouble with transactions shows in the status of their tasks, and not in that of other entries. */
+/** Topic status across both sinks. Transaction errors are shown only for topics of exactly-once tasks. */
 export function topicsOfBoth(sink: BatchedSink, exactlyOnce: ExactlyOnceOnDemand): Pick<Sink, "topic"> {
   return {
     topic(name) {

@@ -27,7 +27,7 @@ import type { TailDeps } from "./runtime/types.ts";
 import { startRuleWorker } from "./start-rule-worker.ts";
 import type { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
 
-/** The supervisor of an agent's tasks, with all that these share. */
+/** Creates the supervisor and the resources that its tasks share. */
 export function openSupervisor(
   config: AgentConfig,
   parts: {

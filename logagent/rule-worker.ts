@@ -1,4 +1,4 @@
-// The entry point of a worker thread. It runs the jobs of `RuleWorkers`, and keeps no state between them.
+// Worker thread entry point. It runs the jobs of `RuleWorkers` and keeps no state between them.
 import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { systemClock as clock } from "../base/async/clock.ts";
@@ -9,7 +9,7 @@ import { type SyslogMessage, SyslogParser } from "./inputs/syslog/syslog-parser.
 import { type LineJob, LinePipeline } from "./pipeline/rules/line-pipeline.ts";
 import { garbageCollector } from "./runtime/memory/heap.ts";
 
-/** A job ends with the record at which this time is over, so that other entries get the thread and records are delivered. */
+/** A job ends at the first record boundary after this time, so that its records ship and other entries get a turn. */
 const JOB_MS = 200;
 
 const collect = garbageCollector();
@@ -21,7 +21,7 @@ parentPort?.on("message", (request: Uint8Array) => {
   const output = run(deserialize(request));
   const result: JobResult<unknown> = { output, elapsedMs: clock.monotonicMs() - startMs };
   parentPort?.postMessage(serialize(result));
-  // A job leaves megabytes of buffers but few objects, so V8 would collect late, and the agent's memory limit can't reach this heap.
+  // A job leaves large buffers but few objects, so V8 would collect late. The memory limit can't collect this heap.
   collect({ type: "minor" });
 });
 

@@ -12,11 +12,11 @@ interface Parts {
   readonly syslog: SyslogOnDemand;
   readonly exactlyOnce: ExactlyOnceOnDemand;
   readonly taps: Taps;
-  /** The same object for as long as the identity lasts. */
+  /** The same object until the identity changes. */
   readonly sender: Sender;
 }
 
-/** The one place that chooses the kind of task. The code for the journal, syslog and transactions is loaded when an entry needs it. */
+/** Starts the right kind of task for an entry. The journal, syslog and exactly-once code is loaded on demand. */
 export function startTask(entry: Entry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
   if (isFileEntry(entry) && isExactlyOnce(entry)) return startExactlyOnce(entry, deps, pulse);
   if (isFileEntry(entry)) return startTailTask(entry, deps, pulse);
@@ -37,7 +37,6 @@ function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, pulse: Pulse
   });
 }
 
-/** Needs `journalctl` only when it runs. */
 async function loadJournal(): Promise<StartTask<JournalEntry>> {
   return (await import("./journal/journal-task.ts")).startJournalTask;
 }

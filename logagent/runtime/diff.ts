@@ -1,17 +1,16 @@
 import type { Entry } from "../../conf/collect/entry.ts";
 
-/** What turns the running entries into the desired ones. Within a replacement the old task stops before the new starts. */
+/** The changes that turn the running entries into the desired ones. */
 export interface TaskDiff {
   readonly start: readonly Entry[];
-  /** Same path, other fields: the new task continues at the offset of the old. */
+  /** Same path, different options. The old task stops first, and the new one resumes at its offset. */
   readonly replace: readonly { readonly from: Entry; readonly to: Entry }[];
   readonly stop: readonly Entry[];
 }
 
 /**
- * Compares by path, which is unique in each of the two. An entry whose fields are all the same is in no part of the answer,
- * wherever it stands in the list: its task must not even pause. The answer is in the order of `desired` (stops: of
- * `running`).
+ * Matches entries by path, which is unique in each list. An unchanged entry is not in the diff even if it moved within
+ * the list, so its task keeps running. The result follows the order of `desired` (`running` for stops).
  */
 export function diffEntries(running: readonly Entry[], desired: readonly Entry[]): TaskDiff {
   const runningByPath = new Map(running.map((entry) => [entry.path, entry]));
@@ -26,12 +25,12 @@ export function diffEntries(running: readonly Entry[], desired: readonly Entry[]
   return { start, replace, stop: running.filter((entry) => !desiredPaths.has(entry.path)) };
 }
 
-/** Entries are what the schema filled in: the same fields with the same values, at every depth, are the same entry. */
+/** Deep equality. The schema has already filled in the defaults. */
 export function isSameEntry(a: Entry, b: Entry): boolean {
   return isSameValue(a, b);
 }
 
-/** Of values as JSON has them. */
+/** Compares JSON values. */
 function isSameValue(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;

@@ -8,7 +8,7 @@ import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
 
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 
-/** A task whose code has yet to be loaded. It is "starting" until then, and a start that fails is tried again. If it is stopped before, it never starts. */
+/** Starts a task once its code is loaded, retrying on failure. If it is stopped first, it never starts. */
 export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
   entry: Kind,
   deps: Deps,
@@ -51,7 +51,7 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
   };
 }
 
-/** Of a task that has done nothing yet. */
+/** The status of a task that has done nothing yet. */
 export function idleStatus({ path, topic }: Entry): TaskStatus {
   return {
     path,

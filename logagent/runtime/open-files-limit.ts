@@ -1,17 +1,17 @@
 import { readFileSync } from "node:fs";
 import { DESCRIPTORS_SPARED, OPEN_FILES_DEFAULT_MAX } from "../../conf/agent/config.ts";
 
-/** What a process may open that cannot say so. */
+/** Assumed if RLIMIT_NOFILE can't be read. */
 const DESCRIPTORS_UNKNOWN = 1_024;
 
 export interface OpenFilesLimit {
-  /** Log files that may be open at one time. */
+  /** How many log files may be open at once. */
   readonly limit: number;
-  /** A sentence for the log, when the config asks for more than there is. */
+  /** Set if `openFilesMax` is more than the process may open. */
   readonly warning: string | undefined;
 }
 
-/** By the config's `openFilesMax`, and by what this process may open (`descriptors`). */
+/** Combines `openFilesMax` with the process's descriptor limit. */
 export function openFilesLimit(
   configured: number | undefined,
   descriptors: number = descriptorsOfProcess(),
@@ -24,14 +24,14 @@ export function openFilesLimit(
   return { limit: most, warning };
 }
 
-/** The soft limit of open files in the text of `/proc/self/limits`; undefined: it is not there. */
+/** Parses the soft limit of open files from `/proc/PID/limits`. */
 export function softLimitIn(limits: string): number | undefined {
   const [, soft] = /^Max open files\s+(\d+|unlimited)\s/m.exec(limits) ?? [];
   if (soft === undefined) return undefined;
   return soft === "unlimited" ? Number.MAX_SAFE_INTEGER : Number(soft);
 }
 
-/** What this process may open. */
+/** The soft RLIMIT_NOFILE of this process. */
 export function descriptorsOfProcess(): number {
   try {
     return softLimitIn(readFileSync("/proc/self/limits", "latin1")) ?? DESCRIPTORS_UNKNOWN;

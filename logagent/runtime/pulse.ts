@@ -4,43 +4,43 @@ import { Slice } from "../../base/async/slice.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { FolderHints } from "../inputs/file/disk/folder-hints.ts";
 
-/** Members are beaten on a grid no finer than this, so that a thousand of them cost few wake-ups, and a hint is soon heard. */
+/** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const BEAT_MIN_MS = 20;
-/** A nap ends after so long even when nobody is due. */
+/** The longest sleep, even if no task is due. */
 const NAP_MAX_MS = 1_000;
-/** While a beat is still running, its member is nudged this often. */
+/** How often `onSlowTick()` is called while a tick is still running. */
 export const NUDGE_MS = 250;
-/** Why a nap ends before its time. Made once: there are many naps, and an error costs its stack trace. */
+/** The abort reason for an early wakeup. Shared, because capturing a stack trace for each wakeup is expensive. */
 const NAP_OVER = new Error("the nap is over");
 
 export interface PulseMember {
-  /** Does what is due, and resolves with the monotonic milliseconds at which more will be. Must not reject. */
+  /** Does the work that is due, and resolves with the monotonic time of the next tick in ms. Must not reject. */
   beat(): Promise<number>;
-  /** Its beat takes long. Does the work that must not wait for its end. */
+  /** Called while a tick is taking long, for work that can't wait until it ends. */
   nudge?(): void;
 }
 
 interface Seat {
   dueMs: number;
   isBeating: boolean;
-  /** Asked for while it was being beaten. */
+  /** A tick was requested while one was running. */
   isHurried: boolean;
 }
 
 /**
- * One timer for all tasks of an agent: it sleeps until the first of them is due. A timer each would wake an idle agent
- * thousands of times a second. Without members it holds nothing.
+ * Runs all file tasks of an agent from one timer, which sleeps until the first task is due. A timer per task would wake
+ * an idle agent thousands of times a second. With no tasks, no timer is active.
  */
 export class Pulse {
-  /** Of the folders of all members. */
+  /** The inotify watches on the folders of all tasks. */
   readonly hints: FolderHints;
   readonly #clock: Clock;
   readonly #seats = new Map<PulseMember, Seat>();
   #isRunning = false;
   #nap = new AbortController();
-  /** 0: nobody naps. */
+  /** 0 while not sleeping. */
   #napEndsMs = 0;
-  /** No beat begins before this time. */
+  /** No tick starts before this time. */
   #pauseEndsMs = 0;
   #beating = 0;
 
@@ -49,20 +49,20 @@ export class Pulse {
     this.#clock = options.clock;
   }
 
-  /** The first beat follows at once. */
+  /** The first tick runs as soon as possible. */
   join(member: PulseMember): void {
     this.#seats.set(member, { dueMs: 0, isBeating: false, isHurried: false });
     if (this.#isRunning) this.#wakeFor(0);
     else void this.#run();
   }
 
-  /** No beat begins any more; one that has begun goes on. */
+  /** A tick that is already running is not interrupted. */
   leave(member: PulseMember): void {
     this.#seats.delete(member);
     if (this.#seats.size === 0) this.#wakeFor(0);
   }
 
-  /** The next beat follows as soon as the grid allows. */
+  /** Ticks the task as soon as TICK_MIN_MS allows. */
   hurry(member: PulseMember): void {
     const seat = this.#seats.get(member);
     if (seat === undefined) return;
@@ -72,21 +72,21 @@ export class Pulse {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // Whoever joined goes on first.
+    // Let the caller of `add()` finish first.
     await Promise.resolve();
     while (this.#seats.size > 0) {
-      // Watched before it is looked at, so that nothing falls between.
+      // Watch before scanning, so that no change is missed in between.
       this.hints.watchAgain();
       await this.#beatDue();
       this.#pauseEndsMs = this.#clock.monotonicMs() + BEAT_MIN_MS;
-      // Most beats end within a turn. A nap that begins after them need not be cut short.
+      // Most ticks finish within one event loop turn. Waiting for them avoids a sleep that is aborted right away.
       if (this.#beating > 0) await nextTurn();
       await this.#napUntilDue();
     }
     this.#isRunning = false;
   }
 
-  /** Most of a beat goes on at once, and thousands of tasks may be due together: after some of them others have their turn. */
+  /** Ticks are mostly synchronous and thousands may be due at once, so this yields to the event loop regularly. */
   async #beatDue(): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const slice = new Slice(this.#clock);
@@ -128,7 +128,7 @@ export class Pulse {
     seat.isBeating = false;
     this.#due(seat, seat.isHurried ? 0 : dueMs);
     seat.isHurried = false;
-    // The nap was to end for a nudge, which nobody needs now.
+    // The sleep was timed for `onSlowTick()`, which is no longer needed.
     if (this.#beating === 0) this.#wakeFor(0);
   }
 

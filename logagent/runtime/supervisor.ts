@@ -7,53 +7,53 @@ import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
 import type { Sender, TailTask, TaskStatus } from "./types.ts";
 
 export interface SupervisorDeps {
-  /** Starts at once; the task never fails for good. */
+  /** Returns immediately. The task retries its own errors. */
   readonly startTask: (entry: Entry, sender: Sender) => TailTask;
-  /** Called with the whole list before anything of it starts or stops. */
+  /** Called with the full list before any task starts or stops. */
   readonly onConfig: (entries: readonly Entry[]) => void;
-  /** Called before all tasks are stopped for good. */
+  /** Called at shutdown, before the tasks are stopped. */
   readonly onClose: () => void;
-  /** Called when all tasks have stopped for good. */
+  /** Called at shutdown, after all tasks have stopped. */
   readonly onClosed: () => void;
   readonly remains?: Remains;
-  /** How long a task that is replaced or removed may wait for acknowledgements; the rest is sent again. */
+  /** How long a replaced or removed task may wait for acks. Unacknowledged data is resent later. */
   readonly drainMs: number;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** Work that outlasts its entry: messages that are nowhere else are still shipped. */
+/** Work that outlives its entry, such as draining a syslog buffer that holds the only copy of its messages. */
 export interface Remains {
   readonly statuses: readonly TaskStatus[];
-  /** Of the work that is no longer among `statuses`. */
+  /** Counters of work that is no longer in `statuses`. */
   readonly endedCounts: TaskCounts;
-  /** Called with the whole list before anything of it starts or stops. */
+  /** Called with the full list before any task starts or stops. */
   follow(entries: readonly Entry[], sender: Sender): void;
   /** See {@link Supervisor.renewIds}. */
   renewIds(): void;
-  /** Called before all tasks are stopped for good. Never rejects. */
+  /** Called at shutdown, before the tasks are stopped. Never rejects. */
   close(options: { readonly signal: AbortSignal }): Promise<void>;
 }
 
-/** What happens at one path. */
+/** The desired and actual state of one entry path. */
 interface Slot {
-  /** Undefined: the path is on its way out. */
+  /** Undefined if the entry was removed. */
   desired: Entry | undefined;
-  /** Runs, or is stopping. */
+  /** Running or stopping. */
   task: TailTask | undefined;
-  /** Whom the task ships as. */
+  /** The identity that the task was started with. */
   sender?: Sender;
   stopping: Promise<void> | undefined;
 }
 
 /**
- * Makes the running tasks those of the newest config. Each path moves on its own: one that drains for long holds up no
- * other, and of several configs that arrive meanwhile the last one counts. Tasks of unchanged entries are not touched.
+ * Reconciles the running tasks with the latest config. Each path converges independently, so a slow drain blocks no
+ * other path, and configs that arrive meanwhile are coalesced. Tasks of unchanged entries keep running.
  */
 export class Supervisor {
   readonly #deps: SupervisorDeps;
   readonly #slots = new Map<string, Slot>();
-  /** Cuts every drain short. */
+  /** Aborts all drains. */
   readonly #hurry = new AbortController();
   #sender: Sender | undefined;
   #isClosed = false;
@@ -63,27 +63,27 @@ export class Supervisor {
     this.#deps = deps;
   }
 
-  /** Tasks that run or are stopping, in the order they started. */
+  /** Running and stopping tasks, in start order. */
   get tasks(): readonly TailTask[] {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
   }
 
-  /** Of the tasks, and of the work that has outlasted its entry. */
+  /** Includes detached work. */
   get statuses(): readonly TaskStatus[] {
     return [...this.tasks.map((task) => task.status), ...(this.#deps.remains?.statuses ?? [])];
   }
 
-  /** Of all that is no longer among {@link Supervisor.statuses}. */
+  /** Counters of everything that is no longer in {@link Supervisor.statuses}. */
   get endedCounts(): TaskCounts {
     return addCounts(this.#endedCounts, this.#deps.remains?.endedCounts ?? NO_COUNTS);
   }
 
-  /** Of all tasks since the start. */
+  /** The total since the agent started. */
   get linesAcked(): number {
     return this.statuses.reduce((sum, status) => sum + status.linesAcked, this.endedCounts.linesAcked);
   }
 
-  /** Starts what is new before it returns, and begins to stop what is gone. Another `sender` replaces all tasks. Does nothing once closed. */
+  /** Starts new tasks synchronously and begins stopping removed ones. A new `sender` restarts all. No-op once closed. */
   apply(entries: readonly Entry[], sender: Sender): void {
     if (this.#isClosed) return;
     const isOtherSender = sender !== this.#sender;
@@ -105,12 +105,12 @@ export class Supervisor {
     for (const path of [...this.#slots.keys()]) this.#want(path, undefined);
   }
 
-  /** The machine has been cloned while it ran. What outlasts the tasks must not go on with the ids that the other machine has. */
+  /** Call when the running machine was cloned, so that detached work stops using the original's IDs. */
   renewIds(): void {
     this.#deps.remains?.renewIds();
   }
 
-  /** Resolves when no task is on its way out. */
+  /** Resolves when no task is stopping. */
   async settled(): Promise<void> {
     const stopping = [...this.#slots.values()].flatMap((slot) => slot.stopping ?? []);
     if (stopping.length === 0) return;
@@ -118,7 +118,7 @@ export class Supervisor {
     await this.settled();
   }
 
-  /** Stops every task, draining until the signal is aborted, and resolves when all have stopped. Idempotent. */
+  /** Stops all tasks, draining until the signal is aborted. Idempotent. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     this.#isClosed = true;
     this.#deps.onClose();
@@ -165,7 +165,7 @@ export class Supervisor {
     const limit = new AbortController();
     const stopped = new AbortController();
     const signal = AbortSignal.any([limit.signal, this.#hurry.signal]);
-    // Closing has a limit of its own, for all tasks together.
+    // At shutdown, one timeout covers all tasks.
     const timer = this.#isClosed
       ? undefined
       : clock.sleep(drainMs, { signal: stopped.signal }).then(
@@ -180,7 +180,7 @@ export class Supervisor {
     } catch (error) {
       log.error({ path: task.entry.path, reason: errorMessage(error) }, "task stopped with an error");
     } finally {
-      // Without a reason it would make an error, with a stack trace.
+      // Without a reason, abort() would allocate an error with a stack trace.
       stopped.abort("stopped");
       await timer;
     }

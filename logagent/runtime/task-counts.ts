@@ -1,6 +1,6 @@
 import type { TaskStatus } from "./types.ts";
 
-/** The counters of a task that are also kept for the agent as a whole. */
+/** The task counters that are also summed for the whole agent. */
 export type TaskCounts = Pick<
   TaskStatus,
   "bytesAcked" | "linesAcked" | "bytesLost" | "lossesUnknown" | "copyTruncations" | "linesRejected"

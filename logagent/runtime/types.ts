@@ -6,80 +6,80 @@ import type { TailDeps } from "../inputs/file/context/tail-deps.ts";
 
 export type { TailDeps };
 
-/** What the supervisor has for a task of any kind. */
+/** The dependencies of every kind of task. */
 export type TaskDeps = TailDeps & Sender & { readonly config: AgentConfig };
 
-/** Returns at once. Trouble is shown in the task's status. */
+/** Returns immediately. Errors are reported in the task's status. */
 export type StartTask<Kind extends Entry, Deps = TaskDeps> = (entry: Kind, deps: Deps) => TailTask;
 
-/** Whom a task ships as. */
+/** The identity under which a task ships. */
 export interface Sender {
   /** The agent's identity. */
   readonly ip: string;
-  /** With a file's path, it chooses the partition. */
+  /** Combined with a file's path to choose the partition. */
   readonly partitionBy: string;
 }
 
-/** One running entry of the collect config. It never fails for good: trouble is shown in its status and retried. */
+/** A running entry of the collect config. It never fails permanently: errors are shown in its status and retried. */
 export interface TailTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
-  /** How far each of its files is shipped. Absent: it reads no files. */
+  /** The progress of each file. Absent for inputs without files. */
   files?(): readonly FileProgress[];
-  /** Those that have nothing left to ship, the newest first. */
+  /** Rotated files that are fully shipped, newest first. */
   rotatedFiles?(): readonly RotatedFile[];
   /**
-   * Stops reading at once. With `drain`, waits for the acknowledgement of what was read until the signal is aborted.
-   * Checkpoints of what was acknowledged are written in both cases. Idempotent.
+   * Stops reading immediately. With `drain`, waits for outstanding acks until the signal is aborted. Either way, the
+   * acknowledged progress is checkpointed. Idempotent.
    */
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void>;
 }
 
 /**
- * - `waiting`: the topic takes nothing.
- * - `waiting for file`: nothing has matched the path for a minute. That may be as it should be: it is no problem.
+ * - `waiting`: the topic accepts no records.
+ * - `waiting for file`: no file has matched the path for a minute. This may be expected, so it is not a problem.
  */
 export type TaskState = "starting" | "running" | "waiting" | "waiting for file" | "stopped";
 
-/** Figures of one task; counters since the agent started. Bytes are of the files, newlines included. */
+/** A task's stats. Counters are cumulative, and byte counts are file bytes, including newlines. */
 export interface TaskStatus {
   readonly path: string;
-  /** As the entry has it. */
+  /** As configured, possibly with variables. */
   readonly topic: string;
-  /** Those that its lines go to. */
+  /** The resolved topics. */
   readonly topics: readonly string[];
   readonly state: TaskState;
   /** Empty if the task is healthy. */
   readonly problems: readonly Problem[];
-  /** Reading waits for the entry's `rateLimit`. */
+  /** Reading is throttled by the entry's `rateLimit`. */
   readonly isHeldByRate?: true;
   readonly files: number;
   readonly bytesRead: number;
   readonly bytesAcked: number;
   readonly linesAcked: number;
   readonly bytesLost: number;
-  /** Changes of files of which nobody can say how many bytes they took along. */
+  /** Loss events of unknown size. */
   readonly lossesUnknown: number;
-  /** Those of `lossesUnknown` that are ordinary copytruncate rotations, which have no loss record. */
+  /** The part of `lossesUnknown` caused by ordinary copytruncate rotations, which have no loss record. */
   readonly copyTruncations: number;
-  /** Size of the files minus what is acknowledged, and what was sent of replaced contents and is not. */
+  /** Unacknowledged bytes of the files, plus in-flight bytes of contents that have since been replaced. */
   readonly bytesBehind: number;
-  /** Age of the oldest byte that was read and not acknowledged; 0 when there is none. */
+  /** Age of the oldest byte that is read but unacknowledged, or 0. */
   readonly oldestUnackedAgeMs: number;
   readonly openFiles: number;
-  /** Not open, and watched by their names: nothing is left to ship, or they wait. */
+  /** Files that are tracked by name only, because they are fully shipped or waiting. */
   readonly closedFiles: number;
-  /** Of the closed ones: have something to ship, and wait for others to be closed. */
+  /** Closed files that have data to ship and are waiting to be opened. */
   readonly waitingFiles: number;
-  /** Disk that deleted files take up because something of them is not acknowledged yet. */
+  /** Disk space held by deleted files that still have unacknowledged data. */
   readonly heldDeletedBytes: number;
-  /** Lines that the destination refused for good. */
+  /** Lines that the destination rejected permanently. */
   readonly linesRejected: number;
-  /** Parts that do not end where their line, or their group of lines, ends. */
+  /** Parts that end in the middle of a line or multiline group. */
   readonly linesCut: number;
   readonly linesTruncated: number;
   /** Bytes of truncated lines that are not shipped. */
   readonly bytesTruncated: number;
-  /** Records that the entry's rules leave out. */
+  /** Records dropped by the entry's rules. */
   readonly linesDropped: number;
 }

@@ -3,13 +3,12 @@ import type { TaskState, TaskStatus } from "../../runtime/types.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { TailSource } from "./tail-source.ts";
 
-/** A path without a file is worth a person's look after this time: a rotation leaves none for a moment. */
+/** A path is reported as missing only after this long, because rotation briefly leaves no file. */
 export const MISSING_AFTER_MS = 60_000;
 
-/** Of topics that wait. */
+/** How many waiting topics are listed individually. */
 const REASONS_SHOWN_MAX = 3;
 
-/** The figures of a task as they are now. */
 export function tailStatus(
   state: "starting" | "running" | "stopped",
   context: SourceContext,
@@ -58,7 +57,7 @@ export function tailStatus(
   };
 }
 
-/** Most likely the destination is away, and all of them say so. */
+/** If the destination is unavailable, every topic reports the same problem. */
 function shortened(reasons: readonly Problem[]): readonly Problem[] {
   const more = reasons.length - REASONS_SHOWN_MAX;
   return more > 0
@@ -75,7 +74,7 @@ function runningState(isWaiting: boolean, context: SourceContext, source: TailSo
 }
 
 function waitingProblem(waiting: number, { deps }: SourceContext): readonly Problem[] {
-  // Files also wait for acknowledgements, and for older files of their path.
+  // Files also wait for acks and for older generations, which has nothing to do with the limit.
   if (waiting === 0 || deps.openFiles.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.openFiles;
   return [problem("open-files-limit", { waiting, limit, isSystemLimit: limit < limitMax })];

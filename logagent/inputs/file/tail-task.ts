@@ -9,11 +9,11 @@ import type { Hint, HintTarget } from "./disk/folder-hints.ts";
 import { TailSource } from "./tail-source.ts";
 import { tailStatus } from "./tail-status.ts";
 
-/** Starts shipping an entry. Trouble with files is shown in the status and tried again; it never throws for that. */
+/** Starts tailing an entry's files. File errors are reported in the status and retried, never thrown. */
 export function startTailTask(
   entry: FileEntry,
   deps: TailDeps,
-  /** One for all tasks of an agent. */
+  /** Shared by all file tasks of an agent. */
   pulse: Pulse = new Pulse(deps),
 ): TailTask {
   return new RunningTailTask(entry, deps, pulse);

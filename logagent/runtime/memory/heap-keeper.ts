@@ -1,35 +1,35 @@
 import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 
 export const HEAP_LOOK_MS = 1_000;
-/** A burst of work is over when the process has taken less than this share of a core, at so many looks in a row. */
+/** A burst is over when CPU usage stays below this share of a core for QUIET_SAMPLES samples in a row. */
 const CALM_CORE_SHARE = 0.1;
 export const CALM_LOOKS = 5;
-/** Only thousands of files fill so much. Each collection has to visit them all, so a small heap would double the time of a burst. */
+/** Reached only with thousands of files. Every GC visits them all, so a small heap would make a burst twice as slow. */
 export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
 const BUSY_CORE_SHARE = 0.5;
-/** The heap is shrunk again when it has grown by so much. That holds up the event loop, so it has a minimum interval. */
+/** The heap is shrunk again after growing by this much. Shrinking blocks the event loop, so it is rate-limited. */
 const GROWTH_BYTES = 12 * 1024 * 1024;
 export const SHRINK_AGAIN_MS = 60_000;
-/** An idle agent takes less than this share of a core. */
+/** An idle agent uses less than this share of a core. */
 export const IDLE_CORE_SHARE = 0.005;
-/** So much CPU time beyond that share is worth compiled code. A start takes less. */
+/** CPU time above the idle share that justifies enabling the JIT compilers. Startup uses less. */
 export const WORK_MS_MIN = 500;
 
 export interface HeapKeeperDeps {
   readonly clock: Clock;
-  /** CPU time of the process so far. */
+  /** Cumulative CPU time of the process. */
   readonly cpuMs: () => number;
   readonly heapBytes: () => number;
-  /** Lets the heap grow freely, or keeps it small again. Undefined: the agent has a memory limit. */
+  /** Lets the heap grow freely, or keeps it small again. Undefined if the agent has a memory limit. */
   readonly setRoomy: ((isRoomy: boolean) => void) | undefined;
   readonly shrink: () => void;
-  /** It is called once, when the agent has its first real work. */
+  /** Called once, when the agent first has real work. */
   readonly startCompilers: () => void;
 }
 
 /**
- * Gives a large heap room during a burst of work, and returns the garbage to the kernel afterwards. V8 collects only when it needs
- * room, so a quiet agent would keep that garbage. It also starts the compilers, which an idle agent does without. Ends with the signal.
+ * Lets a large heap grow during a burst, and returns the garbage to the kernel afterwards. V8 collects only under
+ * allocation pressure, so an idle agent would keep it. Also enables the JIT compilers on demand. Runs until aborted.
  */
 export async function keepHeap(
   { clock, cpuMs, heapBytes, setRoomy, shrink, startCompilers }: HeapKeeperDeps,

@@ -1,16 +1,16 @@
 import { CodedError } from "../../../base/errors.ts";
 import { READING_BYTES_MIN } from "./reading.ts";
 
-/** Of what a cgroup may take: the kernel counts pages of files and sockets in it as well, and kills above it. */
+/** Share of the cgroup limit to use. The kernel also charges page cache and socket buffers to the cgroup. */
 export const CGROUP_SHARE = 0.85;
-/** Of what is free when the agent starts, for what is read and not acknowledged; as much again goes to chunks, and to requests. */
+/** Share of the headroom at startup that goes to unacknowledged data. Chunks and requests each need as much. */
 const READING_SHARE = 1 / 4;
 
-/** The limit of the resident memory in bytes; undefined: none. */
+/** The RSS limit in bytes, or undefined if there is none. */
 export function memoryLimitBytes(given: {
   /** `memory.max` of the agent's config. */
   readonly configuredBytes: number | undefined;
-  /** What the process may take by its cgroup; 0 or more than the machine has: it is not limited. */
+  /** The cgroup limit. 0, or at least the machine's memory, means unlimited. */
   readonly constrainedBytes: number;
   readonly machineBytes: number;
 }): number | undefined {
@@ -20,10 +20,7 @@ export function memoryLimitBytes(given: {
   return Math.floor(constrainedBytes * CGROUP_SHARE);
 }
 
-/**
- * The reading budget when all of it may be used. Throws CodedError "EMEMORY" for a limit below which nothing can be read, by
- * what the process takes before it reads.
- */
+/** The full read budget. Throws CodedError "EMEMORY" if the limit leaves too little above the current RSS. */
 export function fullReadingBytes(given: {
   readonly limitBytes: number;
   readonly rssBytes: number;

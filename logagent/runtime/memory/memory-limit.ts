@@ -2,39 +2,37 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { FIRST_READING, nextReading, REDUCE_ABOVE, type Reading, readingBytes } from "./reading.ts";
 
-/** How often the resident memory is looked at. */
+/** How often the RSS is sampled. */
 export const SAMPLE_MS = 250;
-/** Garbage is collected this often at most, for it holds up the event loop: above the limit, and near it. */
+/** Minimum intervals between forced GCs, which block the event loop: above the limit, and near it. */
 export const COLLECT_ABOVE_MS = 5_000;
 export const COLLECT_NEAR_MS = 60_000;
 
-/** Memory that goes up and down about a mark is spoken of this often at most, in each of its states. */
+/** Each state is logged at most this often, because the RSS may flap around a threshold. */
 export const SAY_AGAIN_MS = 60_000;
 
-/** What the limit does, as of now. */
 export interface MemoryState {
   readonly limitBytes: number;
   readonly rssBytes: number;
   readonly reading: Reading["kind"];
-  /** Of the whole reading budget, what may be used: 1 is all of it, 0 none. */
+  /** The usable fraction of the full read budget, from 0 to 1. */
   readonly readingShare: number;
 }
 
 export interface MemoryLimitOptions {
   readonly limitBytes: number;
-  /** The reading budget when all of it may be used. */
+  /** The full read budget. */
   readonly fullBytes: number;
-  /** From now on this is the reading budget; 0: nothing is read. */
+  /** Called when the read budget changes. 0 pauses reading. */
   readonly onBudget: (bytes: number) => void;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The resident memory of this process. */
   readonly rssBytes: () => number;
-  /** Collects garbage, at once. */
+  /** Runs a GC synchronously. */
   readonly collect: () => void;
 }
 
-/** Keeps the process within a limit of resident memory by reading less; see ADR 8. */
+/** Keeps the RSS within a limit by throttling reads (ADR 8). */
 export class MemoryLimit implements AsyncDisposable {
   readonly #options: MemoryLimitOptions;
   readonly #closing = new AbortController();
@@ -89,7 +87,7 @@ export class MemoryLimit implements AsyncDisposable {
     if (this.#reading.kind !== before.kind) this.#say(nowMs);
   }
 
-  /** While nothing is read nothing is allocated, and nobody else would collect what is not used. */
+  /** While reading is paused nothing is allocated, so V8 would never collect on its own. */
   #collectIfDue(nowMs: number): void {
     const { limitBytes, rssBytes, collect } = this.#options;
     const share = this.#rssBytes / limitBytes;

@@ -1,25 +1,25 @@
-/** What the agent takes above this part of its limit makes it read less, step by step. */
+/** Above this share of the memory limit, the read budget shrinks at each sample. */
 export const REDUCE_ABOVE = 0.85;
-/** Below this part it reads more again, step by step; it begins that way as well. */
+/** Below this share, the read budget grows at each sample. */
 export const GROW_BELOW = 0.75;
-/** Reading that has stopped at the limit goes on when so much is free again. */
+/** Reading that stopped at the limit resumes below this share. */
 export const RESUME_BELOW = 0.95;
-/** Each step halves the reading budget, or doubles it. */
+/** Each step halves or doubles the read budget. */
 export const HALVINGS_MAX = 6;
-/** The reading budget is never less than this, however many steps. */
+/** The floor of the read budget. */
 export const READING_BYTES_MIN = 4 * 1024 * 1024;
 /**
- * When it did not help for so long that nothing was read, the memory is held by something else: reading goes on at its least,
- * for to stop for ever would not keep the limit either, and every file would be starved.
+ * If pausing hasn't helped after this long, something else holds the memory. Reading resumes at the minimum budget,
+ * because pausing forever would starve every file and still exceed the limit.
  */
 export const STOPPED_MAX_MS = 10_000;
 
 /**
- * How much of its budget reading gets.
- * - `growing`: nothing stands in its way; at 0 halvings it has all of it.
- * - `reduced`: the agent takes nearly what it may.
- * - `stopped`: it takes more than it may; nothing is read.
- * - `least`: to stop has not helped.
+ * The state of the read budget.
+ * - `growing`: no memory pressure. At 0 halvings the budget is full.
+ * - `reduced`: the RSS is near the limit.
+ * - `stopped`: the RSS is above the limit, and reading is paused.
+ * - `least`: pausing didn't help, and reading continues at the minimum budget.
  */
 export type Reading =
   | { readonly kind: "growing"; readonly halvings: number }
@@ -27,10 +27,10 @@ export type Reading =
   | { readonly kind: "stopped"; readonly sinceMs: number }
   | { readonly kind: "least" };
 
-/** Carefully: how much reading takes shows only when it takes it. */
+/** Slow start: how much memory reading needs is unknown until it runs. */
 export const FIRST_READING: Reading = { kind: "growing", halvings: HALVINGS_MAX };
 
-/** What reading gets from now on, by a new sample of the resident memory. */
+/** The state after an RSS sample. */
 export function nextReading(
   reading: Reading,
   sample: { readonly rssBytes: number; readonly limitBytes: number; readonly nowMs: number },
@@ -52,7 +52,7 @@ export function nextReading(
   }
 }
 
-/** Bytes of the whole budget that reading gets; 0: none. */
+/** The read budget in this state. 0 pauses reading. */
 export function readingBytes(reading: Reading, fullBytes: number): number {
   if (reading.kind === "stopped") return 0;
   const halvings = reading.kind === "least" ? HALVINGS_MAX : reading.halvings;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-/** All that the agent writes into its data folder. docs/file-formats.md describes each. */
+/** Everything the agent writes to its data folder. See docs/file-formats.md. */
 export const DATA_FILES = {
   owner: "owner.json",
   identity: "identity.json",

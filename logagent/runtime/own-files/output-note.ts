@@ -7,24 +7,24 @@ import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.
 import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 
-/** In the folder of a file sink. It has one note for each agent that writes there. */
+/** A subfolder of a file sink's folder, with one manifest for each agent that writes there. */
 export const NOTES_FOLDER = ".logagent-output";
 const NOTES_MAX = 64;
-/** A larger file is no note. */
+/** Larger files are ignored. */
 const NOTE_BYTES_MAX = 4n * 1024n * 1024n;
 
 const noteSchema = z.object({
   version: z.literal(1),
-  /** The names of the files that the sink writes, or once wrote. */
+  /** Names of the files that the sink writes or has written. */
   files: z.array(z.string()),
-  /** Its agent's entries. */
+  /** The file entries of the agent. */
   reads: z.array(z.object({ path: z.string(), excludePaths: z.array(z.string()) })),
 });
 
-/** A file sink leaves this in its folder, for its agent's next run and for other agents. */
+/** Lists what an agent writes and reads, so that its next run and other agents can detect feedback loops. */
 export type OutputNote = Readonly<Omit<z.output<typeof noteSchema>, "version">>;
 
-/** Where the agent with this data folder keeps its note. */
+/** Each agent's manifest is named by a hash of its data folder. */
 export function notePath({
   sinkFolder,
   dataDir,
@@ -35,7 +35,7 @@ export function notePath({
   return join(sinkFolder, NOTES_FOLDER, `.${hash("sha256", dataDir).slice(0, 16)}`);
 }
 
-/** Those of all agents that write into a folder. */
+/** The manifests of all agents that write to a folder. */
 export function notesIn(sinkFolder: string): readonly OutputNote[] {
   const folder = join(sinkFolder, NOTES_FOLDER);
   try {
@@ -47,7 +47,7 @@ export function notesIn(sinkFolder: string): readonly OutputNote[] {
   }
 }
 
-/** Undefined: there is none that can be read. */
+/** Returns undefined if the manifest is missing or invalid. */
 export function readNote(path: string): OutputNote | undefined {
   const stats = statOf(path);
   if (stats?.isFile() !== true || stats.size > NOTE_BYTES_MAX) return undefined;
@@ -58,7 +58,7 @@ export function readNote(path: string): OutputNote | undefined {
   }
 }
 
-/** False: it could not be written. The sink makes its folder, and reports what is wrong with it. */
+/** Returns false on an I/O error. The sink itself creates the parent folder and reports problems with it. */
 export function writeNote(path: string, note: OutputNote): boolean {
   try {
     if (statOf(dirname(path)) === undefined) mkdirSync(dirname(path));
@@ -71,7 +71,7 @@ export function writeNote(path: string, note: OutputNote): boolean {
   }
 }
 
-/** Does the note's agent read one of these paths? */
+/** Whether the manifest's agent reads any of these paths. */
 export function readsAny({ reads }: OutputNote, paths: readonly string[]): boolean {
   return reads.some((entry) => {
     try {

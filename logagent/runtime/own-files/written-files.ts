@@ -13,26 +13,26 @@ import { DATA_FILES } from "./data-files.ts";
 import type { OutputNote } from "./output-note.ts";
 import { NOTES_FOLDER, notePath, notesIn, readNote, readsAny, writeNote } from "./output-note.ts";
 
-/** Only these count in the data folder, because logs may lie beside them. */
+/** Only these names are excluded in the data folder, because it may also contain logs. */
 const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);
-/** A note with more files is written once for all topics that come within GATHER_MS. */
+/** Above this many files, manifest writes are batched for BATCH_DELAY_MS. */
 const NOTED_AT_ONCE_MAX = 100;
 const GATHER_MS = 1_000;
-/** So many files of the sink are remembered. With more, the oldest are forgotten. */
+/** How many output files are tracked. The oldest are evicted. */
 const OUTPUT_FILES_MAX = 20_000;
 const STDOUT = 1;
 const STDERR = 2;
 
 type Config = Pick<AgentConfig, "dataDir"> & { readonly sink: Pick<AgentConfig["sink"], "type" | "path"> };
 
-/** A standard stream that leads into a file. */
+/** A standard stream that is redirected to a file. */
 interface Stream {
   readonly what: string;
   readonly key: string;
   readonly path: string | undefined;
 }
 
-/** What is my own? The rule: **an agent reads no file that it writes, and none that is made of its output.** */
+/** Prevents feedback loops: an agent never reads a file that it writes, or one derived from its output. */
 export class WrittenFiles implements OwnFiles {
   readonly #dataDir: string;
   readonly #sinkFolder: string | undefined;
@@ -50,7 +50,7 @@ export class WrittenFiles implements OwnFiles {
     this.#outputs = new Set(outputs);
   }
 
-  /** `isAgent`: this process is the agent, and not a command that looks at it. */
+  /** `isAgent` is false for commands that only inspect an agent: their stdout and stderr are not the agent's. */
   static open(config: Config, { isAgent }: { readonly isAgent: boolean }): WrittenFiles {
     const { type, path } = config.sink;
     const streams = [
@@ -77,7 +77,7 @@ export class WrittenFiles implements OwnFiles {
     return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);
   }
 
-  /** Call this before the tasks of a config start. */
+  /** Call before the tasks of a config start. */
   noteEntries(entries: readonly Entry[]): void {
     this.#reads = entries
       .filter(isFileEntry)
@@ -86,7 +86,7 @@ export class WrittenFiles implements OwnFiles {
     this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
   }
 
-  /** Call this before the sink writes a line of these topics. */
+  /** Call before the sink writes to these topics. */
   noteTopics(topics: readonly string[]): void {
     if (this.#sinkFolder === undefined) return;
     const added = topics.map(outputFileName).filter((name) => !this.#outputs.has(name));
@@ -119,7 +119,7 @@ export class WrittenFiles implements OwnFiles {
     if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
       return "this agent's own output";
 
-    // One agent may pass on the output of another. Only a way back makes a loop.
+    // Shipping another agent's output is fine, unless that agent also reads ours.
     const writers = notesIn(dirname(path)).filter(({ files }) => names.some((name) => files.includes(name)));
     const isReadBack = writers.some((note) =>
       readsAny(
@@ -136,13 +136,13 @@ function fileBehind(fd: number, what: string): readonly Stream[] {
   return stats.isFile() ? [{ what, key: keyOf(stats), path: presentPath(fd) }] : [];
 }
 
-/** Links and bind mounts give one folder several paths. */
+/** Compares inodes, because symlinks and bind mounts give a folder several paths. */
 function isSameFolder(...paths: readonly [string, string]): boolean {
   const [a, b] = paths.map((path) => statOf(path));
   return a !== undefined && b !== undefined && keyOf(a) === keyOf(b);
 }
 
-/** A path, and what it was before logrotate added to its end. `app-2026-01-01.log` may be another program's log. */
+/** The path, and the path without logrotate's suffixes. `app-2026-01-01.log` may be another program's log. */
 function withRotated(path: string): readonly string[] {
   return [path, ...clearPathsBefore(path).filter((before) => path.startsWith(before))];
 }
