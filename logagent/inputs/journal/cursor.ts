@@ -1,27 +1,27 @@
-/** Where an entry stands in the journal. */
+/** A parsed journal cursor, which identifies one entry. */
 export interface Cursor {
-  /** As journalctl takes it. */
+  /** The form that `journalctl --cursor` accepts. */
   readonly text: string;
-  /** The id of a run of sequence numbers. A file hands it on to the next one when it is rotated. */
+  /** Identifies the counter that `seqnum` comes from. On rotation, the new file inherits it. */
   readonly series: string;
   readonly seqnum: number;
-  /** Empty: not known. */
+  /** Empty if unknown. */
   readonly boot: string;
-  /** Since the Unix epoch, by the clock of that moment. */
+  /** The entry's CLOCK_REALTIME timestamp. */
   readonly timeUs: number;
 }
 
 const CURSOR =
   /^s=([0-9a-f]{32});i=([0-9a-f]{1,13});(?:b=([0-9a-f]{32});m=[0-9a-f]+;)?t=([0-9a-f]+)(?:;[\w=;]*)?$/;
 
-/** systemd calls a cursor opaque, but it has had these fields since 2012, and old cursors must stay valid. Throws for any other text. */
+/** Cursors are officially opaque, but have had these fields since 2012 and must stay valid. Throws if malformed. */
 export function parseCursor(text: string): Cursor {
   const [, series, seqnum = "", boot = "", time = ""] = CURSOR.exec(text) ?? [];
   if (series === undefined) throw new Error(`${JSON.stringify(text.slice(0, 200))} is no cursor`);
   return { text, series, seqnum: Number.parseInt(seqnum, 16), boot, timeUs: Number.parseInt(time, 16) };
 }
 
-/** The cursor of an entry that is known only from the header of its file. */
+/** Builds the cursor of an entry that is known only from a file header. */
 export function cursorAt(
   { series, seqnum, timeUs }: Pick<Cursor, "series" | "seqnum" | "timeUs">,
   since?: { readonly boot: string; readonly monotonicUs: number },
@@ -30,7 +30,7 @@ export function cursorAt(
   return parseCursor(`s=${series};i=${seqnum.toString(16)};${inBoot}t=${timeUs.toString(16)}`);
 }
 
-/** With this text journalctl finds the place by its times alone. */
+/** Cursor text that makes journalctl seek by timestamp only. */
 export function withoutSeqnum({ text }: Cursor): string {
   return text.replace(/^s=\w+;i=\w+;/, "");
 }

@@ -1,10 +1,10 @@
-/** Of one MESSAGE. journald takes 768 MiB; the rest is skipped, and the record says "[truncated]". */
+/** journald accepts 768 MiB in MESSAGE. The excess is skipped, and the record is marked "[truncated]". */
 export const JOURNAL_MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
-/** Of all other fields of an entry. They stand in each record beside the text, which may be long too. */
+/** The total of an entry's other fields, which are repeated in every record next to the message. */
 const FIELDS_BYTES_MAX = 64 * 1024;
-/** Of one of them. A longer one is left out whole: a redaction would not find half a secret. */
+/** A longer field is omitted rather than truncated, because redaction wouldn't match half a secret. */
 export const FIELD_BYTES_MAX = 16 * 1024;
-/** Fields that say who wrote an entry are kept beyond the limit of all, if they are no longer than this. */
+/** Fields up to this size are kept even beyond FIELDS_BYTES_MAX, so that the entry's origin is never lost. */
 const SHORT_FIELD_BYTES = 256;
 /** journald allows 64. */
 const NAME_BYTES_MAX = 256;
@@ -13,27 +13,27 @@ const [NEWLINE, EQUALS] = [10, 61];
 const SIZE_BYTES = 8;
 const NOTHING: Buffer = Buffer.alloc(0);
 
-/** One entry as journalctl has shown it. */
+/** One journal entry, as exported by journalctl. */
 export interface JournalRecord {
-  /** MESSAGE, byte for byte. Several are joined by newlines; none is empty. */
+  /** The raw MESSAGE. Multiple values are joined by newlines. Empty if the field is missing. */
   readonly message: Buffer;
   readonly skippedBytes: number;
-  /** The other fields, in UTF-8. */
+  /** The other fields, decoded as UTF-8. */
   readonly fields: ReadonlyMap<string, readonly string[]>;
 }
 
-/** A field whose value goes on in the next chunk. */
+/** A field whose value continues in the next chunk. */
 interface OpenField {
   readonly name: string;
-  /** Of a binary value, with the newline behind it. Undefined: it ends at a newline. */
+  /** Remaining bytes of a binary value, including its newline. Undefined for a text value. */
   leftBytes: number | undefined;
   readonly pieces: Buffer[];
   bytes: number;
 }
 
-/** Reads the Journal Export Format (https://systemd.io/JOURNAL_EXPORT_FORMATS) in chunks that end anywhere. Its memory is bounded. */
+/** A streaming parser with bounded memory for the Journal Export Format (https://systemd.io/JOURNAL_EXPORT_FORMATS). */
 export class ExportParser {
-  /** The beginning of a field, up to where its value starts. */
+  /** An incomplete field name or size, carried over to the next chunk. */
   #rest = NOTHING;
   #open: OpenField | undefined;
   #fields = new Map<string, string[]>();
@@ -42,7 +42,7 @@ export class ExportParser {
   #messageBytes = 0;
   #done: JournalRecord[] = [];
 
-  /** Returns the entries that end in this chunk. They point into it. Throws for bytes that are not of this format. */
+  /** Returns the entries completed by this chunk, which may alias it. Throws on malformed input. */
   push(chunk: Buffer): readonly JournalRecord[] {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     this.#rest = NOTHING;
@@ -65,7 +65,7 @@ export class ExportParser {
       return bytes.length;
     }
     const name = bytes.toString("latin1", from, end);
-    // journalctl leaves an entry unfinished where its file is damaged.
+    // In a corrupt file, journalctl may start an entry without terminating the previous one.
     if (name === "__CURSOR") this.#endEntry();
     const newline = isText && name !== "MESSAGE" ? bytes.indexOf(NEWLINE, end) : -1;
     if (newline !== -1) {
@@ -98,7 +98,7 @@ export class ExportParser {
     this.#messageBytes += piece.length;
   }
 
-  /** journald bounds the number of fields: 1,024 an entry. */
+  /** The field count needs no limit here: journald allows 1,024 per entry. */
   #keep(name: string, valueBytes: number, value: string): void {
     const hasRoom = valueBytes <= FIELD_BYTES_MAX && this.#fieldsBytes + valueBytes <= FIELDS_BYTES_MAX;
     const isKept = hasRoom || valueBytes <= SHORT_FIELD_BYTES;

@@ -1,22 +1,22 @@
-/** The fields that are read end here. */
+/** The prefix of the header that is parsed. */
 export const HEADER_BYTES = 208;
 const SIGNATURE = "LPKSHHRH";
 
-/** What the header of a journal file says (https://systemd.io/JOURNAL_FILE_FORMAT). The entries are left to journalctl. */
+/** The header of a journal file (https://systemd.io/JOURNAL_FILE_FORMAT). Only journalctl reads the entries. */
 export interface JournalFile {
-  /** It stays when the file is renamed. */
+  /** `file_id`, which survives renames. */
   readonly id: string;
-  /** What journalctl has to be given as `--directory` to read it. */
+  /** The `--directory` argument with which journalctl reads this file. */
   readonly directory: string;
   readonly series: string;
-  /** Of a user. Such a file takes its numbers out of those of the system's file, so both have holes. */
+  /** User journals share the system journal's seqnum counter, so both kinds of file have holes. */
   readonly isOfUser: boolean;
-  /** Rotated, or set aside after a crash: nothing is added to it. */
+  /** Rotated, or renamed after a crash. It is never appended to. */
   readonly isClosed: boolean;
   readonly entries: number;
-  /** What the entries take up, with their indexes. */
+  /** The size of the entries and their indexes. */
   readonly bytes: number;
-  /** Its first and its last entry. Without entries, the tail is that of the file before it. */
+  /** The first and last entry. An empty file inherits the tail of its predecessor. */
   readonly head: { readonly seqnum: number; readonly timeUs: number };
   readonly tail: {
     readonly seqnum: number;
@@ -26,7 +26,7 @@ export interface JournalFile {
   };
 }
 
-/** Undefined: it is no journal file, or not yet. journalctl passes over it too. */
+/** Returns undefined if this is not (yet) a valid journal file. journalctl skips those too. */
 export function parseHeader(
   { directory, name }: { readonly directory: string; readonly name: string },
   header: Buffer,
@@ -34,7 +34,7 @@ export function parseHeader(
   if (header.length < HEADER_BYTES || header.toString("latin1", 0, 8) !== SIGNATURE) return undefined;
   const id = (at: number) => header.toString("hex", at, at + 16);
   const number = (at: number) => Number(header.readBigUInt64LE(at));
-  // In a damaged header a number may be anything.
+  // A corrupt header can hold any value.
   if ([152, 160, 168, 184, 192, 200].some((at) => number(at) >= 2 ** 52)) return undefined;
   const hashTableEnd = number(104) + number(112);
   return {

@@ -3,16 +3,17 @@ import type { JournalFile } from "./file-header.ts";
 import { lastOf, type Place } from "./place.ts";
 
 /**
- * Why sequence numbers are missing.
- * - `harmless`: no entry is missing that the agent owes.
+ * Why seqnums are missing.
+ * - `harmless`: no entry that the agent should ship is missing.
  * - `removed`: no file has them any more.
- * - `not shown`: a file should have them.
+ * - `not shown`: a file should have them, but journalctl didn't output them.
  */
 export type GapKind = "harmless" | "removed" | "not shown";
 
 /**
- * How many numbers are missing right before an entry. One journald counts all its entries with one counter, but before systemd 254 the
- * file of each user has a series of its own. So a number that another series had in the same boot is not missing.
+ * Counts the seqnums missing right before an entry. journald uses one counter for all entries, but before systemd 254
+ * each user journal has its own seqnum ID. So a seqnum that was read under another seqnum ID in the same boot is not
+ * missing.
  */
 export function missingBefore(place: Place, cursor: Cursor): number {
   const own = lastOf(place, cursor.series);
@@ -26,7 +27,7 @@ export function missingBefore(place: Place, cursor: Cursor): number {
   return cursor.seqnum - readTo - 1;
 }
 
-/** `files` were looked at after the entry was read. */
+/** `files` must have been scanned after the entry was read. */
 export function kindOfGap(
   place: Place,
   { cursor, missing }: { readonly cursor: Cursor; readonly missing: number },
@@ -41,7 +42,7 @@ export function kindOfGap(
   const isHistory = cursor.seqnum <= (place.history.get(cursor.series) ?? 0);
   if (isHistory || lastOf(place, cursor.series) === undefined) return "harmless";
   const holders = filled.filter(({ head, tail }) => head.seqnum <= first && first <= tail.seqnum);
-  // An entry that finds its file full has used up a number, and is written to the next file with another one.
+  // When a file is full, the failed append consumes a seqnum, and the entry gets a new one in the next file.
   const isFirstOfFile = ofSeries.some(({ head }) => head.seqnum === cursor.seqnum);
   if (missing === 1 && isFirstOfFile && holders.some(({ tail }) => tail.seqnum === first)) return "harmless";
   const isHeld = holders.some(({ series, isOfUser }) => !isOfUser && series === cursor.series);
@@ -49,19 +50,20 @@ export function kindOfGap(
   return holders.some((file) => !file.isOfUser && !hasOrphanedHoles(file, filled)) ? "not shown" : "removed";
 }
 
-/** Did the files of the last entry go with their boot, as those in /run do? Nobody knows what they held behind it. */
+/** Whether the last entry's files vanished with their boot, as in /run. They may have held unread entries. */
 export function isCutOff({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   return last !== undefined && last.boot !== next.boot && !files.some(({ series }) => series === last.series);
 }
 
-/** journald gives new numbers to the entries that it moves from /run to /var. They were read under their old ones. */
+/** journald renumbers entries when it flushes /run to /var. They were already read under their old seqnums. */
 function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   return last?.boot === next.boot && !files.some(({ series }) => series === last.series);
 }
 
 /**
- * In systemd 254 each boot has a new series, whose numbers do not begin with 1. A vacuum takes the oldest file first, so it has taken
- * none of a new series while a closed file is there that was begun before the last entry.
+ * In systemd 254, each boot has a new seqnum ID whose seqnums don't start at 1. Vacuuming removes the oldest file
+ * first, so nothing of the new seqnum ID was removed as long as an archived file that starts before the last entry
+ * still exists.
  */
 function beginsLate(place: Place, next: Cursor, files: readonly JournalFile[]): boolean {
   const { last } = place;
@@ -71,7 +73,7 @@ function beginsLate(place: Place, next: Cursor, files: readonly JournalFile[]): 
   );
 }
 
-/** Has the file more holes than the files of users beside it can fill? Then one of those is gone. A full file has one hole at its end. */
+/** More holes than the user journals can fill mean that one was deleted. An archived file has one hole at its end. */
 function hasOrphanedHoles(
   { head, tail, entries, isClosed }: JournalFile,
   files: readonly JournalFile[],
@@ -83,7 +85,7 @@ function hasOrphanedHoles(
   return holes > beside.reduce((sum, file) => sum + file.entries, 0);
 }
 
-/** A file has the number at its head, and all others only if it has no holes. */
+/** A file always has its head seqnum. It is known to have the others only if it has no holes. */
 function surelyHas({ head, tail, entries }: JournalFile, seqnum: number): boolean {
   const isDense = entries === tail.seqnum - head.seqnum + 1;
   return seqnum === head.seqnum || (isDense && head.seqnum < seqnum && seqnum <= tail.seqnum);

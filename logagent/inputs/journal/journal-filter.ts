@@ -2,7 +2,7 @@ import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
 import { type Journal, PRIORITIES } from "../../../conf/collect/inputs/journal.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 
-/** All that the filter looks at. */
+/** The fields that the filter reads. */
 export const FILTER_FIELDS = [
   "PRIORITY",
   "SYSLOG_IDENTIFIER",
@@ -17,15 +17,15 @@ export const FILTER_FIELDS = [
   "_TRANSPORT",
 ];
 
-/** From systemd's catalog of messages. */
+/** MESSAGE_IDs from systemd's message catalog. */
 const COREDUMP_ID = "fc2e22bc6ee647b6b90729ab34a250b1";
 const SUPPRESSED_ID = "a596d6fe7bfa4994828e72309e95d61e";
 const UNIT_TYPE = /\.(?:service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$/;
 const GLOB_PARTS = /\[[!^]?[\w.:@-]+\]|./gsu;
 
 /**
- * Chooses entries as journalctl's `--unit`, `--identifier` and `--priority` do. journalctl itself gets no filter: the agent has to see
- * each sequence number to know that none is missing, and its cursor has to move while the units are quiet.
+ * Matches entries as journalctl's `--unit`, `--identifier` and `--priority` do. journalctl itself runs unfiltered,
+ * because gap detection needs every seqnum, and the cursor must advance while the selected units are quiet.
  */
 export class JournalFilter {
   readonly #isUnit: ((name: string) => boolean) | undefined;
@@ -37,7 +37,7 @@ export class JournalFilter {
     const digits = priority && PRIORITIES.slice(0, PRIORITIES.indexOf(priority) + 1).map((_, i) => `${i}`);
     this.#isUnit = tests && ((name) => tests.some((test) => test(name)));
     this.#isIdentifier = identifiers && ((name) => identifiers.includes(name));
-    // To journalctl "debug" is no filter, so entries without a priority pass too.
+    // journalctl treats "debug" as no filter, so entries without a priority match too.
     this.#isPriority =
       digits === undefined || priority === "debug" ? undefined : (digit) => digits.includes(digit);
   }
@@ -50,7 +50,7 @@ export class JournalFilter {
     );
   }
 
-  /** If the record is journald's note of messages that it did not keep, and the filter may have taken them: how many. */
+  /** For journald's rate limit notice, returns the number of suppressed messages if the filter could match them. */
   suppressedBy(record: JournalRecord): number | undefined {
     if (fieldOf(record, "MESSAGE_ID") !== SUPPRESSED_ID || fieldOf(record, "_TRANSPORT") !== "driver")
       return undefined;
@@ -60,7 +60,7 @@ export class JournalFilter {
   }
 }
 
-/** What the unit wrote, and what systemd or root say about it. Anybody can write the fields without an underscore. */
+/** Matches what the unit logged, and what PID 1 or root logged about it. Only fields starting with `_` are trusted. */
 function isOfUnit(record: JournalRecord, isUnit: (name: string) => boolean): boolean {
   if (has(record, "_SYSTEMD_UNIT", isUnit) || has(record, "_SYSTEMD_SLICE", isUnit)) return true;
   if (fieldOf(record, "_PID") === "1" && has(record, "UNIT", isUnit)) return true;
@@ -73,7 +73,7 @@ function has({ fields }: JournalRecord, name: string, test: (value: string) => b
   return fields.get(name)?.some(test) ?? false;
 }
 
-/** A name without a type is a service. A pattern also matches units that start later. */
+/** A name without a type suffix is a service. A glob also matches units that start later. */
 function unitTest(unit: string): (name: string) => boolean {
   if (!/[*?[]/.test(unit)) {
     const whole = UNIT_TYPE.test(unit) ? unit : `${unit}.service`;

@@ -6,33 +6,32 @@ import type { AllowList } from "../file/disk/allow-list.ts";
 import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
 import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
 
-/** journalctl enters a folder with an id in any spelling. */
+/** journalctl accepts machine IDs in either case, with or without dashes. */
 const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
 const JOURNAL_NAME = /\.journal~?$/;
-/** A file that is rotated during a look may be found under neither name. So many looks are tried. */
+/** A file rotated during a scan may be missed under both names, so the scan is repeated up to this many times. */
 const LOOKS_MAX = 3;
 
-/** What is in a journal now. */
 export interface JournalLook {
   readonly files: readonly JournalFile[];
-  /** The error of the first folder or file that cannot be opened, if any. journalctl would show nothing of it, and report no error. */
+  /** The first error from opening a folder or file. journalctl would skip those silently. */
   readonly unreadable: unknown;
 }
 
-/** Looks at the files that journalctl reads, and at their headers only. */
+/** Lists the files that journalctl reads, and parses their headers. */
 export class JournalFolders {
   readonly #directory: string | undefined;
   readonly #allow: AllowList;
-  /** By path, the files of the last look. A closed one is not read again. */
+  /** The files of the last scan, by path. Archived files are not reread. */
   #known = new Map<string, JournalFile>();
 
-  /** Without a directory it is the journal of this machine. */
+  /** Without a directory, this is the local journal. */
   constructor(directory: string | undefined, allow: AllowList) {
     this.#directory = directory;
     this.#allow = allow;
   }
 
-  /** For messages. */
+  /** For error messages. */
   get name(): string {
     return journalRoots(this.#directory)
       .map(({ folder }) => folder)
@@ -85,7 +84,7 @@ export class JournalFolders {
     const known = this.#known.get(path);
     if (known?.isClosed) return known;
     try {
-      // The journal of this machine is allowed as a whole, wherever journald keeps it.
+      // `allow` doesn't apply to the local journal, wherever journald stores it.
       const real = this.#directory === undefined ? undefined : await realpath(path);
       if (real !== undefined && !this.#allow.allows(real))
         throw new Error(`${real} is outside allow (${this.#allow.patterns.join(", ")})`);
@@ -100,7 +99,7 @@ export class JournalFolders {
   }
 }
 
-/** The journal files in a folder, and in its folders of machines. */
+/** Lists the journal files in a folder and in its machine ID subfolders. */
 async function pathsBelow(root: string, failures: unknown[]): Promise<readonly string[]> {
   const list = (folder: string) =>
     readdir(folder, { withFileTypes: true }).catch((error: unknown): Dirent[] => {

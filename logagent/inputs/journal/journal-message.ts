@@ -7,20 +7,20 @@ import { fieldOf, type JournalRecord } from "./export-parser.ts";
 const PRIORITY_MAX = 7;
 const FACILITY_MAX = 23;
 
-/** When the program wrote the entry, or else when journald got it. */
+/** The source timestamp if there is one, otherwise the time at which journald received the entry. */
 export function timeOf(record: JournalRecord, cursor: Cursor): Instant | undefined {
   const written = Number(fieldOf(record, "_SOURCE_REALTIME_TIMESTAMP"));
   const us = Number.isSafeInteger(written) && written > 0 ? written : cursor.timeUs;
   return instantOf(Math.floor(us / 1e6), `${us % 1e6}`.padStart(6, "0"));
 }
 
-/** Each field stands once: as a known attribute, or under `journal`. Those with two underscores only tell the place. */
+/** Maps each field to a well-known attribute, or else puts it under `journal`. Address fields (`__*`) are dropped. */
 export function attributesOf(
   record: JournalRecord,
   { isRedacted }: { readonly isRedacted: boolean },
 ): Attributes {
   const taken = new Set(["_SOURCE_REALTIME_TIMESTAMP"]);
-  // It is the message once more, between a header and a newline, where a pattern with `^` or `$` would miss its secret.
+  // SYSLOG_RAW repeats the message between a header and a newline, where anchored patterns would miss a secret.
   if (isRedacted) taken.add("SYSLOG_RAW");
   const text = (name: string): string | undefined => {
     const values = record.fields.get(name);

@@ -15,77 +15,77 @@ import { endOf, filesToFollow, isBehind, isBeyond, type Place, unreadFiles } fro
 import type { JournalProgress } from "./progress-file.ts";
 import { type Start, Starts } from "./starts.ts";
 
-/** A journalctl that shows nothing for so long, though the files have more, is replaced. The time doubles while that does not help. */
+/** journalctl is restarted after this long without output despite unread entries. Doubles while that doesn't help. */
 const SILENCE_MS = 10_000;
 const SILENCE_MS_MAX = 320_000;
-/** So many new journalctl processes look for missing entries before they count as lost. */
+/** How many times journalctl is restarted to find missing entries before they count as lost. */
 const GAP_TRIES_MAX = 2;
-/** Then further gaps are believed for so long. A deleted file leaves thousands between the entries of the files beside it. */
+/** After that, gaps are accepted without retries for this long. One deleted file can leave thousands of gaps. */
 const GAPS_BELIEVED_MS = 1_000;
-/** Why a run ends that has not failed. */
+/** The abort reason for a restart that is not a failure. */
 const BEGIN_AGAIN = new Error("what is unread lies elsewhere");
 const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
 
 interface ReaderParts {
   readonly walk: JournalWalk;
   readonly shipper: MessageShipper<JournalProgress>;
-  /** The files of the journal as they are now. */
+  /** Scans the journal's files. */
   readonly look: () => Promise<readonly JournalFile[]>;
-  /** journalctl has shown a new entry. */
+  /** Called when a journalctl process outputs its first new entry. */
   readonly onProgress: () => void;
   readonly clock: Clock;
 }
 
-/** One journalctl. */
+/** The state of one journalctl process. */
 interface Run {
   readonly abort: AbortController;
-  /** As they were when it started. */
+  /** The position and files at the start of the run. */
   readonly place: Place;
   readonly files: readonly JournalFile[];
-  /** False: some could not be read, so a series that no file has may still be there. */
+  /** False if some files were unreadable, in which case a seqnum ID missing from `files` may still exist. */
   readonly hasAllFiles: boolean;
   readonly directory: string;
   readonly start: Start;
-  /** It ends at the end of the journal, so it shows whether journalctl hangs or cannot read the files. */
+  /** Runs without `--follow`, to distinguish a hung journalctl from one that can't read the files. */
   readonly isOnce: boolean;
   readonly moved: MovedEntries;
-  /** Those whose files are known to be inside `allow`. */
+  /** The seqnum IDs whose files are known to be inside `allow`. */
   readonly series: Set<string>;
   hasShown: boolean;
   hasShownNew: boolean;
   chunks: number;
-  /** The agent is at work on a chunk, or waits for the sink. */
+  /** The agent is processing a chunk or waiting for the sink. */
   isBusy: boolean;
   debt: Debt | undefined;
 }
 
-/** A look that found unread entries. */
+/** A scan that found unread entries. */
 interface Debt {
   readonly files: readonly JournalFile[];
-  /** Of the run, at that time. */
+  /** The run's chunk count at that time. */
   readonly chunks: number;
   readonly sinceMs: number;
 }
 
-/** Runs journalctl and ships what it shows. It trusts the sequence numbers and the headers of the files more than journalctl. */
+/** Runs journalctl and ships its output, verifying it against the seqnums and the file headers. */
 export class JournalReader {
   readonly #parts: ReaderParts;
   readonly #starts = new Starts();
   #run: Run | undefined;
   #silenceMs = SILENCE_MS;
-  /** The last gap, and how often it was met. */
+  /** The most recent gap, and how often it was seen. */
   #doubted: { readonly behind: Cursor | undefined; readonly tries: number } | undefined;
   #believedUntilMs = 0;
-  /** The last journalctl has shown nothing at all. */
+  /** The previous journalctl produced no output at all. */
   #wasSilent = false;
-  /** The ends of the files that the last journalctl did not reach. */
+  /** The tail keys of the files that the previous journalctl didn't read to the end. */
   #unreached: readonly string[] = [];
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when a new journalctl should take over at once. Rejects with why this one failed, or because the shipper stops. */
+  /** Runs one journalctl. Resolves if it should be restarted immediately. Rejects if it fails or the shipper stops. */
   async follow(look: JournalLook): Promise<void> {
     const { shipper } = this.#parts;
     const run = this.#newRun(look);
@@ -112,12 +112,12 @@ export class JournalReader {
     }
   }
 
-  /** Ends the journalctl that runs. `follow()` rejects with this error. */
+  /** Kills the running journalctl, making `follow()` reject with this error. */
   fail(error: unknown): void {
     this.#run?.abort.abort(error);
   }
 
-  /** Call it every few seconds. It ends a journalctl that hangs, or that has lost track of the files. Returns whether all is read. */
+  /** The watchdog, called every few seconds. Kills a journalctl that hangs or misses files. True if all is read. */
   check(files: readonly JournalFile[]): boolean {
     const { walk, clock } = this.#parts;
     const run = this.#run;
@@ -136,7 +136,7 @@ export class JournalReader {
     return false;
   }
 
-  /** journalctl has had its time to show what the files had. */
+  /** Called when journalctl has had enough time to output the backlog. */
   #collect(debt: Debt, run: Run): void {
     const { walk } = this.#parts;
     const { place } = walk.progress;
@@ -155,7 +155,7 @@ export class JournalReader {
     if (!run.hasShownNew) this.#silenceMs = Math.min(SILENCE_MS_MAX, this.#silenceMs * 2);
   }
 
-  /** journalctl has come to the end of what it can read. */
+  /** Called when journalctl has exited after reading all that it can. */
   #ended(run: Run): void {
     if (run.hasShownNew || (!run.hasShown && !this.#starts.confirm(run.start, undefined))) return;
     const unread = unreadFiles(this.#parts.walk.progress.place, run.files);
@@ -164,8 +164,9 @@ export class JournalReader {
   }
 
   /**
-   * A journalctl that works, and had a closed file from its start, has shown all of it that any will. A file that a crash has damaged
-   * may keep its name for ever, so an open one is given up when two of them have not reached the same end.
+   * Records the unread rest of the files as lost, if no journalctl will output it. That holds for a file that was
+   * already archived when a working journalctl started. A file corrupted by a crash may never be archived, so an active
+   * file is abandoned after two runs fail to reach the same tail.
    */
   #givesUp(missed: readonly JournalFile[], run: Run): boolean {
     const { walk, shipper } = this.#parts;
@@ -201,7 +202,7 @@ export class JournalReader {
     };
   }
 
-  /** False: journalctl has to begin again at the place. */
+  /** Returns false if journalctl must be restarted from the current position. */
   async #ship(records: readonly JournalRecord[], run: Run): Promise<boolean> {
     const { walk, shipper } = this.#parts;
     const before = walk.progress;
@@ -209,7 +210,7 @@ export class JournalReader {
     try {
       return await this.#stepThrough(records, run, messages);
     } finally {
-      // Also after an error: the walk is behind these messages, and the next journalctl begins there.
+      // Ship even after an error: the position is already past these messages, and the next run starts there.
       await shipper.ship(messages);
       if (walk.progress !== before) shipper.pass(walk.progress);
     }
@@ -227,7 +228,7 @@ export class JournalReader {
       if (!run.hasShown && !this.#starts.confirm(run.start, cursor)) return false;
       run.hasShown = true;
       if (!run.series.has(cursor.series)) {
-        // journalctl opens a new link at once. The look throws if it leads out of `allow`.
+        // journalctl follows a new symlink immediately. The scan throws if it leads outside `allow`.
         files ??= await look();
         run.series.add(cursor.series);
       }
@@ -244,7 +245,7 @@ export class JournalReader {
     return true;
   }
 
-  /** False: a new journalctl has to look for the missing entries. One that follows passes over some when files are rotated. */
+  /** Returns false to retry with a new journalctl, because `--follow` sometimes skips entries during rotation. */
   #crosses(
     gap: { readonly cursor: Cursor; readonly missing: number },
     files: readonly JournalFile[],

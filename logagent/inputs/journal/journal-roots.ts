@@ -1,17 +1,17 @@
 import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
 
-/** Where journald keeps what ends with the boot. */
+/** journald's volatile storage, which is lost at reboot. */
 const VOLATILE_DIRECTORY = "/run/log/journal";
 export const MACHINE_ID_FILE = "/etc/machine-id";
 
-/** A folder that holds a journal, or folders of machines that do. */
+/** A folder that contains journal files, or machine ID subfolders that do. */
 export interface JournalRoot {
   readonly folder: string;
-  /** True: the folders of other machines in it do not belong to the journal. */
+  /** Whether the subfolders of other machines are ignored. */
   readonly isOwnMachineOnly: boolean;
 }
 
-/** Without a directory it is the journal of this machine. */
+/** Without a directory, this is the local journal. */
 export function journalRoots(directory: string | undefined): readonly JournalRoot[] {
   if (directory !== undefined) return [{ folder: directory, isOwnMachineOnly: false }];
   return [
@@ -20,7 +20,7 @@ export function journalRoots(directory: string | undefined): readonly JournalRoo
   ];
 }
 
-/** The name of this machine's folder, from the text of {@link MACHINE_ID_FILE}. Undefined: the machine has no id yet. */
+/** Parses the contents of {@link MACHINE_ID_FILE}. Returns undefined if the machine has no ID yet. */
 export function machineIdIn(text: string): string | undefined {
   return /^[0-9a-f]{32}$/.exec(text.trim())?.[0];
 }

@@ -1,12 +1,12 @@
 import type { TailTask, TaskStatus } from "../../runtime/types.ts";
 import type { JournalLoss } from "../../state/checkpoints/lost-entries.ts";
 
-/** They count all entries of the journal, whether the filters take them or not. */
+/** These count all journal entries, including those that the filters exclude. */
 export interface JournalFigures {
-  /** Not read yet; an estimate. */
+  /** An estimate of the unread entries. */
   readonly entriesBehind: number;
   readonly entriesLost: number;
-  /** The newest first, those of earlier runs among them. Each reason has the number of entries in front. */
+  /** Newest first, including earlier runs. Each reason starts with the number of entries. */
   readonly losses: readonly JournalLoss[];
 }
 

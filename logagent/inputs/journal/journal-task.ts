@@ -20,7 +20,7 @@ import { backlogOf, firstPlace } from "./place.ts";
 import type { JournalProgress } from "./progress-file.ts";
 import { ProgressKeeper } from "./progress-keeper.ts";
 
-/** The headers of the files are read this often. */
+/** How often the file headers are read. */
 export const LOOK_EVERY_MS = 5_000;
 const RETRY = { baseMs: 500, maxMs: 10_000 };
 
@@ -29,7 +29,7 @@ export type JournalDeps = MessageDeps &
     readonly config: { readonly dataDir: string; readonly sink: { readonly type: string } };
   };
 
-/** Starts shipping the journal for an entry. Trouble is shown in the status and tried again. Throws PatternError. */
+/** Starts shipping the journal for an entry. Errors are reported in the status and retried. Throws PatternError. */
 export function startJournalTask(entry: JournalEntry, deps: JournalDeps): JournalTask {
   return new RunningJournalTask(entry, deps);
 }
@@ -42,7 +42,7 @@ class RunningJournalTask implements JournalTask {
   readonly #folders: JournalFolders;
   readonly #loops: Promise<unknown>;
   #files: readonly JournalFile[] = [];
-  /** Until there is a place. */
+  /** The progress until there is a position. */
   #unplaced: JournalProgress | undefined;
   #reading: { readonly walk: JournalWalk; readonly reader: JournalReader } | undefined;
   #isStarting = true;
@@ -100,7 +100,7 @@ class RunningJournalTask implements JournalTask {
     while (!signal.aborted) {
       try {
         const { reader } = this.#reading ?? (await this.#begin());
-        // `"from": "end"` means the end at the first start, also after a crash.
+        // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
         if (this.#isStarting && !(await this.#keeper.write()))
           throw new Error("its first cursor is not on disk");
         const look = await this.#look();
@@ -116,7 +116,7 @@ class RunningJournalTask implements JournalTask {
     }
   }
 
-  /** Finds the place to go on at. Throws while there is none. */
+  /** Determines the start position and creates the reader. Throws while there is no position. */
   async #begin(): Promise<{ readonly reader: JournalReader }> {
     const { entry } = this;
     const { clock } = this.#deps;
@@ -196,7 +196,7 @@ class RunningJournalTask implements JournalTask {
   #acked(progress: JournalProgress): void {
     const { linesAcked, linesRejected } = this.#shipper.totals;
     const lines = linesAcked + linesRejected;
-    // A delivery that overtook another is counted before its mark comes, so all marks are urgent while any is under way.
+    // An out-of-order ack is counted before its mark arrives, so every mark is urgent while deliveries are in flight.
     const isUnderWay = progress !== this.#reading?.walk.progress;
     this.#keeper.note(progress, { hasShipped: lines > this.#linesNoted });
     if (!isUnderWay) this.#linesNoted = lines;
@@ -205,7 +205,7 @@ class RunningJournalTask implements JournalTask {
   #lost(loss: JournalLoss, isNew: boolean): void {
     this.#entriesLost += loss.entries ?? 0;
     if (!isNew) return;
-    // Nobody knows their bytes.
+    // The size of lost entries is unknown.
     this.#shipper.totals.lossesUnknown += 1;
     if (loss.entries === undefined) this.#shipper.logger.warn({ loss }, "journal entries may be lost");
     else this.#shipper.logger.error({ loss }, "journal entries are lost");
@@ -217,7 +217,7 @@ function withAdvice(failure: unknown): string {
   return errorMessage(failure) + advice;
 }
 
-/** An entry that names its units or identifiers may ship the agent's log. None ships it if the agent's output is in it too. */
+/** The process whose entries are excluded. An explicit filter may match the agent's log, unless the sink is stdout. */
 async function ownProcess({ journal }: JournalEntry, { config }: JournalDeps): Promise<WalkParts["own"]> {
   if ((journal.units ?? journal.identifiers) !== undefined && config.sink.type !== "stdout") return undefined;
   const boot = await readFile("/proc/sys/kernel/random/boot_id", "latin1").catch(() => "");

@@ -17,17 +17,16 @@ const NO_ATTRIBUTES = {};
 export interface WalkParts {
   readonly entry: JournalEntry;
   readonly usesAttributes: boolean;
-  /** The process whose entries are left out, because shipping them may write more. */
+  /** The agent's own process. Its entries are skipped, because shipping them could log more. */
   readonly own: { readonly pid: string; readonly boot: string } | undefined;
   readonly wallMs: () => number;
-  /** `isNew`: it has a record of its own. */
+  /** `isNew` is false if the loss was merged into an existing loss record. */
   readonly onLoss: (loss: JournalLoss, isNew: boolean) => void;
 }
 
-/** A progress that has its place. */
 export type Placed = JournalProgress & { readonly place: Place };
 
-/** Steps through the entries of a journal: moves the place, records what is missing, and makes messages. It does no I/O. */
+/** Processes journal entries in order: advances the position, records losses and builds messages. Does no I/O. */
 export class JournalWalk {
   readonly #parts: WalkParts;
   readonly #filter: JournalFilter;
@@ -40,27 +39,27 @@ export class JournalWalk {
     this.#progress = progress;
   }
 
-  /** Of what is read. Not all of it is acknowledged. */
+  /** The read progress, which is ahead of the acknowledged progress. */
   get progress(): Placed {
     return this.#progress;
   }
 
-  /** Call it with the first new entry of each journalctl. */
+  /** Call with the first new entry of each journalctl run. */
   resumeAt(cursor: Cursor, files: readonly JournalFile[]): void {
     if (isCutOff(this.#progress.place, cursor, files)) this.#lose(undefined, LOSS_REASONS.cutOff);
   }
 
-  /** Forgets the series that no file has. */
+  /** Drops the seqnum IDs that no file has. */
   prune(files: readonly JournalFile[]): void {
     this.#progress = { ...this.#progress, place: pruned(this.#progress.place, files) };
   }
 
-  /** Records that so many entries are missing before the next one. */
+  /** Records the loss of `missing` entries before the next one. */
   loseGap(missing: number, kind: Exclude<GapKind, "harmless">): void {
     this.#lose(missing, kind === "removed" ? LOSS_REASONS.removed : LOSS_REASONS.notShown);
   }
 
-  /** Records the unread rest of these files as lost. Should journalctl show it after all, it is shipped. */
+  /** Records the unread rest of these files as lost. If journalctl outputs it later, it is still shipped. */
   giveUp(files: readonly JournalFile[]): void {
     const { place } = this.#progress;
     this.#lose(backlogOf(place, files).entries, LOSS_REASONS.notShown);
@@ -68,7 +67,7 @@ export class JournalWalk {
     this.#progress = { ...this.#progress, place: { ...place, givenUp } };
   }
 
-  /** Moves behind an entry. Undefined: it is not to be shipped. */
+  /** Advances past an entry. Returns undefined if the entry is not shipped. */
   step({ record, cursor, isCopy }: ShownEntry): Message<JournalProgress> | undefined {
     const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
@@ -100,7 +99,7 @@ export class JournalWalk {
     return own?.boot === boot && own.pid === fieldOf(record, "_PID");
   }
 
-  /** Clones of a machine go on with the same series, but each in a boot of its own. Two entries of the config may ship one message. */
+  /** Includes the boot ID because clones share a seqnum ID, and the path because two tasks may ship the same message. */
   #sourceOf({ series, boot }: Cursor): string {
     if (this.#source.series !== series || this.#source.boot !== boot) {
       const hash = createHash("sha256").update(`${series} ${boot} ${this.#parts.entry.path}`);

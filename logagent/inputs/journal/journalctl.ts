@@ -2,29 +2,29 @@ import { spawn } from "node:child_process";
 import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorCode } from "../../../base/errors.ts";
 
-/** So much of the end of its stderr is kept, for a message. */
+/** How much of the end of stderr is kept for the error message. */
 const STDERR_CHARACTERS_MAX = 1000;
 /**
- * From 250 on `--follow` shows only the current boot, even with a cursor. Some releases need `--merge` to show all, some `--boot=all`,
- * and all take the two together. The second is known from this version on.
+ * Since systemd 250, `--follow` shows only the current boot, even with a cursor. Some releases need `--merge` to show
+ * all boots and some need `--boot=all`. All accept both together, but `--boot=all` exists only from this version on.
  */
 const ALL_BOOTS_VERSION_MIN = 242;
 const PATH_DEFAULT = "/usr/local/bin:/usr/bin:/bin";
 
 export interface Following {
-  /** Always named: without it `--merge` would add the journals of other machines. */
+  /** Always explicit, because `--merge` would otherwise include the journals of other machines. */
   readonly directory: string;
-  /** The entry to begin with. Undefined: the first one. */
+  /** The first entry to output. Undefined starts at the head of the journal. */
   readonly cursor: string | undefined;
-  /** Undefined: all. */
+  /** Undefined selects all fields. */
   readonly fields: readonly string[] | undefined;
-  /** It ends at the last entry that is there. */
+  /** Exit at the end of the journal instead of following it. */
   readonly isOnce: boolean;
 }
 
 /**
- * All entries from the cursor on, in the export format, and then those that are written. journalctl is read only as fast as the chunks
- * are taken, and is killed when they no longer are. Without `isOnce` it ends only by throwing: why journalctl ended, or the signal's reason.
+ * Streams the journal from the cursor in the export format, with backpressure. journalctl is killed when iteration
+ * stops. Unless `isOnce` is set, it ends only by throwing: why journalctl exited, or the signal's reason.
  */
 export async function* followJournal(following: Following, options: Abortable): AsyncGenerator<Buffer> {
   let printed = "";
@@ -33,7 +33,7 @@ export async function* followJournal(following: Following, options: Abortable): 
   if (!following.isOnce) throw new Error("journalctl has ended by itself");
 }
 
-/** Not `--after-cursor`: in older releases it skips the first entry that it finds, even if the cursor's own entry is gone. */
+/** Avoids `--after-cursor`: older releases skip the first entry found, even if the cursor's own entry is gone. */
 function followArguments(
   { directory, cursor, fields, isOnce }: Following,
   version: number,
@@ -48,10 +48,10 @@ function followArguments(
   ];
 }
 
-/** If the agent is killed, journalctl sees that nobody reads its output, and ends. */
+/** If the agent is killed, journalctl exits because its stdout is closed. */
 async function* outputOf(args: readonly string[], { signal }: Abortable): AsyncGenerator<Buffer> {
   signal.throwIfAborted();
-  // The agent's environment has its passwords, and the socket on which systemd would take journalctl for the agent.
+  // Don't inherit the environment: it holds passwords, and NOTIFY_SOCKET would let journalctl speak for the agent.
   const env = { PATH: process.env.PATH ?? PATH_DEFAULT, LC_ALL: "C" };
   const child = spawn("journalctl", args, { env, stdio: ["ignore", "pipe", "pipe"] });
   let stderr = "";
@@ -68,7 +68,7 @@ async function* outputOf(args: readonly string[], { signal }: Abortable): AsyncG
       resolve(code === 0 ? undefined : [how, stderr.trim().split("\n").at(-1)].filter(Boolean).join(": "));
     });
   });
-  // A process that hangs in the kernel does not end when it is killed, so nothing waits for it then.
+  // A process in uninterruptible sleep survives SIGKILL, so don't wait for it.
   const end = () => {
     child.kill("SIGKILL");
     child.stdout?.destroy();
@@ -77,7 +77,7 @@ async function* outputOf(args: readonly string[], { signal }: Abortable): AsyncG
   };
   signal.addEventListener("abort", end);
   try {
-    // Without free descriptors there are no streams.
+    // The streams are missing if spawn ran out of file descriptors.
     child.stderr?.on("data", (bytes: Buffer) => {
       stderr = (stderr + bytes.toString()).slice(-STDERR_CHARACTERS_MAX);
     });

@@ -2,32 +2,33 @@ import { type Cursor, parseCursor, withoutSeqnum } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 
-/** So many entries are held back. journald reads 48 KiB of a program's output at a time, which are fewer lines. */
+/** The most entries to hold back. journald reads 48 KiB of a stream at a time, which is fewer lines than this. */
 const HELD_ENTRIES_MAX = 32_768;
 
-/** An entry, and where it stands. */
+/** A journal entry with its parsed cursor. */
 export interface ShownEntry {
   readonly record: JournalRecord;
   readonly cursor: Cursor;
-  /** It is the entry that was read last, under its new number. */
+  /** This is the last entry that was read, renumbered by a flush. */
   readonly isCopy: boolean;
 }
 
 /**
- * journald gives new numbers to the entries that it moves from /run to /var, so journalctl finds the last one that was read by its time.
- * All lines that journald has read at once have the same time, and journalctl begins with the first. This drops those before the copy.
+ * Drops entries that were already read from /run. journald renumbers entries when it flushes them to /var, so
+ * journalctl has to seek by time. Lines that journald read together share a timestamp, and journalctl starts at the
+ * first of them. Everything before the copy of the last read entry is therefore a duplicate.
  */
 export class MovedEntries {
-  /** Undefined: the search is over. */
+  /** Undefined once the search is over. */
   #last: Cursor | undefined;
   readonly #held: ShownEntry[] = [];
 
-  /** `last`: the entry whose copy is looked for, if any. */
+  /** `last` is the entry whose copy is expected, if any. */
   constructor(last: Cursor | undefined) {
     this.#last = last;
   }
 
-  /** Takes what one journalctl shows, and gives it on. What was held back for a copy that does not come is given on too. */
+  /** Filters the output of one journalctl run. If the copy never appears, the entries held back are yielded too. */
   *unread(records: readonly JournalRecord[]): Generator<ShownEntry> {
     for (const record of records) {
       const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
@@ -44,7 +45,7 @@ export class MovedEntries {
   }
 }
 
-/** Is this entry gone from its place, and may one of the files have its copy? systemd 254 keeps the series, and others change it. */
+/** Whether the entry is gone and a file may hold its flushed copy. Only systemd 254 keeps the seqnum ID on a flush. */
 export function mayBeMoved(last: Cursor, files: readonly JournalFile[]): boolean {
   const filled = files.filter(({ entries }) => entries > 0);
   if (filled.some(({ series, head }) => series === last.series && head.seqnum <= last.seqnum)) return false;
@@ -59,7 +60,7 @@ export function isAtSameTime(last: Cursor | undefined, { boot, timeUs }: Cursor)
   return last?.timeUs === timeUs && last.boot === boot;
 }
 
-/** A cursor ends with a hash of its entry, unless it is made from the header of a file. */
+/** A prefix match, because a cursor built from a file header lacks the trailing entry hash. */
 function isCopyOf(original: Cursor, cursor: Cursor): boolean {
   return `${withoutSeqnum(cursor)};`.startsWith(`${withoutSeqnum(original)};`);
 }

@@ -1,19 +1,19 @@
 import { type Cursor, cursorAt } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
 
-/** How far an entry of the config has got in the journal. A value: each step makes a new one. */
+/** How far a task has read the journal. Immutable. */
 export interface Place {
-  /** The entry that was read last. Undefined: none yet. */
+  /** The last entry read, if any. */
   readonly last: Cursor | undefined;
-  /** By series, the entry that was read last. For the series of `last`, `last` counts. */
+  /** The last entry read for each seqnum ID. For its own seqnum ID, `last` takes precedence. */
   readonly earlier: ReadonlyMap<string, Cursor>;
-  /** By series, the last sequence number that was there at the first start. Holes below it are older than the entry. */
+  /** The tail seqnum of each seqnum ID when the task first started. Holes below it predate the task. */
   readonly history: ReadonlyMap<string, number>;
-  /** The ends of files that journalctl does not reach, as `endOf()` names them. Their loss is recorded. */
+  /** The `tailKeyOf()` keys of files that journalctl can't read to the end. Their loss is already recorded. */
   readonly givenUp: readonly string[];
 }
 
-/** Where a new entry of the config begins. */
+/** The start position of a newly configured entry. */
 export function firstPlace(files: readonly JournalFile[], from: "beginning" | "end"): Place {
   const earlier = new Map<string, Cursor>();
   const history = new Map<string, number>();
@@ -45,14 +45,14 @@ export function movedTo(place: Place, cursor: Cursor): Place {
   return { last: cursor, earlier, history, givenUp };
 }
 
-/** Was this entry read before `place`? After a power cut journald may give a number a second time, in a later boot. */
+/** Whether the entry was already read. After a power loss, journald may reuse a seqnum in a later boot. */
 export function isBehind(place: Place, cursor: Cursor): boolean {
   const last = lastOf(place, cursor.series);
   if (last === undefined || cursor.seqnum > last.seqnum) return false;
   return cursor.boot === last.boot || cursor.timeUs <= last.timeUs;
 }
 
-/** Was the last entry written after the files were looked at? */
+/** Whether the last entry read was written after `files` was scanned. */
 export function isBeyond({ last }: Place, files: readonly JournalFile[]): boolean {
   return (
     last !== undefined &&
@@ -60,7 +60,7 @@ export function isBeyond({ last }: Place, files: readonly JournalFile[]): boolea
   );
 }
 
-/** Forgets what no file has any more, so that a place does not grow for ever. */
+/** Drops the state of deleted files, so that the position doesn't grow without bound. */
 export function pruned(place: Place, files: readonly JournalFile[]): Place {
   const present = new Set(files.flatMap((file) => [endOf(file), file.series]));
   return {
@@ -71,7 +71,7 @@ export function pruned(place: Place, files: readonly JournalFile[]): Place {
   };
 }
 
-/** The files that have entries behind the place. */
+/** The files that have entries after the position. */
 export function unreadFiles(place: Place, files: readonly JournalFile[]): readonly JournalFile[] {
   return files.filter(
     (file) =>
@@ -81,12 +81,12 @@ export function unreadFiles(place: Place, files: readonly JournalFile[]): readon
   );
 }
 
-/** Names a file with its last entry. So a file that was given up counts again when it grows. */
+/** Includes the tail seqnum, so that an abandoned file is read again when it grows. */
 export function endOf({ id, tail }: JournalFile): string {
   return `${id}:${tail.seqnum}`;
 }
 
-/** What is still to be read. Within a file it is an estimate. */
+/** The unread entries and bytes, interpolated within a file. */
 export function backlogOf(place: Place, files: readonly JournalFile[]): { entries: number; bytes: number } {
   const backlog = { entries: 0, bytes: 0 };
   for (const { series, entries, bytes, head, tail } of unreadFiles(place, files)) {
@@ -99,8 +99,9 @@ export function backlogOf(place: Place, files: readonly JournalFile[]): { entrie
 }
 
 /**
- * Where journalctl has to begin; undefined: at the first entry. It orders other series and other boots by the wall clock. So it would
- * pass over a series whose clock is behind, and it begins with the earliest one that has something unread.
+ * Where journalctl must start, or undefined for the head. journalctl orders entries of different seqnum IDs and boots
+ * by wall clock, and would skip those whose clock was behind. So start at the earliest seqnum ID that has unread
+ * entries.
  */
 export function startOf(place: Place, files: readonly JournalFile[]): Cursor | undefined {
   const { last } = place;
@@ -112,8 +113,8 @@ export function startOf(place: Place, files: readonly JournalFile[]): Cursor | u
 }
 
 /**
- * The files that the next journalctl reads. It takes one directory, and a machine has two. The first with something unread has its
- * turn, or else the one in which the last entry was.
+ * The files for the next journalctl run. It accepts one directory, but the local journal has two. Picks the first with
+ * unread entries, or else the one that held the last entry.
  */
 export function filesToFollow(place: Place, files: readonly JournalFile[]): readonly JournalFile[] {
   const chosen =
@@ -121,7 +122,7 @@ export function filesToFollow(place: Place, files: readonly JournalFile[]): read
   return files.filter(({ directory }) => directory === chosen?.directory);
 }
 
-/** Has a power cut taken back the number of this entry? Then the number finds nothing, or an entry that was written later. */
+/** Whether a power loss rolled the counter back below this seqnum. Seeking to it finds nothing, or a later entry. */
 export function isTakenBack({ series, seqnum }: Cursor, files: readonly JournalFile[]): boolean {
   const ofSeries = files.filter((file) => file.series === series);
   return ofSeries.length > 0 && ofSeries.every(({ tail }) => tail.seqnum < seqnum);

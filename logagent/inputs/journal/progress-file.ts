@@ -8,16 +8,16 @@ import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
 import { parseCursor } from "./cursor.ts";
 import type { Place } from "./place.ts";
 
-/** What an entry of the config has done. Place and losses are written together, so a crash neither drops a loss nor counts it twice. */
+/** A task's checkpoint. Position and losses are written atomically, so a crash can't drop or double-count a loss. */
 export interface JournalProgress {
-  /** Undefined: no file of the journal could be read yet. */
+  /** Undefined until a journal file could be read. */
   readonly place: Place | undefined;
-  /** For `"from": "end"` on a journal that could not be read at first: older entries of its history are left out. Else 0. */
+  /** With `"from": "end"` on a journal that was unreadable at first, entries older than this are skipped. Otherwise 0. */
   readonly notBeforeUs: number;
   readonly losses: JournalLosses;
 }
 
-/** Whose progress it is. */
+/** Identifies the task that a checkpoint belongs to. */
 export type Owner = Pick<StoredCursor, "entry" | "directory">;
 
 export function progressPath(dataDir: string, entry: string): string {

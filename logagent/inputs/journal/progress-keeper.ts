@@ -10,9 +10,9 @@ import { NO_LOSSES } from "../../state/checkpoints/lost-entries.ts";
 import type { Problems } from "../file/context/problems.ts";
 import { type JournalProgress, type Owner, progressFile, progressPath } from "./progress-file.ts";
 
-/** What was acknowledged since the last write comes twice after a crash. */
+/** Entries acknowledged since the last write are duplicated after a crash. */
 export const WRITE_EVERY_MS = 1_000;
-/** While only entries pass that are not shipped, a write saves no more than reading them again. */
+/** While all entries are filtered out, a checkpoint only saves rereading them. */
 const QUIET_WRITE_EVERY_MS = 30_000;
 
 interface KeeperParts {
@@ -24,7 +24,7 @@ interface KeeperParts {
   readonly problems: Problems;
 }
 
-/** Keeps the acknowledged progress of one task on disk. */
+/** Persists the acknowledged progress of one task. */
 export class ProgressKeeper {
   readonly #parts: KeeperParts;
   readonly #file: VersionedFile<Owner & JournalProgress>;
@@ -39,7 +39,7 @@ export class ProgressKeeper {
     this.#file = progressFile(parts.disk, progressPath(parts.dataDir, parts.owner.entry));
   }
 
-  /** Undefined: the entry is new to this journal. Throws if the file cannot be read, or is of a newer agent. */
+  /** Returns undefined if there is no checkpoint for this journal. Throws if it is unreadable or from a newer agent. */
   async read(): Promise<JournalProgress | undefined> {
     try {
       const found = await this.#file.read();
@@ -54,7 +54,7 @@ export class ProgressKeeper {
     }
   }
 
-  /** Everything up to this progress is acknowledged. `hasShipped`: records are among it. */
+  /** Sets the acknowledged progress. `hasShipped` means that it covers newly shipped records. */
   note(progress: JournalProgress, { hasShipped }: { readonly hasShipped: boolean }): void {
     const isUrgent = hasShipped || progress.losses !== this.#acked?.losses;
     const dueMs = this.#parts.clock.monotonicMs() + (isUrgent ? 0 : QUIET_WRITE_EVERY_MS);
@@ -63,7 +63,7 @@ export class ProgressKeeper {
     this.#wake.resolve();
   }
 
-  /** Writes what is noted, until the signal is aborted. It sleeps while nothing is. */
+  /** Writes updates periodically until the signal is aborted. Has no timer while there are none. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts;
     signal.addEventListener("abort", () => this.#wake.resolve(), { once: true });
@@ -75,7 +75,7 @@ export class ProgressKeeper {
     }
   }
 
-  /** Writes what is noted now. False: the disk does not take it, which is shown as a problem. */
+  /** Writes the latest progress now. On failure, reports a problem and resolves with false. */
   write(): Promise<boolean> {
     const written = this.#writing.then(() => this.#write());
     this.#writing = written;

@@ -3,25 +3,25 @@ import type { JournalFile } from "./file-header.ts";
 import { isAtSameTime, mayBeMoved } from "./moved-entries.ts";
 import { isTakenBack, type Place, startOf } from "./place.ts";
 
-/** Where one journalctl begins. */
+/** Where a journalctl run starts. */
 export interface Start {
-  /** Undefined: at the first entry. */
+  /** Undefined for the head of the journal. */
   readonly cursor: Cursor | undefined;
   /** For `--cursor`. */
   readonly text: string | undefined;
   readonly isByTime: boolean;
-  /** It is where the copy of the last entry would be. Without that copy the start is another one. */
+  /** The run expects the flushed copy of the last entry. If there is none, it must start elsewhere. */
   readonly needsCopy: boolean;
 }
 
-/** Chooses where each journalctl begins, and learns from the starts that were wrong. */
+/** Chooses where each journalctl run starts, and remembers the seeks that turned out wrong. */
 export class Starts {
-  /** The cursor whose number has turned out to be that of a later entry. */
+  /** A cursor whose seqnum was reused by a later entry. */
   #renumbered: Cursor | undefined;
-  /** The cursor whose entry has turned out to have no copy. */
+  /** A cursor whose entry has no flushed copy. */
   #notMoved: Cursor | undefined;
 
-  /** `followed`: those of the files that this journalctl reads. */
+  /** `followed` is the subset of `files` that this run reads. */
   next(
     place: Place,
     { files, followed }: Readonly<Record<"files" | "followed", readonly JournalFile[]>>,
@@ -34,7 +34,7 @@ export class Starts {
     return { cursor, text: isByTime ? withoutSeqnum(cursor) : cursor?.text, isByTime, needsCopy };
   }
 
-  /** `first`: the first entry that journalctl has shown, if any. False: the next one has to begin in another way. */
+  /** Checks the seek against the first entry output, if any. Returns false if the next run must seek differently. */
   confirm({ cursor, isByTime, needsCopy }: Start, first: Cursor | undefined): boolean {
     if (needsCopy && (first === undefined || !isAtSameTime(cursor, first))) this.#notMoved = cursor;
     else if (!isByTime && first !== undefined && isRenumbered(cursor, first)) this.#renumbered = cursor;
