@@ -11,21 +11,21 @@ import type { StopOptions, SyslogDeps } from "./types.ts";
 
 const NEVER = new AbortController().signal;
 
-/** What the agent wants of an address at this moment. */
+/** The desired state of a listen address. */
 export type Wish =
   | { readonly kind: "listen" }
-  /** No entry has the address. What is in its buffer is still shipped. */
+  /** No entry uses the address any more, but its buffer is still shipped. */
   | { readonly kind: "ship the rest"; readonly sender: Sender }
-  /** The agent stops. */
+  /** The agent is shutting down. */
   | { readonly kind: "close"; readonly signal: AbortSignal };
 
 interface SlotOwner {
   readonly wish: () => Wish;
-  /** Gets the counts that no status shows any more. */
+  /** Receives the counters that no status shows any more. */
   readonly onEnded: (counts: TaskCounts) => void;
 }
 
-/** What happens at one address, one step after the other: its task comes and goes, and its port stays for as long as it is needed. */
+/** Serializes the lifecycle of one listen address. Tasks come and go, and the port stays open as long as needed. */
 export class AddressSlot {
   readonly #deps: SyslogDeps;
   readonly #wish: SlotOwner["wish"];
@@ -34,7 +34,7 @@ export class AddressSlot {
   #stepsLeft = 0;
   #port: SyslogPort | undefined;
   #hasTask = false;
-  /** Ships the buffer of an entry that is gone. */
+  /** Ships the buffer of a removed entry. */
   #rest: BufferShipper | undefined;
   #stranded: TaskStatus | undefined;
 
@@ -48,7 +48,7 @@ export class AddressSlot {
     return this.#stepsLeft === 0 && this.#port === undefined && this.#stranded === undefined;
   }
 
-  /** Of a buffer that no entry has any more. */
+  /** The status of a buffer that no longer has an entry. */
   get restStatus(): TaskStatus | undefined {
     if (this.#hasTask) return undefined;
     const status = this.#rest?.status;
@@ -60,7 +60,7 @@ export class AddressSlot {
     };
   }
 
-  /** The task before it has stopped. Throws PatternError. */
+  /** The previous task must have stopped. Throws PatternError. */
   startTask(entry: SyslogEntry, sender: Sender): TailTask {
     const shipper = new BufferShipper(entry, { ...this.#deps, ...sender });
     this.#hasTask = true;
@@ -80,7 +80,7 @@ export class AddressSlot {
     };
   }
 
-  /** Takes up the buffer of an earlier run. */
+  /** Takes over a buffer left by a previous run. */
   adopt(left: LeftBuffer): Promise<void> {
     return this.#step(async () => {
       if (this.#hasTask || this.#port !== undefined) return;
@@ -100,7 +100,7 @@ export class AddressSlot {
     this.#port?.buffer?.renewId();
   }
 
-  /** The wish may have changed. */
+  /** Call when the desired state may have changed. */
   review(): Promise<void> {
     return this.#step(() => this.#followWish());
   }
@@ -108,7 +108,7 @@ export class AddressSlot {
   async #stopTask(shipper: BufferShipper, options: StopOptions): Promise<void> {
     const { kind } = this.#wish();
     if (kind !== "listen") await this.#port?.stopListening(options);
-    // The machine may never start an agent again.
+    // Drain the whole buffer, because the agent may never run on this machine again.
     if (kind === "close" && options.drain && this.#port?.buffer !== undefined)
       await shipper.whenEmpty(options);
     await shipper.stop(options);
@@ -132,7 +132,7 @@ export class AddressSlot {
 
   async #shipRest(port: SyslogPort, sender: Sender): Promise<void> {
     await port.run(port.entry, { listens: false });
-    // Without a folder nothing was taken, and nothing is left.
+    // Without a buffer folder, there is nothing to drain.
     if (port.buffer === undefined && !(await mayHaveFiles({ disk: this.#deps.disk, folder: port.folder })))
       return this.#closePort({ isEmpty: false });
     const rest = new BufferShipper(port.entry, { ...this.#deps, ...sender });
@@ -164,7 +164,7 @@ export class AddressSlot {
     await port.close(how).finally(() => this.#onEnded({ ...NO_COUNTS, bytesLost: port.uncountedBytesLost }));
   }
 
-  /** Never rejects. */
+  /** Runs the action after all earlier ones. Never rejects. */
   #step(action: () => Promise<void>): Promise<void> {
     this.#stepsLeft += 1;
     this.#steps = this.#steps

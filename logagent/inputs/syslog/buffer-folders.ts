@@ -10,10 +10,10 @@ import type { BufferPlace } from "./buffer/segments.ts";
 
 const NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 
-/** A buffer that an earlier run has left. */
+/** A buffer left by a previous run. */
 export type LeftBuffer =
   | { readonly kind: "known"; readonly entry: SyslogEntry }
-  /** `entry` has the address and nothing else of the real one. */
+  /** `entry` is a placeholder in which only the address is real. */
   | { readonly kind: "unknown"; readonly entry: SyslogEntry; readonly problem: Problem };
 
 /** `<buffers>/tcp-0.0.0.0-5514` */
@@ -22,12 +22,12 @@ export function bufferFolder(buffers: string, { syslog }: SyslogEntry): string {
   return join(buffers, `${protocol}-${host}-${port}`);
 }
 
-/** The entry as a config would have it, without what is derived. */
+/** The entry as written in a config, without derived fields. */
 export function storedEntry(entry: SyslogEntry): unknown {
   return Object.fromEntries(Object.entries(entry).filter(([name]) => name in syslogEntrySchema.shape));
 }
 
-/** `place` is the folder of all buffers. */
+/** `folder` is the parent of all buffer folders. */
 export async function leftBuffers({ disk, folder }: BufferPlace): Promise<LeftBuffer[]> {
   const buffers: LeftBuffer[] = [];
   for (const name of await namesIn(disk, folder)) {
@@ -40,7 +40,7 @@ export async function leftBuffers({ disk, folder }: BufferPlace): Promise<LeftBu
   return buffers;
 }
 
-/** A folder that can't be listed may have some. */
+/** Also true if the folder can't be listed. */
 export function mayHaveFiles({ disk, folder }: BufferPlace): Promise<boolean> {
   return namesIn(disk, folder).then(
     (names) => names.length > 0,
@@ -48,7 +48,7 @@ export function mayHaveFiles({ disk, folder }: BufferPlace): Promise<boolean> {
   );
 }
 
-/** Call it when the buffer is closed, and all of it is acknowledged. The state goes last, so a crash in between misleads nobody. */
+/** Call once the buffer is closed and fully acknowledged. The state file goes last, so a crash resends nothing. */
 export async function clearFolder({ disk, folder }: BufferPlace): Promise<void> {
   const names = await namesIn(disk, folder);
   for (const name of names) if (name !== STATE_FILE) await disk.remove(join(folder, name));

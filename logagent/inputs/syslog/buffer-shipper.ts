@@ -14,7 +14,7 @@ import type { StopOptions, SyslogDeps } from "./types.ts";
 const RETRY_MS = 1_000;
 const NO_ATTRIBUTES = {};
 
-/** Ships the buffer of a port by the rules of one entry, from the first message that is not acknowledged. */
+/** Ships a port's buffer with one entry's rules, starting at the first unacknowledged message. */
 export class BufferShipper {
   readonly #deps: SyslogDeps;
   readonly #shipper: MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>;
@@ -48,7 +48,7 @@ export class BufferShipper {
     this.#pumped = this.#pump(port);
   }
 
-  /** Call it when nothing listens. Resolves with true when all of the buffer is acknowledged, with false at the signal or the stop. */
+  /** Call after the listener has closed. Resolves with true once all is acknowledged, or false if aborted or stopped. */
   async whenEmpty(options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
     const signal = AbortSignal.any([this.#shipper.signal, options.signal ?? this.#shipper.signal]);
     try {
@@ -112,7 +112,7 @@ export class BufferShipper {
       const from = Math.max(position, acked, port.damageKnownTo);
       port.damageKnownTo = Math.max(port.damageKnownTo, to);
       if (from < to) port.lose({ from, bytes: to - from, reason: "syslog: the buffer is damaged" });
-      // The loss record is on disk before the buffer passes over the bytes.
+      // Persist the loss record before the buffer skips the corrupt bytes.
       await this.#deps.checkpoints.persisted();
     }
     this.#shipper.pass({ acked: to, frame: to });

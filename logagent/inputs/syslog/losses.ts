@@ -3,16 +3,16 @@ import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.t
 import type { LossRecord } from "../../state/checkpoints/loss.ts";
 import { NO_BYTES } from "../../state/checkpoints/record.ts";
 
-/** Messages that have reached the machine, and that nobody can ship. */
+/** Messages that reached the machine but can't be shipped. */
 export interface SyslogLoss {
   readonly reason: `syslog: ${string}`;
-  /** Their position in the buffer. Absent: they never had one. */
+  /** Their position in the buffer, if they ever had one. */
   readonly from?: number;
-  /** Absent: nobody knows how many. */
+  /** Absent if unknown. */
   readonly bytes?: number;
 }
 
-/** Writes a loss record. It gets an account of its own that ends at once, so the audit adds up as for a file that is long gone. */
+/** Writes a loss record under a temporary checkpoint, so that the audit counts it like the loss of a deleted file. */
 export function recordLoss(
   checkpoints: CheckpointStore,
   { path, topic }: Entry,

@@ -8,11 +8,11 @@ import type { Wish } from "./address-slot.ts";
 import type { SyslogSources } from "./syslog-sources.ts";
 import type { SyslogDeps } from "./types.ts";
 
-/** Knows what the agent wants of its syslog sources. Their code is loaded when an entry needs it, or when a buffer is on disk. */
+/** Tracks the desired state of the syslog inputs. Loads their code only if an entry needs it or a buffer is on disk. */
 export class SyslogOnDemand implements Remains {
   readonly #deps: SyslogDeps;
   #paths: ReadonlySet<string> = new Set();
-  /** For an address that is not among the paths. */
+  /** The desired state of addresses that are not in `#paths`. */
   #otherwise: Wish = { kind: "listen" };
   #loading: Promise<SyslogSources> | undefined;
   #sources: SyslogSources | undefined;

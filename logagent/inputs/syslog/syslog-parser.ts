@@ -6,12 +6,12 @@ import type { Arrival } from "./buffer/frame.ts";
 import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
 import { MessageParts } from "./wire/message-parts.ts";
 
-/** A message as its sender wrote it, header included. */
+/** A raw syslog message, including its header. */
 export interface SyslogMessage<Mark = unknown> extends Message<Mark> {
   readonly arrival: Arrival;
 }
 
-/** A JSON record has the text without its header. A raw record has all of it, in the encoding of its sender. */
+/** JSON records get the text without the header. Raw records get the whole message in the sender's encoding. */
 export class SyslogParser implements MessageParser<SyslogMessage> {
   readonly #parts: MessageParts;
   readonly #isJson: boolean;

@@ -18,28 +18,28 @@ import { recordLoss, type SyslogLoss } from "./losses.ts";
 import type { SyslogDeps } from "./types.ts";
 
 const MIB = 1024 * 1024;
-/** The room that is left when so many bytes wait in memory for the disk. */
+/** The headroom level that applies from this many unsynced bytes on. */
 const UNSYNCED_BYTES = { little: MIB, none: 4 * MIB, overflow: 8 * MIB } as const;
-/** A port that closes may exceed `bufferBytes` by this much: the kernel would throw away what is not read. */
+/** A closing port may exceed `bufferBytes` by this much, because the kernel would discard whatever stays unread. */
 const CLOSING_EXTRA_BYTES = 64 * MIB;
 const CLOSING_MS_MAX = 5_000;
-/** A port takes no more connections than this, nor than a quarter of the descriptors. */
+/** The connection limit of a port. It is also capped at a quarter of the descriptor limit. */
 const CONNECTIONS_MAX = { tcp: 10_000, tls: 4_000 } as const;
-/** What has failed is tried again so often. */
+/** The interval for retries and housekeeping. */
 const TICK_MS = 1_000;
-/** A busy buffer is full for moments. It is a problem after so many ticks. */
+/** A busy buffer is often full briefly, so it is reported only after this many ticks in a row. */
 const FULL_TICKS = 3;
 
 type LossCounts = Pick<TailTotals, "bytesLost" | "lossesUnknown">;
 
 const noLosses = (): LossCounts => ({ bytesLost: 0, lossesUnknown: 0 });
 
-/** One address: its listener and its buffer. It outlives its task, so a change of the entry keeps the connections. */
+/** The listener and buffer of one address. It outlives its task, so that connections survive a config change. */
 export class SyslogPort implements Intake {
   readonly problems: Problems;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Damage before this position has its loss record. */
+  /** Corruption before this position already has a loss record. */
   damageKnownTo = 0;
   readonly #deps: SyslogDeps;
   readonly #address: SyslogAddress;
@@ -49,7 +49,7 @@ export class SyslogPort implements Intake {
   #listener: Listener | undefined;
   #loop: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   #changed: PromiseWithResolvers<void> | undefined;
-  /** Those of the task that ships it now, or else its own. */
+  /** The current task's counters, or the port's own while there is no task. */
   #counts: LossCounts = noLosses();
   #extraBytes = 0;
   #fullTicks = 0;
@@ -68,7 +68,7 @@ export class SyslogPort implements Intake {
     return this.#entry;
   }
 
-  /** While no task counts: the bytes that are lost since the last one has stopped. */
+  /** Bytes lost since the last task stopped. Valid only while there is no task. */
   get uncountedBytesLost(): number {
     return this.#counts.bytesLost;
   }
@@ -77,7 +77,7 @@ export class SyslogPort implements Intake {
     return this.#folder;
   }
 
-  /** Undefined: it can't be opened yet. */
+  /** Undefined until it has been opened. */
   get buffer(): DiskBuffer | undefined {
     return this.#buffer;
   }
@@ -101,7 +101,7 @@ export class SyslogPort implements Intake {
     this.logger.error({ loss: recordLoss(this.#deps.checkpoints, this.#entry, loss) }, "bytes are lost");
   }
 
-  /** A task counts the losses from now on, and those that no task has counted. It calls the answer when it stops. */
+  /** Counts losses in `totals`, including those not counted yet, until the returned function is called. */
   countLossesIn(totals: LossCounts): () => void {
     totals.bytesLost += this.#counts.bytesLost;
     totals.lossesUnknown += this.#counts.lossesUnknown;
@@ -111,13 +111,13 @@ export class SyslogPort implements Intake {
     };
   }
 
-  /** Resolves at the next change of the buffer; rejects with the signal's reason. */
+  /** Resolves at the next change of the buffer. Rejects with the signal's reason. */
   changed(options: { readonly signal: AbortSignal }): Promise<void> {
     this.#changed ??= Promise.withResolvers();
     return untilAborted(this.#changed.promise, options);
   }
 
-  /** Opens what is not open yet. Resolves after the first try. What fails is a problem, and is tried again. */
+  /** Opens the buffer and the listener. Resolves after the first attempt; failures are reported and retried. */
   async run(entry: SyslogEntry, { listens }: { readonly listens: boolean }): Promise<void> {
     await this.#stopLoop();
     this.#entry = entry;
@@ -128,7 +128,7 @@ export class SyslogPort implements Intake {
     this.#loop = { stop, ended: this.#tickUntil(stop.signal) };
   }
 
-  /** Closes the port, and reads the connections to their end. */
+  /** Closes the listener, and drains its connections. */
   async stopListening(options: { readonly signal: AbortSignal }): Promise<void> {
     await this.#stopLoop();
     this.#extraBytes = CLOSING_EXTRA_BYTES;
@@ -141,7 +141,7 @@ export class SyslogPort implements Intake {
     this.problems.clearOthers("", new Set());
   }
 
-  /** Call it when nothing listens or ships any more. With `isEmpty`, nothing of the buffer stays on disk. */
+  /** Call after the listener and the shipper have stopped. With `isEmpty`, deletes the buffer's files. */
   async close({ isEmpty }: { readonly isEmpty: boolean }): Promise<void> {
     await this.#stopLoop();
     const bytes = (await this.#buffer?.close()) ?? 0;
@@ -164,7 +164,7 @@ export class SyslogPort implements Intake {
     await this.#loop?.ended;
   }
 
-  /** Without a buffer the port stays closed, so senders know that nothing arrives. */
+  /** The port stays closed without a buffer, so that senders see the failure. */
   async #open(): Promise<void> {
     try {
       if (this.#buffer === undefined) await this.#openBuffer();

@@ -6,7 +6,7 @@ import { AddressSlot, type Wish } from "./address-slot.ts";
 import { leftBuffers } from "./buffer-folders.ts";
 import type { SyslogDeps } from "./types.ts";
 
-/** All syslog sources of an agent: those of its entries, and the buffers of entries that are gone. */
+/** All syslog inputs of an agent, including the buffers of removed entries. */
 export class SyslogSources {
   readonly #deps: SyslogDeps;
   readonly #wishFor: (path: string) => Wish;
@@ -19,12 +19,12 @@ export class SyslogSources {
     this.#wishFor = wishFor;
   }
 
-  /** Of the buffers that no entry has any more. */
+  /** The statuses of buffers that no longer have an entry. */
   get restStatuses(): readonly TaskStatus[] {
     return [...this.#slots.values()].flatMap((slot) => slot.restStatus ?? []);
   }
 
-  /** Of the buffers that are no longer among `restStatuses`, and the last losses of closed ports. */
+  /** Counters of buffers that are no longer in `drainStatuses`, plus the final losses of closed ports. */
   get endedCounts(): TaskCounts {
     return this.#endedCounts;
   }
@@ -37,7 +37,7 @@ export class SyslogSources {
     for (const slot of this.#slots.values()) slot.renewId();
   }
 
-  /** The wishes have changed. Resolves when each address without a task follows its own. Never rejects. */
+  /** Resolves once every address without a task has applied its desired state. Never rejects. */
   async review(): Promise<void> {
     this.#adopted ??= this.#adoptLeft();
     await this.#adopted;

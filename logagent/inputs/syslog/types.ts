@@ -4,14 +4,14 @@ import type { Sender, TailDeps } from "../../runtime/types.ts";
 import type { MessageDeps } from "../shared/types.ts";
 import type { SyslogTls } from "./listeners/handshakes.ts";
 
-/** What the syslog sources of an agent share. */
+/** Shared by all syslog inputs of an agent. */
 export interface SyslogDeps extends Omit<MessageDeps, keyof Sender>, Pick<TailDeps, "checkpoints"> {
-  /** It holds a folder for each address. */
+  /** Contains one buffer folder per address. */
   readonly folder: string;
   readonly disk: Disk;
   readonly random: Random;
   readonly tls: SyslogTls;
-  /** What the process may open. */
+  /** The process's file descriptor limit. */
   readonly descriptors: number;
 }
 

@@ -4,18 +4,18 @@ import { type VersionedFile, versionedFile } from "../../../../base/versioned-fi
 import type { BufferPlace } from "./segments.ts";
 
 export const STATE_FILE = "state.json";
-/** Of the whole folder. */
+/** The format version of the whole buffer folder. */
 const BUFFER_VERSION = 1;
 
 const position = z.int().min(0);
 const stateSchema = z.object({
   /** Everything before it is acknowledged. */
   acked: position,
-  /** Where the frame begins that `acked` lies in. */
+  /** The start of the frame that contains `acked`. */
   frame: position,
-  /** Everything before it was synced. More may be. */
+  /** Everything before it was synced. This is a lower bound. */
   synced: position,
-  /** The entry that has filled the buffer. It ships the rest when no entry has the address any more. */
+  /** The entry that filled the buffer, kept so that the buffer can be drained after the entry is removed. */
   entry: z.unknown(),
 });
 

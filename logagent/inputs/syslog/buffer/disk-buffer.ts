@@ -10,9 +10,9 @@ import { type Arrival, FrameBatch } from "./frame.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 import { type BufferPlace, type Reading, readSegment, recoverSegments, type Segment } from "./segments.ts";
 
-/** The disk is given back a segment at a time: an eighth of the buffer, and at most this. */
+/** Disk space is freed one segment at a time. A segment is an eighth of the buffer, up to this size. */
 const SEGMENT_BYTES_MAX = 8 * 1024 * 1024;
-/** Messages that trickle in share a sync. */
+/** Group commit: messages that arrive within this time share one sync. */
 const SYNC_EVERY_MS = 10;
 const SYNC_AT_ONCE_BYTES = 256 * 1024;
 const SAVE_EVERY_MS = 1_000;
@@ -22,16 +22,17 @@ export interface DiskBufferOptions extends BufferPlace {
   readonly clock: Pick<Clock, "sleep">;
   readonly random: Random;
   readonly logger: Logger;
-  /** Called when more is synced, when there is more room, and when the disk fails. */
+  /** Called when data is synced, space is freed, or the disk fails. */
   readonly onChange: () => void;
 }
 
-/** How far the messages are acknowledged. */
+/** The acknowledged position. */
 export type BufferProgress = Pick<BufferState, "acked" | "frame">;
 
 /**
- * The messages of one port, from their arrival to their acknowledgement. A message counts when it is synced, and only then can it be
- * read. A disk that fails is tried again. The buffer refuses nothing: who adds looks at `freeBytes` and `unsyncedBytes` first.
+ * A segmented on-disk queue that holds a port's messages until they are acknowledged. A message becomes readable once
+ * it is synced. Failed writes are retried. `add()` never refuses, so callers must check `freeBytes` and
+ * `unsyncedBytes`.
  */
 export class DiskBuffer {
   readonly #options: DiskBufferOptions;
@@ -59,7 +60,7 @@ export class DiskBuffer {
     this.#saveSoon = new Wakeable(options.clock);
   }
 
-  /** Throws CodedError "EVERSION" for the folder of a newer agent, and what the disk throws. */
+  /** Throws CodedError "EVERSION" if a newer agent wrote the folder, and any I/O error. */
   static async open(options: DiskBufferOptions): Promise<DiskBuffer> {
     const { disk, folder, logger } = options;
     await disk.makeFolder(folder);
@@ -84,28 +85,28 @@ export class DiskBuffer {
     return this.#state;
   }
 
-  /** In memory, and on their way to the disk. */
+  /** Bytes that are queued in memory or being written. */
   get unsyncedBytes(): number {
     return this.#batch.length + (this.#inWrite?.length ?? 0);
   }
 
-  /** How much more it may take. Below 0 it is overfull. */
+  /** Negative if the buffer is over its limit. */
   get freeBytes(): number {
     const { synced } = this.#state;
     return this.#limitBytes - (synced - (this.#segments[0]?.base ?? synced)) - this.unsyncedBytes;
   }
 
-  /** Why the disk takes no messages. */
+  /** Why the last segment write failed. */
   get writeFailure(): string | undefined {
     return this.#writeFailure;
   }
 
-  /** Why the progress is not on disk. */
+  /** Why the last state update failed. */
   get saveFailure(): string | undefined {
     return this.#saveFailure;
   }
 
-  /** The entry is on disk when this resolves, unless `saveFailure` says otherwise. */
+  /** The entry is on disk when this resolves, unless `saveFailure` is set. */
   async configure({
     limitBytes,
     entry,
@@ -126,7 +127,7 @@ export class DiskBuffer {
     this.#writing ??= this.#writeWhileBusy();
   }
 
-  /** Messages that are not on disk yet get another id in their `pos`. */
+  /** Gives messages that are not yet on disk a new ID in their `pos`. */
   renewId(): void {
     this.#writer.changeId(mintFileId(this.#options.random));
   }
@@ -137,7 +138,7 @@ export class DiskBuffer {
     if (segment === undefined || segment.base > from)
       return { kind: "damaged", id: "", to: segment?.base ?? this.#state.synced };
     const reading = await readSegment(this.#options, segment, from);
-    // Perhaps the file was removed. Then all that is added to it would be lost too.
+    // The file may have been deleted, in which case further appends would be lost too.
     if (reading.kind === "damaged" && segment === this.#writer.segment) this.#writer.endSegment();
     return reading;
   }
@@ -149,7 +150,7 @@ export class DiskBuffer {
     if (this.#canFree(this.#segments[0], { isIdle: false })) this.#saveSoon.wake();
   }
 
-  /** Writes what is in memory. Resolves with the bytes of the messages that the disk did not take. Idempotent. */
+  /** Flushes and closes. Resolves with the number of message bytes that couldn't be written. Idempotent. */
   close(): Promise<number> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -167,7 +168,7 @@ export class DiskBuffer {
   async #writeWhileBusy(): Promise<void> {
     const { clock, onChange } = this.#options;
     const { signal } = this.#closing;
-    // The other messages of this read come first.
+    // Let the other messages from the same socket read join the batch.
     await Promise.resolve();
     while (this.unsyncedBytes > 0) {
       const isLastTry = signal.aborted;
@@ -198,7 +199,7 @@ export class DiskBuffer {
     this.#tidying ??= this.#tidyWhileBusy();
   }
 
-  /** A buffer at which nothing happens has no timer. */
+  /** Ends when nothing is left to do, so that an idle buffer has no timer. */
   async #tidyWhileBusy(): Promise<void> {
     const { signal } = this.#closing;
     do {
@@ -210,14 +211,14 @@ export class DiskBuffer {
     this.#tidying = undefined;
   }
 
-  /** The state goes first, or a start would miss the segments. */
+  /** Saves the state before deleting segments. Otherwise a restart would report them as missing. */
   async #tidy(how: { readonly isIdle: boolean }): Promise<void> {
     const { acked } = this.#state;
     const isDue = (segment: Segment | undefined): segment is Segment =>
       this.#canFree(segment, how) && segment.end <= acked;
     await this.#save();
     try {
-      // A full disk takes no state until segments have gone. Without a state a start begins at the oldest segment.
+      // On a full disk, segments must go before the state can be saved. Without it, a restart reads all segments.
       const dropsState = this.#saveFailure !== undefined && isDue(this.#segments[0]);
       if (dropsState) await this.#remove(STATE_FILE);
       for (let oldest = this.#segments[0]; isDue(oldest); oldest = this.#segments[0]) {
@@ -242,7 +243,7 @@ export class DiskBuffer {
     }
   }
 
-  /** The segment that is written to stays while messages come, unless its room is needed. */
+  /** The active segment is kept while messages arrive, unless its space is needed. */
   #canFree(segment: Segment | undefined, { isIdle }: { readonly isIdle: boolean }): segment is Segment {
     if (segment === undefined || segment.end > this.#state.acked) return false;
     return (
@@ -250,7 +251,7 @@ export class DiskBuffer {
     );
   }
 
-  /** One after the other: they share a temporary file. */
+  /** Saves are serialized because they share a temporary file. */
   #save(): Promise<void> {
     this.#saving = this.#saving.then(async () => {
       const state = this.#state;

@@ -1,34 +1,34 @@
 import { crc32c } from "@node-rs/crc32";
 
-/** "SLB" and the version of the format. docs/file-formats.md has the layout. */
+/** "SLB" and the format version. See docs/file-formats.md for the layout. */
 const MAGIC = Buffer.from("SLB\x01", "latin1");
 const CHECKED_FROM = 8;
 const HEADER_BYTES = 29;
 const LENGTH_BYTES = 4;
 const REST_BIT = 0x8000_0000;
-/** A frame takes no further message at this size. Damage takes whole frames. */
+/** A frame is closed at this size, which bounds the loss from corruption. */
 const FRAME_BYTES_FULL = 64 * 1024;
 const FIRST_ROOM_BYTES = 16 * 1024;
 
-/** The other end of a connection, or of a datagram. */
+/** The remote end of a connection or datagram. */
 export interface Peer {
   readonly address: string;
   readonly port: number;
 }
 
-/** How a message came. */
+/** Where and when a message was received. */
 export interface Arrival {
   readonly peer: Peer;
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** It goes on where the peer's message before it has ended. */
+  /** The message continues the peer's previous one. */
   readonly isRest: boolean;
 }
 
 export interface StoredMessage extends Arrival {
-  /** A view of the bytes that were decoded. */
+  /** A view into the buffer that was decoded. */
   readonly bytes: Buffer;
-  /** Its positions in the buffer. The first message of a frame includes the header, so messages leave no gaps. */
+  /** Its range in the disk buffer. A frame's first message includes the header, so the ranges are contiguous. */
   readonly from: number;
   readonly to: number;
   /** The position of its frame. */
@@ -37,17 +37,17 @@ export interface StoredMessage extends Arrival {
 
 export interface Frame {
   readonly end: number;
-  /** So much of the segment was synced when this frame was written. */
+  /** The synced length of the segment when this frame was written. */
   readonly syncedBytes: number;
 }
 
-/** Gathers the messages of one write. Those that one peer has sent at one time share a frame. */
+/** Collects the messages of one write. Messages with the same peer and arrival time share a frame. */
 export class FrameBatch {
   #room = Buffer.alloc(0);
   #length = 0;
   readonly #starts: number[] = [];
   #last: { readonly peer: Peer; readonly atMs: number; readonly start: number } | undefined;
-  /** Without any framing. */
+  /** Payload bytes, without framing. */
   messageBytes = 0;
 
   get length(): number {
@@ -66,7 +66,7 @@ export class FrameBatch {
     this.messageBytes += bytes.length;
   }
 
-  /** The bytes to write at `offset` of the segment with this seed. After a failed write it is called again, for another place. */
+  /** Fills in the headers for a write at `offset` of the segment with this seed. May be called again for a retry. */
   seal({ offset, seed }: { readonly offset: number; readonly seed: number }): Buffer {
     const room = this.#room;
     this.#starts.forEach((start, index) => {
@@ -98,19 +98,19 @@ export class FrameBatch {
   }
 }
 
-/** Bytes of a segment, from `offset` on. */
+/** A slice of a segment that starts at `offset`. */
 export interface SegmentBytes {
   readonly bytes: Buffer;
   readonly offset: number;
   readonly seed: number;
 }
 
-/** A checksum begins with this, so a frame that a message quotes never passes for one. */
+/** The CRC seed. It differs per segment, so that a frame embedded in a message is never mistaken for a real one. */
 export function seedOf(segmentName: string): number {
   return crc32c(segmentName);
 }
 
-/** The whole and undamaged frame at this offset of the segment. */
+/** Returns the frame at segment offset `from` if it is complete and its CRC matches. */
 export function frameAt({ bytes, offset, seed }: SegmentBytes, from: number): Frame | undefined {
   const at = from - offset;
   if (at + HEADER_BYTES > bytes.length || bytes.readUInt32LE(at) !== MAGIC.readUInt32LE(0)) return undefined;
@@ -122,7 +122,7 @@ export function frameAt({ bytes, offset, seed }: SegmentBytes, from: number): Fr
   return { end: from + length, syncedBytes: bytes.readUInt32LE(at + 16) };
 }
 
-/** The offset of the first good frame at or behind `from`. */
+/** The offset of the first valid frame at or after `from`. */
 export function nextFrameFrom(segment: SegmentBytes, from: number): number | undefined {
   const { bytes, offset } = segment;
   for (let at = bytes.indexOf(MAGIC, from - offset); at !== -1; at = bytes.indexOf(MAGIC, at + 1)) {
@@ -131,7 +131,7 @@ export function nextFrameFrom(segment: SegmentBytes, from: number): number | und
   return undefined;
 }
 
-/** The messages of the frame that {@link frameAt} has found at `from`. `base` is the position of the segment. */
+/** Decodes the frame that {@link frameAt} found at `from`. `base` is the position of the segment. */
 export function messagesOf(
   { bytes, offset, base }: SegmentBytes & { readonly base: number },
   from: number,
@@ -163,8 +163,9 @@ export function messagesOf(
 }
 
 /**
- * How much of the newest segment is kept after a crash. Only the last write can be torn. So bad bytes are a torn end if nothing
- * proves that they were synced: neither `syncedBytes`, nor a later frame. Other bad bytes stay, and the reader reports them.
+ * How much of the newest segment to keep after a crash. Only the last write can be torn, so invalid bytes are a torn
+ * tail unless `syncedBytes` or a later frame proves that they were synced. Other invalid bytes are kept for the reader
+ * to report.
  */
 export function untornBytes(segment: SegmentBytes, syncedBytes: number): number {
   let synced = syncedBytes;

@@ -3,7 +3,7 @@ import type { DiskFile } from "../../../../base/fs/disk.ts";
 import { type FrameBatch, seedOf } from "./frame.ts";
 import { type BufferPlace, newSegment, type Segment } from "./segments.ts";
 
-/** Appends to the newest segment, one write at a time. It never writes to a segment of an earlier run. */
+/** Appends to the newest segment, one write at a time. It never appends to a segment of a previous run. */
 export class SegmentWriter {
   readonly #place: BufferPlace;
   #id: string;
@@ -15,25 +15,26 @@ export class SegmentWriter {
     this.#id = id;
   }
 
-  /** The one that the next write goes to. */
+  /** The active segment. */
   get segment(): Segment | undefined {
     return this.#open?.segment;
   }
 
-  /** The next write begins a segment. */
+  /** Makes the next write start a new segment. */
   endSegment(): void {
     this.#isSegmentOver = true;
   }
 
-  /** The next write begins a segment with this id. */
+  /** Makes the next write start a new segment with this ID. */
   changeId(id: string): void {
     this.#id = id;
     this.endSegment();
   }
 
   /**
-   * Writes and syncs the batch at the position `at`, and returns its segment. After a failure nobody knows what the file holds behind
-   * `at`. So no sync is repeated: the next call writes all of the batch again, into a new segment.
+   * Writes and syncs the batch at position `at`, and returns its segment. After a failed write or sync, the file's
+   * contents beyond `at` are undefined. So a sync is never retried: the next call rewrites the whole batch to a new
+   * segment.
    */
   async write(
     batch: FrameBatch,
@@ -50,14 +51,14 @@ export class SegmentWriter {
       await file.sync();
       return segment;
     } catch (error) {
-      // It only gives the room back. Readers end a segment where the next one begins.
+      // Best effort, only to free the space. Readers end a segment where the next one starts.
       await file.truncate(offset).catch(() => undefined);
       await this.close();
       throw error;
     }
   }
 
-  /** Ends the segment at once. Never rejects: what counts is synced. */
+  /** Closes the active segment. Never rejects, because its data is already synced. */
   async close(): Promise<void> {
     const file = this.#open?.file;
     this.#open = undefined;
@@ -67,7 +68,7 @@ export class SegmentWriter {
   async #create(base: number): Promise<{ readonly segment: Segment; readonly file: DiskFile }> {
     const { disk, folder } = this.#place;
     const segment = newSegment({ id: this.#id, base });
-    // Somebody may have removed the folder while the agent runs.
+    // The folder may have been deleted while the agent runs.
     await disk.makeFolder(folder);
     const file = await disk.open(join(folder, segment.name), { create: true });
     try {

@@ -5,17 +5,17 @@ import { frameAt, messagesOf, nextFrameFrom, type StoredMessage, seedOf, untornB
 
 const NAME = /^(\d{16})-([0-9a-z]+)\.seg$/;
 const READ_BYTES = 256 * 1024;
-/** No frame is longer: it has one message more than a full one. */
+/** An upper bound: a full frame plus one message of the maximum size. */
 const FRAME_BYTES_MAX = 1280 * 1024;
 
-/** One file of a buffer. A position counts all bytes that the buffer has ever taken. */
+/** One file of a buffer. A position is a byte offset in the sequence of all segments ever written. */
 export interface Segment {
   readonly name: string;
-  /** Of the run that wrote it. A position that a crash has freed is used again, but never under the same id. */
+  /** Identifies the run that wrote it. Positions may be reused after a crash, but never with the same ID. */
   readonly id: string;
   /** The position of its first byte. */
   readonly base: number;
-  /** The position behind its last synced byte. */
+  /** The position after its last synced byte. */
   end: number;
 }
 
@@ -24,7 +24,7 @@ export interface BufferPlace {
   readonly folder: string;
 }
 
-/** What is at a position, up to the position `to`. */
+/** The messages or the corrupt range at a position, ending at position `to`. */
 export type Reading =
   | {
       readonly kind: "messages";
@@ -38,7 +38,7 @@ export function newSegment({ id, base }: Pick<Segment, "id" | "base">): Segment 
   return { name: `${String(base).padStart(16, "0")}-${id}.seg`, id, base, end: base };
 }
 
-/** Oldest first. Cuts a torn end. What it returns is durable. `syncedTo` is a position that is known to have been synced. */
+/** Returns the durable segments, oldest first, after truncating a torn tail. `syncedTo` is known to be synced. */
 export async function recoverSegments(place: BufferPlace, syncedTo: number): Promise<Segment[]> {
   const { disk, folder } = place;
   const segments = (await disk.list(folder)).flatMap((name) => {
@@ -51,13 +51,13 @@ export async function recoverSegments(place: BufferPlace, syncedTo: number): Pro
   const newest = segments.at(-1);
   if (newest !== undefined)
     newest.end += await cutTornEnd(place, newest, Math.max(0, syncedTo - newest.base));
-  // The next segment begins where an empty one does.
+  // Delete empty segments, because the next segment would have the same base.
   for (const { name, base, end } of segments) if (end === base) await disk.remove(join(folder, name));
   await disk.syncFolder(folder);
   return segments.filter(({ base, end }) => end > base);
 }
 
-/** Reads the next frames. `from` is the position of a frame, or of damage. */
+/** Reads the next frames. `from` is the start of a frame or of a corrupt range. */
 export async function readSegment(place: BufferPlace, segment: Segment, from: number): Promise<Reading> {
   const { id, base, end } = segment;
   const offset = from - base;
@@ -96,7 +96,7 @@ async function cutTornEnd(
       syncedBytes,
     );
     if (length < size) await file.truncate(length);
-    // A process that was killed may have left its last write in the page cache.
+    // A killed process may have left its last write only in the page cache.
     await file.sync();
     return length;
   } finally {
@@ -104,7 +104,7 @@ async function cutTornEnd(
   }
 }
 
-/** A file that somebody has removed has no bytes. */
+/** A deleted file reads as empty. */
 async function readPart(
   { disk, folder }: BufferPlace,
   { name }: Segment,

@@ -5,33 +5,33 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
 
-/** The unfinished messages of a port may take this much memory. Beyond it the largest are passed on as they are. */
+/** The memory limit for a port's incomplete messages. Above it, the largest are flushed as they are. */
 const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
-/** An unfinished message is passed on after so much silence. */
+/** An incomplete message is flushed after its connection has been idle this long. */
 const UNFINISHED_MS_MAX = 30_000;
-/** Most senders never read, so they do not see that we have closed our side. This much silence counts as their end. */
+/** Most senders never read, so they don't notice our FIN. A half-closed connection ends after this much idle time. */
 const LEAVING_MS = 500;
-/** Senders that speak TLS to a plain port are logged once in this time. */
+/** TLS attempts on a plaintext port are logged at most this often. */
 const TLS_LOG_MS = 60_000;
-/** A wrong octet count is shown as a problem for this long after the last one. */
+/** How long a wrong octet count (RFC 6587 §3.4.1) stays in the status after its last occurrence. */
 const WRONG_COUNT_SHOWN_MS = 600_000;
 
 interface Connection {
   readonly socket: Socket;
   readonly framer: StreamFramer;
-  /** Time in which it was read, and sent nothing. */
+  /** Time without data, not counting while reading was paused. */
   silentMs: number;
   isLeaving: boolean;
   hasSpoken: boolean;
 }
 
-/** The open connections of one port. It reads them only while the intake has room, and the one that has waited longest first. */
+/** The open connections of one port. Reading pauses when the intake is short of headroom, and resumes in FIFO order. */
 export class Connections {
   readonly #intake: Intake;
   readonly #logLimits: LogLimits;
-  /** The one that has been silent for longest comes first. */
+  /** In LRU order: the longest idle comes first. */
   readonly #all = new Set<Connection>();
-  /** In the order in which they go on. */
+  /** Paused connections, in the order in which they resume. */
   readonly #waiting = new Set<Connection>();
   #unfinishedBytes = 0;
   #readAtMs = 0;
@@ -51,7 +51,7 @@ export class Connections {
     const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false, hasSpoken: false };
     this.#all.add(connection);
     socket.on("data", (chunk: Buffer) => this.#read(connection, chunk));
-    // A reset is how many senders and health checks say goodbye.
+    // Many senders and health checks close with a RST.
     socket.on("error", () => socket.destroy());
     socket.once("end", () => this.#flush(connection));
     socket.once("close", () => this.#remove(connection));
@@ -71,7 +71,7 @@ export class Connections {
     if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS) this.#intake.problems.clear("wrong count");
     for (const connection of this.#all) {
       if (this.#waiting.has(connection)) continue;
-      // The time before the first tick does not count: the tick may come right after a read.
+      // Compare the value before this tick, which may come right after a read.
       const { silentMs } = connection;
       connection.silentMs += elapsedMs;
       if (connection.isLeaving && silentMs >= LEAVING_MS) connection.socket.destroy();
@@ -79,7 +79,7 @@ export class Connections {
     }
   }
 
-  /** Closes our side of the connections that have been silent for longest, and reads them to their end. */
+  /** Half-closes the longest idle connections, and keeps reading them until they end. */
   dismiss(count: number): void {
     const staying = this.#all.values().filter(({ isLeaving }) => !isLeaving);
     for (const connection of staying.take(count)) {
@@ -89,7 +89,7 @@ export class Connections {
     }
   }
 
-  /** Ends all at once. Returns how many there were. */
+  /** Closes all connections immediately, and returns how many there were. */
   cut(): number {
     const count = this.#all.size;
     for (const connection of this.#all) {
@@ -116,14 +116,14 @@ export class Connections {
     this.#hold(connection);
   }
 
-  /** The problem names the first such sender, so that several of them do not flood the log. */
+  /** The problem names only the first such sender, so that several of them don't flood the log. */
   #reportWrongCount(peer: string): void {
     if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS)
       this.#intake.problems.set("wrong count", problem("syslog-wrong-count", { peer }));
     this.#sinceWrongCountMs = 0;
   }
 
-  /** Its handshake would become records, and it would wait for an answer for ever. */
+  /** Otherwise the ClientHello would be shipped as a message, and the sender would wait forever. */
   #refuseTls(socket: Socket): void {
     const suppressed = this.#logLimits.admit("tls");
     if (suppressed !== undefined)
@@ -134,7 +134,7 @@ export class Connections {
     socket.destroy();
   }
 
-  /** Those that have had no turn go on before those that have. */
+  /** Requeues in LRU order, so that connections that haven't had a turn resume first. */
   #holdAll(): void {
     this.#waiting.clear();
     for (const connection of this.#all) this.#hold(connection);
@@ -170,7 +170,7 @@ export class Connections {
   }
 }
 
-/** A handshake record of TLS 1.x whose first message is a ClientHello (RFC 8446, 5.1 and 4). */
+/** A TLS handshake record whose first message is a ClientHello (RFC 8446 §5.1 and §4). */
 function isClientHello(bytes: Buffer): boolean {
   return bytes[0] === 0x16 && bytes[1] === 0x03 && bytes[5] === 0x01;
 }
@@ -182,8 +182,8 @@ interface StreamHandle {
 }
 
 /**
- * After `socket.pause()` Node still reads up to 64 KiB of each connection into memory. Only the handle below can stop at once.
- * The stream is told that the handle reads, so that it never starts the handle by itself.
+ * After `socket.pause()`, Node still buffers up to 64 KiB per connection. Only the underlying handle stops immediately.
+ * `handle.reading` stays true so that the stream never restarts the handle on its own.
  */
 function setReading(socket: Socket & { readonly _handle?: StreamHandle | null }, reads: boolean): void {
   const handle = socket._handle;

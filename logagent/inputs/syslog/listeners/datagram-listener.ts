@@ -10,17 +10,17 @@ import { withoutTrailer } from "../wire/stream-framer.ts";
 import { type Intake, type Listener, peerOf } from "./intake.ts";
 import { kernelDrops } from "./kernel-drops.ts";
 
-/** What is asked of the kernel for bursts. It gives at most net.core.rmem_max. */
+/** The SO_RCVBUF requested to absorb bursts. The kernel caps it at net.core.rmem_max. */
 const RECEIVE_BUFFER_BYTES = 16 * 1024 * 1024;
-/** Drops go into one loss record in this time. */
+/** Drops within this interval share one loss record. */
 const REPORT_EVERY_MS = 10_000;
-/** They stay a problem for so long. */
+/** How long drops stay in the status. */
 const SHOWN_MS = 5 * 60_000;
-/** A close reads on until the socket is empty for one look, and for at most so many. */
+/** On close, keep reading until one poll interval passes without a datagram, for at most this many polls. */
 const CLOSING_LOOKS_MAX = 10;
 const CLOSING_LOOK_MS = 20;
 
-/** A port for UDP (RFC 5426). One datagram is one message. */
+/** Receives syslog over UDP. Each datagram is one message (RFC 5426 §3.1). */
 export class DatagramListener implements Listener {
   readonly #address: HostPort;
   readonly #intake: Intake;
@@ -52,13 +52,13 @@ export class DatagramListener implements Listener {
         problem("syslog-socket-error", { action: "receive a datagram", reason: errorMessage(error) }),
       ),
     );
-    // Other systems than Linux refuse a size that is too large.
+    // Unlike Linux, other systems reject a size above their limit.
     unlessSystemError(() => socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES));
     this.#socket = socket;
   }
 
   resume(): void {
-    // Datagrams are never held back.
+    // UDP has no backpressure.
   }
 
   async tick(elapsedMs: number): Promise<void> {
@@ -101,7 +101,7 @@ export class DatagramListener implements Listener {
   #report(kernelDropped = this.#kernelDropped): void {
     const intake = this.#intake;
     const { datagrams, bytes } = this.#dropped;
-    // The kernel counts in 32 bits.
+    // The kernel's counter wraps at 32 bits.
     const byKernel = (kernelDropped - this.#kernelDropped) >>> 0;
     this.#dropped = { datagrams: 0, bytes: 0 };
     this.#kernelDropped = kernelDropped;

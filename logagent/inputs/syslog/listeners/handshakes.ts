@@ -14,19 +14,19 @@ import { sendNoTickets } from "./no-tickets.ts";
 export type SyslogTls = AgentConfig["syslog"]["tls"];
 
 const HANDSHAKE_MS_MAX = 10_000;
-/** At one time. Each may read a first piece of data, whatever the room. */
+/** Concurrent handshakes. Each may read some application data regardless of the headroom. */
 const HANDSHAKES_MAX = 256;
-/** Each kind of refusal is logged once in this time. */
+/** Each kind of handshake failure is logged at most this often. */
 const REFUSAL_LOG_MS = 60_000;
 
-/** Makes TLS connections of TCP connections (RFC 5425), with the newest certificate that can be used. */
+/** Upgrades TCP connections to TLS (RFC 5425 §4.2), using the latest valid certificate. */
 export class Handshakes {
   readonly #files: SyslogTls;
   readonly #intake: Intake;
   readonly #onSecure: (socket: TLSSocket) => void;
   readonly #logLimits: LogLimits;
   readonly #waiting = new Set<Socket>();
-  /** By {@link keyOf}: Node does not tell which TCP socket a TLS socket was made of. */
+  /** Keyed by {@link keyOf}, because Node doesn't expose the TCP socket under a TLS socket. */
   readonly #underWay = new Map<string, Socket>();
   #serving: { readonly server: Server; readonly stamp: string } | undefined;
 
@@ -37,7 +37,7 @@ export class Handshakes {
     this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: REFUSAL_LOG_MS });
   }
 
-  /** Reads the files if they have changed. Throws ListenError if they can't be used and no earlier ones are there. */
+  /** Reloads the TLS files if they changed. Throws ListenError if they are invalid and none were loaded before. */
   async readFiles(): Promise<void> {
     const { problems, logger } = this.#intake;
     const stamp = stampOf(this.#files);
@@ -49,13 +49,13 @@ export class Handshakes {
       this.#serving = { server, stamp };
       problems.clear("tls");
     } catch (error) {
-      // A certificate and its key are replaced one after the other.
+      // Keep the old files: a certificate and its key are not replaced atomically.
       if (this.#serving === undefined) throw error;
       problems.set("tls", problem("syslog-tls-reload-failed", { reason: errorMessage(error) }));
     }
   }
 
-  /** `socket` is not read yet. */
+  /** `socket` must be paused. */
   add(socket: Socket): void {
     const key = keyOf(socket);
     socket.on("error", () => socket.destroy());
@@ -70,7 +70,7 @@ export class Handshakes {
     this.resume();
   }
 
-  /** A sender whose handshake waits has sent no message yet, so it loses none. */
+  /** Delaying a handshake loses nothing, because the sender can't have sent a message yet. */
   resume(): void {
     for (const socket of this.#waiting) {
       if (this.#intake.room !== "plenty" || this.#underWay.size >= HANDSHAKES_MAX) return;
@@ -116,9 +116,9 @@ export class Handshakes {
   }
 
   #refuse(socket: TLSSocket & { readonly _parent?: Socket | null }, error: Error): void {
-    // Node ends a connection with a bad certificate as if it were reset, and leaves the code on the socket.
+    // Node reports a bad client certificate as a reset, and leaves the real code on the socket.
     const reason = String(socket.authorizationError ?? errorCode(error) ?? "unknown");
-    // A health check has only connected.
+    // A plain reset is usually a TCP health check.
     const suppressed = reason === "ECONNRESET" ? undefined : this.#logLimits.admit(reason);
     const peer = socket.remoteAddress ?? socket._parent?.remoteAddress;
     if (suppressed !== undefined)
@@ -127,7 +127,7 @@ export class Handshakes {
   }
 }
 
-/** A stat follows links. So this also changes when Kubernetes points the link of a secret elsewhere. */
+/** stat follows symlinks, so this also changes when Kubernetes swaps the symlink of a secret. */
 function stampOf({ cert, key, ca }: SyslogTls): string {
   return [cert, key, ca]
     .map((path) => (path === undefined ? undefined : unlessSystemError(() => statSync(path))))

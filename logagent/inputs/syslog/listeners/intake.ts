@@ -5,35 +5,36 @@ import type { Arrival, Peer } from "../buffer/frame.ts";
 import type { SyslogLoss } from "../losses.ts";
 
 /**
- * - `little`: who has just been read waits.
- * - `none`: every connection waits. A datagram can't wait, and is still taken.
+ * The backpressure level of a port.
+ * - `little`: a connection is paused after each read.
+ * - `none`: all connections are paused. Datagrams can't wait, and are still accepted.
  * - `overflow`: datagrams are dropped.
  */
 export type Room = "plenty" | "little" | "none" | "overflow";
 
-/** What a listener hands its messages to. */
+/** Receives the messages of a listener. */
 export interface Intake {
   readonly room: Room;
   readonly problems: Problems;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Copies `bytes`. It takes them whatever the room. */
+  /** Copies `bytes`. Accepts them regardless of the headroom. */
   add(bytes: Buffer, arrival: Arrival): void;
   lose(loss: SyslogLoss): void;
 }
 
 export interface Listener {
-  /** Opens the port, unless it is open. Rejects with Node's error, or with ListenError. */
+  /** Opens the port if it isn't open. Rejects with a system error or ListenError. */
   listen(): Promise<void>;
-  /** The intake may have more room now. */
+  /** Called when the intake may have more headroom. */
   resume(): void;
   /** Called about every `elapsedMs`. */
   tick(elapsedMs: number): Promise<void>;
-  /** Closes the port, and reads what is on its way until the signal is aborted. */
+  /** Closes the port, and reads in-flight data until the signal is aborted. */
   close(options: { readonly signal: AbortSignal }): Promise<void>;
 }
 
-/** A port for both families shows an address of IPv4 as one of IPv6. */
+/** Unwraps the IPv4-mapped addresses that a dual-stack socket reports (RFC 4291 §2.5.5.2). */
 export function peerOf(address: string | undefined, port: number | undefined): Peer {
   return { address: (address ?? "").replace(/^::ffff:(?=\d+\.)/, ""), port: port ?? 0 };
 }

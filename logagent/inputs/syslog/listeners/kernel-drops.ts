@@ -3,7 +3,7 @@ import { isIPv6, SocketAddress } from "node:net";
 import type { HostPort } from "../../../../base/net/address.ts";
 import { SOCKET_TABLES, socketsAt } from "./socket-table.ts";
 
-/** The datagrams that Linux has dropped for the socket at this address. Undefined: the system does not say. */
+/** The kernel's drop counter for the UDP socket at this address, or undefined if it is unavailable. */
 export async function kernelDrops(address: HostPort): Promise<number | undefined> {
   const name = isIPv6(address.host) ? "udp6" : "udp";
   const table = await readFile(`${SOCKET_TABLES}/${name}`, "latin1").catch(() => "");

@@ -13,7 +13,7 @@ export class ListenError extends Error {
   }
 }
 
-/** Why a port cannot be opened. */
+/** Explains why a port can't be opened. */
 export function listenProblem(address: SyslogAddress, error: unknown): Problem {
   if (error instanceof ListenError) return error.problem;
   return problem("syslog-listen-failed", {

@@ -3,18 +3,18 @@ import { invariant } from "../../../../base/invariant.ts";
 
 interface TicketContext {
   enableTicketKeyCallback(): void;
-  /** Returns OpenSSL's result, two keys, the ticket's name and its IV. */
+  /** Returns OpenSSL's result code, two keys, the ticket name and the IV. */
   onticketkeycallback?: () => readonly [number, Buffer, Buffer, Buffer, Buffer];
 }
 
 const NO_KEY = Buffer.alloc(16);
 
 /**
- * Makes a server send no session tickets, and resume no session. TLS 1.3 sends tickets after the handshake, and most senders of syslog
- * never read them. A socket that is closed with unread bytes is reset, and its kernel throws away the messages that it has not sent yet.
+ * Disables session tickets and resumption. TLS 1.3 sends tickets after the handshake (RFC 8446 §4.6.1), and most syslog
+ * senders never read them. Closing a socket with unread data sends a RST and discards the sender's unsent messages.
  *
- * SSL_OP_NO_TICKET only changes the kind of ticket, and Node has no option for their number. But OpenSSL sends none if the callback
- * for their keys returns 0.
+ * SSL_OP_NO_TICKET only switches to stateful tickets, and Node has no option for the number of tickets. But OpenSSL
+ * sends none if the ticket key callback returns 0.
  */
 export function sendNoTickets(
   server: Server & { readonly _sharedCreds?: { readonly context: TicketContext } },

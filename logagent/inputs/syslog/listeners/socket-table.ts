@@ -1,21 +1,21 @@
 import { SocketAddress } from "node:net";
 import { endianness } from "node:os";
 
-/** A row of the kernel's table `tcp`, `tcp6`, `udp` or `udp6` (proc_net(5)). */
+/** A row of /proc/net/tcp, tcp6, udp or udp6 (proc_net(5)). */
 export interface SocketRow {
-  /** The local address, spelled as {@link SocketAddress} does. */
+  /** The local address, in the canonical form of {@link SocketAddress}. */
   readonly host: string;
   /** Column `st`. */
   readonly state: string;
   readonly inode: number;
-  /** Only the tables of UDP have it. */
+  /** UDP only. */
   readonly drops: number;
 }
 
 /** `/proc/net` is hidden under systemd's ProcSubset=pid. */
 export const SOCKET_TABLES = "/proc/self/net";
 
-/** The sockets of a table that have this local port. */
+/** Parses a table, and returns the sockets with this local port. */
 export function socketsAt(table: string, port: number): readonly SocketRow[] {
   const hexPort = port.toString(16).toUpperCase().padStart(4, "0");
   return table.split("\n").flatMap((row) => {
@@ -28,7 +28,7 @@ export function socketsAt(table: string, port: number): readonly SocketRow[] {
   });
 }
 
-/** The kernel prints words of 32 bits in the machine's byte order. */
+/** The kernel prints 32-bit words in host byte order. */
 function hostOf(hex: string): string {
   const bytes = Buffer.from(hex, "hex");
   if (endianness() === "LE") bytes.swap32();

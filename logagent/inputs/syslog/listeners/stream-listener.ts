@@ -9,34 +9,34 @@ import { Connections } from "./connections.ts";
 import { Handshakes, type SyslogTls } from "./handshakes.ts";
 import type { Intake, Listener } from "./intake.ts";
 
-/** Finds senders that are gone without a word. Firewalls forget a connection that is silent for longer. */
+/** TCP keepalive detects dead senders, and stops firewalls from dropping idle connections. */
 const KEEP_ALIVE_MS = 60_000;
 const CLOSING_TICK_MS = 50;
-/** From this share of the limit on, each new connection makes the most silent one leave. */
+/** Above this share of the connection limit, each new connection evicts the longest idle one. */
 const CROWDED = 0.9;
-/** A port that closes still takes the connections that the kernel has accepted, up to this many times its limit. */
+/** A closing port still drains the kernel's accept queue, up to this multiple of the connection limit. */
 const CLOSING_CROWD = 2;
-/** It takes them for so long at most. A stop needs the rest of its time to read them. */
+/** The time limit for draining the accept queue. A shutdown needs the remaining time to read the connections. */
 const ACCEPTING_MS_MAX = 2_000;
-/** A port closes when nobody has connected for one look, and after at most so many. */
+/** A port closes once a poll interval passes without a new connection, or after this many polls. */
 const CLOSING_LOOKS_MAX = 10;
 const CLOSING_LOOK_MS = 20;
 
 export interface StreamOptions {
   readonly address: HostPort;
-  /** Undefined: plain TCP. */
+  /** Undefined for plain TCP. */
   readonly tls: SyslogTls | undefined;
   readonly connectionsMax: number;
 }
 
-/** A port for TCP or TLS. */
+/** Receives syslog over TCP (RFC 6587) or TLS (RFC 5425). */
 export class StreamListener implements Listener {
   readonly #options: StreamOptions;
   readonly #intake: Intake;
   readonly #connections: Connections;
   readonly #handshakes: Handshakes | undefined;
   #server: Server | undefined;
-  /** With those whose handshake is not over. */
+  /** Includes sockets that are still in the TLS handshake. */
   #sockets = 0;
   #accepted = 0;
   #closingPort: Promise<void> | undefined;
@@ -108,13 +108,13 @@ export class StreamListener implements Listener {
     }
     if (this.#handshakes === undefined) this.#connections.add(socket);
     else this.#handshakes.add(socket);
-    // A sender that is refused keeps its messages. One that is accepted and thrown out believes that they have arrived.
+    // Stop listening: a refused sender keeps its messages, but one that is accepted and dropped loses them.
     if (this.#sockets >= connectionsMax) void this.#closePort();
     if (this.#sockets >= connectionsMax * CLOSING_CROWD) this.#closeServer();
   }
 
   async #closePort(signals: readonly AbortSignal[] = []): Promise<void> {
-    // A sender whose TLS handshake has not begun has sent no message.
+    // A queued TLS connection has sent no messages yet, so closing loses nothing.
     if (this.#handshakes !== undefined) this.#closeServer();
     if (this.#server !== undefined)
       this.#closingPort ??= this.#closeWhenNoneIsQueued(signals).finally(() => {
@@ -124,8 +124,8 @@ export class StreamListener implements Listener {
   }
 
   /**
-   * The kernel accepts connections and their messages before the agent does, and throws them away when the port closes. Nobody sees
-   * one that comes right before the close. So the port waits for a pause, and without one it records a loss.
+   * Closing a listening socket silently discards the connections in its accept queue, along with their data. So wait
+   * for a pause in new connections first, and record a possible loss if none comes.
    */
   async #closeWhenNoneIsQueued(signals: readonly AbortSignal[]): Promise<void> {
     const signal = AbortSignal.any([...signals, AbortSignal.timeout(ACCEPTING_MS_MAX)]);
@@ -140,7 +140,7 @@ export class StreamListener implements Listener {
     if (!isQuiet) this.#intake.lose({ reason: "syslog: the port was closed while senders connected" });
   }
 
-  /** False: some may be left. Node takes at least one in each turn of its loop, so a whole turn without one shows an empty queue. */
+  /** Returns false if aborted. Node accepts at least once per event loop turn, so a turn without one means empty. */
   async #acceptQueued(signal: AbortSignal): Promise<boolean> {
     await nextTurn();
     do {

@@ -1,4 +1,4 @@
-/** Finds message boundaries in a syslog stream without trusting its octet counts. */
+/** Finds message boundaries in a syslog stream without trusting its octet counts (RFC 6587 §3.4.1). */
 
 export const LF = 0x0a;
 export const CR = 0x0d;
@@ -12,15 +12,16 @@ const COUNT_DIGITS_MAX = 9;
 const INEXACT_COUNT_MIN = 16;
 const PRI = /^<\d{1,3}>/;
 
-/** One message ends and the next begins at `next`. If `end < next`, digits and a space stand between them: a count, or text and a count. */
+/** The next message starts at `next`. If `end < next`, digits and a space lie between: a count, maybe after text. */
 export interface Boundary {
   readonly end: number;
   readonly next: number;
 }
 
 /**
- * The first boundary after the message that begins at `start`: a PRI that follows a number and a space, or a trailer. The message also
- * ends at its first `trailer`, by default only if it has no PRI. The bytes before `from` were searched already.
+ * Finds the end of the message at `start`: the next PRI that follows either a number and a space, or a trailer. The
+ * message also ends at its first `trailer`, by default only if it has no PRI. Bytes before `from` were already
+ * searched.
  */
 export function nextBoundary(
   bytes: Buffer,
@@ -41,15 +42,15 @@ export function nextBoundary(
   return undefined;
 }
 
-/** Does the next boundary have a count? */
+/** Whether the next boundary has an octet count. */
 export function hasCountedFrame(bytes: Buffer, start: number, from: number, trailer?: number): boolean {
   const boundary = nextBoundary(bytes, start, from, trailer);
   return boundary !== undefined && boundary.end < boundary.next;
 }
 
 /**
- * Where the count begins among the digits of `boundary`. In `port 2245 <14>…` the count is 2245, 245, 45 or 5, and the digits before it
- * are text. The best count is the one that ends its message nearest to `following`.
+ * Splits the digits of `boundary` into text and octet count. In `port 2245 <14>…` the count is 2245, 245, 45 or 5. The
+ * best count is the one whose message ends closest to `following`.
  */
 export function bestCount(
   bytes: Buffer,
@@ -67,12 +68,12 @@ export function bestCount(
   return best;
 }
 
-/** A count that does not fit is taken for a count only if it is close. Otherwise its digits stay in the text. */
+/** An inexact count is accepted only if it is close. Otherwise its digits stay in the text. */
 export function isPlausible({ count, missBytes }: ReturnType<typeof bestCount>): boolean {
   return missBytes === 0 || (count >= INEXACT_COUNT_MIN && missBytes <= count / 2);
 }
 
-/** Could the next message begin here, as far as the bytes go? */
+/** Whether a frame could start here, judging by the bytes received so far. */
 export function mayBeginFrame(bytes: Buffer, from: number): boolean {
   const first = bytes[from];
   if (first === undefined || first === LESS_THAN || isTrailer(first)) return true;

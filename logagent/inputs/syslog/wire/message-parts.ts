@@ -6,11 +6,11 @@ import type { Arrival } from "../buffer/frame.ts";
 import { isLatin1 } from "./latin1.ts";
 import { parseHeader } from "./parse-header.ts";
 
-/** Takes the messages of one entry apart. The answer depends on the message and its arrival alone, so a repeat is the same. */
+/** Splits messages into header fields and text. Deterministic, so a resent message yields the same record. */
 export class MessageParts {
   readonly #times: LineTimes;
   readonly #guessesLatin1: boolean;
-  /** Messages that arrive together mostly share their time. */
+  /** A one-element cache: messages that arrive together usually share a timestamp. */
   #last: { readonly text: string; readonly atMs: number; readonly time: Instant | undefined } | undefined;
 
   constructor({ timeZone, invalidUtf8 }: Pick<Entry, "timeZone" | "invalidUtf8">) {
@@ -18,14 +18,14 @@ export class MessageParts {
     this.#guessesLatin1 = invalidUtf8 !== "replace";
   }
 
-  /** `bytes` of the answer are the text without its header. Without a time of its own, a message has that of its arrival. */
+  /** The returned `bytes` exclude the header. A message without a timestamp gets its arrival time. */
   of(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
     const { bytes, peer, atMs, isRest } = message;
     const utf8 = bytes.toString();
     const text = this.#guessesLatin1 && isLatin1(bytes) ? bytes.toString("latin1") : utf8;
     const header = isRest ? undefined : parseHeader(text, atMs);
     const time = this.#timeOf(header?.time, atMs);
-    // A time that can't be believed stays in the text, where a person can still see it.
+    // If the timestamp is implausible, keep the header in the text so that it isn't lost.
     const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;
     return {
       bytes:

@@ -3,18 +3,18 @@ import { isZoneName } from "../../../pipeline/rules/time/zones.ts";
 import type { Attributes } from "../../shared/types.ts";
 import { readStructuredData } from "./structured-data.ts";
 
-/** What stands before the text of a message. */
+/** Everything before the text of a message (RFC 5424 §6, RFC 3164 §4.1). */
 export interface Header {
   readonly attributes: Attributes;
-  /** As the sender has spelled it. It may lack a year and a zone. */
+  /** As the sender wrote it, possibly without year and zone. */
   readonly time: string | undefined;
-  /** The index at which the text begins. What is not understood belongs to the text. */
+  /** The index at which the text starts. Anything unrecognized is part of the text. */
   readonly end: number;
 }
 
 const PRI = /^\uFEFF?<(\d{1,3})>/;
 const PRI_MAX = 191;
-/** Patterns look at no more of a message, except for its structured data. */
+/** Only this prefix of a message is matched, except for structured data. */
 const HEADER_CHARACTERS_MAX = 1_024;
 
 const ISO_TIME = String.raw`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?`;
@@ -25,9 +25,9 @@ const HOST = String.raw`[\w.:-]{0,254}\w`;
 const MNEMONIC = String.raw`\*?[%#]([\w-]+-\d-\w+) ?:`;
 
 const RFC_5424 = new RegExp(String.raw`^1 (-|${ISO_TIME}) (\S+) (\S+) (\S+) (\S+)(?: |$)`);
-/** Meraki has the version of RFC 5424, then Unix time and the host. */
+/** Meraki sends the RFC 5424 VERSION (§6.2.2), then Unix time and the host. */
 const MERAKI = new RegExp(String.raw`^1 (\d{10}\.\d+) (${HOST}) `);
-/** The time of RFC 3164 and its variants, up to the seconds. Sophos UTM writes `2026:03:09-09:08:07`, and H3C `09:08:07:250`. */
+/** TIMESTAMP (RFC 3164 §4.1.2) and its variants. Sophos UTM writes `2026:03:09-09:08:07`, and H3C `09:08:07:250`. */
 const TIME = new RegExp(
   String.raw`(?<![\w-])[*.]?(?:(?<iso>${ISO_TIME}|\d{4}[-:]\d\d?[-:]\d\d?[- ]\d\d:\d\d:\d\d)|(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?(?:(?<year1>${YEAR}) )?(?<day>${MONTH} {1,2}\d\d?) (?:(?<year2>${YEAR}) )?(?<clock>\d\d:\d\d:\d\d(?:\.\d+|:\d{3}\b)?(?: [AP]M(?=:? |:?$))?))`,
 );
@@ -60,7 +60,7 @@ const NETSCALER = new RegExp(
 /** UniFi's tag is its MAC address and model, so the word before it is the host even without a time. */
 const UNIFI_HOST = new RegExp(String.raw`^(${HOST}) (?=[\da-f]{12},\S+: )`);
 
-/** Reads RFC 5424, RFC 3164, and what devices make of them. It never fails: at worst all of the message is text. */
+/** Parses RFC 5424, RFC 3164 and vendor variants. Never fails: at worst, the whole message is text. */
 export function parseHeader(message: string, arrivalMs: number): Header {
   const [written = "", digits] = PRI.exec(message) ?? [];
   const pri = Number(digits);
@@ -110,7 +110,7 @@ function netScaler(
   return { attributes: { host }, time, end: from + written.length };
 }
 
-/** The date as YYYY-MM-DD. The order of day and month is a setting of the device, so the reading nearer to `nearMs` counts. */
+/** Converts to YYYY-MM-DD. The day/month order is a device setting, so pick the date closer to `nearMs`. */
 function nearestDate(date: string, nearMs: number): string {
   const [first = "", second, third] = date.split("/");
   if (first.length === 4) return `${first}-${second}-${third}`;
@@ -142,7 +142,7 @@ function withTime(head: string, from: number): Header | undefined {
     isCisco: prefix.isCisco,
   });
   const [separator, colon] = TIME_END.exec(rest) ?? [];
-  // `name: time` is also a tag, and a text that begins with a time.
+  // `name: time` could also be a tag followed by text that starts with a time.
   const isText =
     !prefix.isCertain && !(prefix.isCisco && colon !== undefined) && !COLON_AND_MNEMONIC.test(rest);
   if (separator === undefined || isText) return undefined;
@@ -166,7 +166,7 @@ function withTime(head: string, from: number): Header | undefined {
 }
 
 interface DevicePrefix {
-  /** It has a part that only Cisco devices write. */
+  /** It has a field that only Cisco devices write. */
   isCisco: boolean;
   /** It is empty or begins with Cisco's counter, so it cannot be a tag. */
   readonly isCertain: boolean;
@@ -176,7 +176,7 @@ interface DevicePrefix {
   task?: string;
 }
 
-/** Reads the fields that a device puts before the time, each ending in a colon. Undefined: the text is something else. */
+/** Parses the colon-terminated fields that devices put before the time. Returns undefined for any other text. */
 function devicePrefix(text: string): DevicePrefix | undefined {
   const hasCounter = /^\d*:(?![\da-f]*:[\da-f:])/.test(text);
   const prefix: DevicePrefix = { isCisco: hasCounter, isCertain: hasCounter || text === "" };
@@ -196,7 +196,7 @@ function devicePrefix(text: string): DevicePrefix | undefined {
   return prefix;
 }
 
-/** Takes a year and a zone, in either order, off the text that follows the clock. */
+/** Strips a year and a zone, in either order, from the text after the clock. */
 function timeSuffixes(
   text: string,
   {
@@ -210,7 +210,7 @@ function timeSuffixes(
   for (let rest = text; ; ) {
     const [written = "", offset, word = offset ?? ""] = TIME_SUFFIX.exec(rest) ?? [];
     const after = rest.slice(written.length);
-    // The operator of a Cisco device chooses the name of its zone freely.
+    // Cisco devices allow arbitrary zone names.
     const isOwnName = isCisco
       ? /^[a-z]/i.test(word) && after.startsWith(":")
       : /^[A-Z]{2,5}$/.test(word) && after.startsWith(":") && COLON_AND_MNEMONIC.test(after);
@@ -221,14 +221,14 @@ function timeSuffixes(
   }
 }
 
-/** Nothing tells a host from the first word of a text here, unless Cisco's counter and mnemonic enclose it or UniFi's tag follows. */
+/** Without a time, a host is recognized only between Cisco's counter and mnemonic, or before UniFi's tag. */
 function withoutTime(head: string, from: number): Header {
   const [counter = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
   if (sequenceId !== undefined) {
     const [fields = "", host] = CISCO_UNTIMED.exec(head.slice(counter.length)) ?? [];
     const { attributes, end } = tagged(head, { at: counter.length + fields.length, from });
     const structuredData = { meta: { sequenceId } };
-    // The uptime has no field, so it stays in the text.
+    // The uptime has no attribute, so it stays in the text.
     return {
       attributes: { host, ...attributes, structuredData },
       time: undefined,
@@ -240,13 +240,13 @@ function withoutTime(head: string, from: number): Header {
   return { attributes: { host, ...attributes }, time: undefined, end };
 }
 
-/** An index in `head`, and the index of `head` in the message. */
+/** `at` is an index in `head`, and `from` is the index of `head` in the message. */
 interface Place {
   readonly at: number;
   readonly from: number;
 }
 
-/** A level before the tag stays in the text. After a host only a pid tells `warning tmm[7]:` from `Error connecting:`. */
+/** A level before the tag stays in the text. After a host, only a PID tells `warning tmm[7]:` from `Error reading:`. */
 function leveled(
   head: string,
   { at, from, hasHost }: Place & { readonly hasHost: boolean },
@@ -257,7 +257,7 @@ function leveled(
   return { attributes: hasHost && attributes.pid === undefined ? {} : attributes, end: from + at };
 }
 
-/** A mnemonic stays in the text too: people search for it there. */
+/** Parses the TAG (RFC 3164 §4.1.3). A Cisco mnemonic also stays in the text, where people search for it. */
 function tagged(head: string, { at, from }: Place): Omit<Header, "time"> {
   const text = head.slice(at);
   const [tag = "", app, pid] = CISCO_MNEMONIC.test(text) ? [] : (TAG.exec(text) ?? []);

@@ -14,7 +14,7 @@ import {
   pastTrailers,
 } from "./frame-boundary.ts";
 
-/** A longer message is passed on in pieces of this size. */
+/** Longer messages are emitted in pieces of this size. */
 export const SYSLOG_MESSAGE_BYTES_MAX = 1024 * 1024;
 
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -26,19 +26,21 @@ const MAY_BECOME_COUNT = /^[1-9]\d{0,8}(?: (?:<\d{0,3})?)?$/;
 const MAY_BECOME_PRI = /^<\d{0,3}$/;
 
 export interface FramerEvents {
-  /** `bytes` are valid during the call only. `isRest`: they go on where the piece before has ended. */
+  /** `bytes` is valid only during the call. `isContinuation` means that it continues the previous piece. */
   onMessage(bytes: Buffer, isRest: boolean): void;
-  /** A counted message did not end where its count says. */
+  /** A message did not end where its octet count said. */
   onWrongCount(): void;
 }
 
 /**
- * Finds the messages of one connection (RFC 6587). No byte is dropped but the framing itself.
+ * Splits a TCP stream into messages, by octet counting (RFC 6587 §3.4.1) or non-transparent framing (§3.4.2). Only
+ * framing bytes are dropped.
  *
- * - A number is a count only if a PRI follows it, or if the sender has counted before. If the first message with a PRI
- *   has no count, no number is a count.
- * - A connection ends its messages with LF or with NUL. The other of the two is text, unless a PRI follows it.
- * - If no frame begins where a count ends, the count was wrong. Messages then end at the next count and PRI, until a count fits again.
+ * - A number is a count only if a PRI follows it, or if the sender has used counts before. If the first message with a
+ *   PRI has no count, counts are never recognized.
+ * - A connection uses either LF or NUL as its trailer. The other one is text, unless a PRI follows it.
+ * - If no frame starts where a count ends, the count was wrong. The framer then resynchronizes: messages end at the
+ *   next count and PRI, until a count is correct again.
  */
 export class StreamFramer {
   readonly #events: FramerEvents;
@@ -46,16 +48,16 @@ export class StreamFramer {
   #method: "unknown" | "counts" | "trailers" | "resync" = "unknown";
   #trailer: typeof LF | typeof NUL = LF;
   #isNew = true;
-  /** Of a counted message, the bytes that are not passed on yet. */
+  /** Bytes of the current counted message that are not yet emitted. */
   #countLeft = 0;
-  /** The count itself stays among the held bytes until its message is passed on, because it may turn out to be text. */
+  /** The length of the count, which stays buffered until its message is emitted because it may turn out to be text. */
   #countBytes = 0;
-  /** While resynchronizing: the first boundary in the held bytes, whose count is not known until the second one arrives. */
+  /** While resynchronizing: the first buffered boundary, whose count is ambiguous until the next one arrives. */
   #boundary: Boundary | undefined;
   #isRest = false;
   #room = EMPTY;
   #heldBytes = 0;
-  /** So many of the held bytes hold no trailer, or no further boundary. */
+  /** This many buffered bytes are known to contain no trailer or further boundary. */
   #searchedBytes = 0;
 
   constructor(events: FramerEvents, bytesMax: number = SYSLOG_MESSAGE_BYTES_MAX) {
@@ -63,7 +65,7 @@ export class StreamFramer {
     this.#bytesMax = bytesMax;
   }
 
-  /** The memory that an unfinished message takes. */
+  /** Memory held for an incomplete message. */
   get memoryBytes(): number {
     return this.#room.length;
   }
@@ -79,7 +81,7 @@ export class StreamFramer {
     if (at < bytes.length) this.#append(bytes.subarray(at));
   }
 
-  /** Passes on what there is of an unfinished message: at the close, or when it can't be held any longer. */
+  /** Emits the incomplete message as it is: on close, on timeout, or under memory pressure. */
   flush(): void {
     let held = this.#room.subarray(0, this.#heldBytes);
     if (held.length === 0) return;
@@ -97,7 +99,7 @@ export class StreamFramer {
     this.#pass(isCounted ? held : withoutTrailer(held), { goesOn: isCounted || held.at(-1) !== NUL });
   }
 
-  /** Passes on every complete message, and returns where the rest begins. `isAll`: no more bytes are waited for. */
+  /** Emits every complete message, and returns where the rest starts. With `isFinal`, it doesn't wait for more bytes. */
   #frame(bytes: Buffer, options: { readonly isAll: boolean }): number {
     const hasBoth = bytes.includes(this.#trailer === NUL ? LF : NUL, this.#searchedBytes);
     let at = 0;
@@ -113,12 +115,12 @@ export class StreamFramer {
     return at;
   }
 
-  /** This and the next three methods return where to go on, or undefined if they need more bytes. */
+  /** This and the next three methods return the index at which to continue, or undefined if they need more bytes. */
   #inCounted(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
     const from = at + this.#countBytes;
     const end = from + Math.min(this.#countLeft, this.#bytesMax);
     if (end > bytes.length) {
-      // The sender may have counted more than it sent, and gone on with further messages.
+      // The count may have been too large, in which case further messages are buffered.
       if (!isAll || !(hasCountedFrame(bytes, from, from) || beginsWithText(bytes, at, from)))
         return undefined;
       this.#distrustCounts();
@@ -136,7 +138,7 @@ export class StreamFramer {
     return end;
   }
 
-  /** Passes on the bytes up to the next boundary. */
+  /** Emits the bytes up to the next boundary. */
   #resync(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
     const held = bytes.subarray(at);
     if (hasPri(held, 0)) this.#isRest = false;
@@ -159,7 +161,7 @@ export class StreamFramer {
     if (following === undefined) return undefined;
     this.#searchedBytes = 0;
     const best = bestCount(held, boundary, following);
-    // Digits with no text before them are a count, however wrong.
+    // Digits with no text before them are a count, even an implausible one.
     const textEnd = isPlausible(best) ? best.at : boundary.end === 0 ? 0 : boundary.next;
     if (!hasPri(held, 0)) this.#isRest = true;
     this.#pass(withoutTrailer(held.subarray(0, textEnd)), { goesOn: false });
@@ -174,7 +176,7 @@ export class StreamFramer {
   #inUncounted(bytes: Buffer, at: number, hasBoth: boolean): number | undefined {
     const first = bytes[at] as number;
     if (this.#searchedBytes === 0) {
-      // A sender without trailers has fallen silent, and begins its next message.
+      // A sender without trailers was flushed while idle, and now starts its next message.
       if (this.#isRest && hasPri(bytes, at)) this.#isRest = false;
       if (!this.#isRest && isTrailer(first)) return at + 1;
       if (!this.#isRest && this.#method !== "trailers" && first >= 0x31 && first <= 0x39) {
@@ -201,7 +203,7 @@ export class StreamFramer {
   #toTrailer(bytes: Buffer, at: number, hasBoth: boolean): number | undefined {
     const from = at + this.#searchedBytes;
     this.#searchedBytes = 0;
-    // The count before may have been too large by exactly the count of this message.
+    // The previous count may have been too large, and swallowed exactly this message's count.
     if (this.#method === "counts" && hasCountedFrame(bytes, at, from, this.#trailer)) {
       this.#distrustCounts();
       return at;
@@ -221,7 +223,7 @@ export class StreamFramer {
     return end + 1;
   }
 
-  /** The boundary after the message at `start`. Each byte is searched once, however it arrives. */
+  /** The boundary after the message at `start`. Each byte is searched once, however the input is chunked. */
   #search(held: Buffer, start: number): Boundary | undefined {
     const boundary = nextBoundary(held, start, Math.max(start, this.#searchedBytes));
     // The last bytes may be the beginning of a PRI.
@@ -252,7 +254,7 @@ export class StreamFramer {
     this.#isRest = goesOn;
   }
 
-  /** The room doubles, so a message that comes byte by byte is not copied each time. */
+  /** Grows by doubling, so that a message arriving byte by byte takes linear time. */
   #append(chunk: Buffer): Buffer {
     const length = this.#heldBytes + chunk.length;
     if (length > this.#room.length) {
@@ -272,7 +274,7 @@ export class StreamFramer {
   }
 }
 
-/** Takes off a last NUL, and a last LF or CRLF. Many senders add them to datagrams and counted messages too. */
+/** Strips a final NUL and a final LF or CRLF. Many senders also add them to datagrams and counted messages. */
 export function withoutTrailer(bytes: Buffer): Buffer {
   let end = bytes.length;
   if (bytes[end - 1] === NUL) end -= 1;
@@ -280,14 +282,14 @@ export function withoutTrailer(bytes: Buffer): Buffer {
   return end === bytes.length ? bytes : bytes.subarray(0, end);
 }
 
-/** Do only the last digits of the count at `at` fit the rest of the bytes? The first ones then end the message before. */
+/** Whether only the last digits of the count at `at` fit. The leading digits then belong to the previous message. */
 function beginsWithText(bytes: Buffer, at: number, from: number): boolean {
   if (!hasPri(bytes, from)) return false;
   const best = bestCount(bytes, { end: at, next: from }, { end: bytes.length, next: bytes.length });
   return best.at > at && isPlausible(best);
 }
 
-/** Python ends a message with NUL, and its very first one may be a stack trace of many lines. */
+/** Python's SysLogHandler ends messages with NUL, and even its first one may be a multiline stack trace. */
 function endsWithNul(bytes: Buffer): boolean {
   const nul = bytes.indexOf(NUL);
   const isEnd = nul > 0 && (nul === bytes.length - 1 || hasPri(bytes, nul + 1));

@@ -3,12 +3,12 @@ import type { Attributes } from "../../shared/types.ts";
 const ELEMENT = /\[([^\s="\]]+)/y;
 const NAME = / +([^\s="\]]+)="/y;
 const ELEMENT_END = / *\]/y;
-/** Before any other character a backslash is itself (RFC 5424 §6.3.3). */
+/** A backslash before any other character is literal (RFC 5424 §6.3.3). */
 const ESCAPE = /\\(["\\\]])/g;
 
 type Elements = Map<string, Map<string, string[]>>;
 
-/** Reads the elements at `from` (RFC 5424 §6.3). Undefined: there are none, or one is broken. */
+/** Parses the SD-ELEMENTs at `from` (RFC 5424 §6.3). Returns undefined if there are none or one is malformed. */
 export function readStructuredData(
   text: string,
   from: number,
@@ -17,7 +17,7 @@ export function readStructuredData(
   let end: number | undefined = from;
   while (end !== undefined && text[end] === "[") end = readElement(text, end, elements);
   if (end === undefined || end === from || (text[end] ?? " ") !== " ") return undefined;
-  // Assigning would take the name `__proto__` for something else.
+  // Unlike assignment, fromEntries treats `__proto__` as an ordinary key.
   const data = Object.fromEntries(
     elements
       .entries()
@@ -29,7 +29,7 @@ export function readStructuredData(
   return { data, end };
 }
 
-/** Returns the index behind it. */
+/** Returns the index after the element. */
 function readElement(text: string, from: number, elements: Elements): number | undefined {
   const id = matchAt(ELEMENT, text, from)?.[1];
   if (id === undefined) return undefined;
