@@ -4,18 +4,18 @@ import { AckedRanges } from "../file/context/acked-ranges.ts";
 import type { RefusedRange } from "../file/context/refused-lines.ts";
 import type { TailTotals } from "../file/context/totals.ts";
 
-/** Settled deliveries are joined when there are so many, and again at twice what is left. */
+/** Adjacent settled deliveries are merged at this many pending ones, and again whenever the remainder has doubled. */
 const JOIN_AT_MIN = 1_024;
 
-/** The messages that end within a delivery, or that the rules left out behind it. */
+/** Covers the messages that end in a delivery, and any that the rules dropped after it. */
 export interface Passed<Mark> {
-  /** Of the last of them. */
+  /** The mark of the last message. */
   readonly mark: Mark;
-  /** Of their texts, as they were read. */
+  /** The total size of the messages as they were read. */
   readonly bytes: number;
 }
 
-/** One delivery that is not settled, or stands behind one that is not. */
+/** A delivery that is unsettled, or is queued after an unsettled one. */
 interface Pending<Mark> {
   readonly file: ShippedFile;
   /** Monotonic milliseconds. */
@@ -31,10 +31,10 @@ interface LedgerParts<Mark> {
   readonly onRejected: (id: string, refused: RefusedRange) => void;
 }
 
-/** Deliveries are acknowledged in any order and in parts. The ledger tells up to which message all of them are. */
+/** Turns partial, out-of-order acks into a watermark: the last message up to which everything is acknowledged. */
 export class MessageLedger<Mark> {
   readonly #parts: LedgerParts<Mark>;
-  /** The oldest first. The sink's limit of bytes in flight bounds those that are not settled, and the others are joined. */
+  /** Oldest first. Unsettled ones are bounded by the sink's in-flight limit, and settled ones by merging. */
   readonly #pending = new Set<Pending<Mark>>();
   #joinAt = JOIN_AT_MIN;
   #newest: Pending<Mark> | undefined;
@@ -48,7 +48,7 @@ export class MessageLedger<Mark> {
     return this.#pending.values().next().value?.readAtMs;
   }
 
-  /** Enters a delivery, and returns what the sink reports to. Call it first: acknowledgements may come before `deliver()` resolves. */
+  /** Registers a delivery and returns its ack target. Call before `deliver()`: acks may arrive before it resolves. */
   enter(id: string, spans: Pick<LineSpans, "from" | "to">, readAtMs: number): ShippedFile {
     const { sender, totals, onRejected } = this.#parts;
     const end = spans.to;
@@ -78,14 +78,14 @@ export class MessageLedger<Mark> {
     return file;
   }
 
-  /** These messages are done when all deliveries so far are. */
+  /** Reports the progress once all deliveries so far are settled. */
   pass(passed: Passed<Mark>): void {
     const newest = this.#newest;
     if (newest === undefined) this.#done(passed);
     else newest.passed = joined(newest.passed, passed);
   }
 
-  /** Takes back the delivery entered last, which the sink did not take. What was passed with it is taken back too. */
+  /** Removes the last delivery, which the sink did not accept, along with the progress attached to it. */
   withdraw(): void {
     if (this.#newest !== undefined) this.#pending.delete(this.#newest);
     this.#newest = [...this.#pending].at(-1);
@@ -99,7 +99,7 @@ export class MessageLedger<Mark> {
     return this.#settled.promise;
   }
 
-  /** Later acknowledgements move no mark. Returns the deliveries that are not settled. */
+  /** Returns the pending deliveries. Later acks no longer advance the mark. */
   close(): readonly ShippedFile[] {
     const files = [...this.#pending].map(({ file }) => file);
     this.#pending.clear();
@@ -107,7 +107,7 @@ export class MessageLedger<Mark> {
     return files;
   }
 
-  /** One partition may take nothing for hours, while the others go on. */
+  /** Bounds memory when one partition is stalled for hours while the others make progress. */
   #joinSettled(): void {
     let before: Pending<Mark> | undefined;
     for (const pending of this.#pending) {

@@ -12,28 +12,27 @@ import { TextRules } from "../../pipeline/rules/text-rules.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../../pipeline/rules/work-budget.ts";
 import type { Message, MessageContent, MessageParser } from "./types.ts";
 
-/** Who ships the messages of an entry. */
+/** Identifies the agent and entry that ship a message. */
 export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
 
-/** One record of a message. */
 export interface MessageRecord {
   /** The part of `pos` before the colon. */
   readonly id: string;
-  /** A text is JSON. */
+  /** A string is a JSON envelope. */
   readonly value: Uint8Array | string;
   readonly part: Omit<PartMark, "record"> | undefined;
 }
 
-/** What the rules made of a message. */
+/** The result of applying the rules to a message. */
 export interface RuledMessage {
-  /** Empty: the rules leave it out. */
+  /** Empty if the rules dropped the message. */
   readonly records: readonly MessageRecord[];
-  /** All parts have one key, so that they stay in order. */
+  /** All parts share one key, so that they stay in order. */
   readonly key: Buffer | undefined;
   readonly truncatedBytes: number;
 }
 
-/** A call of `apply`, for another thread. */
+/** The arguments of `apply()`, for a worker thread. */
 export interface MessageJob {
   readonly kind: "message";
   readonly entry: Entry;
@@ -49,9 +48,9 @@ interface MessageRulesOptions<Read extends Message> {
 
 const LEFT_OUT: RuledMessage = { records: [], key: undefined, truncatedBytes: 0 };
 
-/** From a message to records. Filters and redaction see the whole message, before it is cut: no secret hides in a cut. */
+/** Turns a message into records. Filters and redaction run before it is split, so a split can't hide a secret. */
 export class MessageRules<Read extends Message> {
-  /** False: the entry has no rule that looks at the text, so a message costs next to nothing. */
+  /** False if no rule inspects the text, in which case a message costs almost no CPU. */
   readonly isCostly: boolean;
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
@@ -82,12 +81,12 @@ export class MessageRules<Read extends Message> {
     this.#cost = recordCost(entry);
   }
 
-  /** Does any rule look at the attributes? */
+  /** Whether any rule reads the attributes. */
   get usesAttributes(): boolean {
     return this.#envelopeFor !== undefined || this.#keys.kind === "of each";
   }
 
-  /** `readAt`: ISO 8601 in UTC. */
+  /** `readAt` is ISO 8601 in UTC. */
   apply(message: Read, readAt: string): RuledMessage {
     this.#budget.spend(this.#cost(message.bytes.length));
     const decoded = this.#decoded(message.bytes);
@@ -111,7 +110,7 @@ export class MessageRules<Read extends Message> {
     return { records, key: this.#keyOf(text, attributes), truncatedBytes };
   }
 
-  /** The same as `apply(message, readAt)`, as data. */
+  /** Packages `apply(message, readAt)` for a worker thread. */
   job(message: Read, readAt: string): MessageJob {
     const copy = { ...message, mark: undefined };
     return { kind: "message", entry: this.#entry, origin: this.#origin, message: copy, readAt };
@@ -132,7 +131,7 @@ export class MessageRules<Read extends Message> {
     return withTexts(attributes, (text) => asBuffer(this.#texts.redacted(Buffer.from(text))).toString());
   }
 
-  /** `field:<name>` is an attribute, or else a field of a text that is a JSON object. */
+  /** `field:<name>` refers to an attribute, or else to a field of the text if that is a JSON object. */
   #keyOf(text: Buffer, attributes: Attributes): Buffer | undefined {
     if (this.#keys.kind !== "of each") return this.#keyOfAll;
     const value = valueAt(attributes, this.#keys.name);
@@ -148,7 +147,7 @@ export class MessageRules<Read extends Message> {
   }
 }
 
-/** Each has at most `maxLineBytes`, and ends with a whole character. */
+/** Splits or truncates the text to `maxLineBytes`, at character boundaries. */
 function piecesOf(
   text: Buffer,
   skippedBytes: number,

@@ -18,36 +18,36 @@ import { MessageRules, type RuledMessage } from "./message-rules.ts";
 import { Parcel } from "./parcel.ts";
 import type { Message, MessageDeps, MessageParser } from "./types.ts";
 
-/** The waits after an unexpected error, as for a file. */
+/** Backoff after an unexpected error, the same as for files. */
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 
 export interface ShipperOptions<Mark, Read extends Message<Mark>> {
-  /** What the log calls the source: "problem with the journal". */
+  /** The input's name in log messages, as in "problem with the journal". */
   readonly source: string;
-  /** The message with this mark and all before it are acknowledged, refused for good or left out by the rules. Not for each message. */
+  /** All messages up to this mark are acknowledged, permanently rejected or dropped. Marks may be skipped. */
   readonly onAcked: (mark: Mark) => void;
-  /** For a source whose time and attributes stand in the text. */
+  /** For inputs whose timestamp and attributes are part of the text. */
   readonly parser?: MessageParser<Read>;
 }
 
-/** What is gathered for one delivery. */
+/** A delivery that is being assembled. */
 interface Load<Mark> {
   parcel?: Parcel;
   passed?: Passed<Mark>;
-  /** The messages of `passed`. They are counted when the sink has them, so a second try counts nothing twice. */
+  /** The messages that `progress` covers. Counted once the sink accepts them, so that a retry doesn't count twice. */
   readonly ruled: RuledMessage[];
   readonly readAtMs: number;
 }
 
 /**
- * Ships the whole messages of one task: rules, rate limit, delivery, acknowledgements, and the figures of its status.
- * The task reads, calls `ship()`, and remembers what `onAcked` tells it.
+ * Ships the messages of one task: rules, rate limit, delivery, acks and stats. The task reads messages, calls `ship()`,
+ * and checkpoints the marks that `onAcked` reports.
  */
 export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   readonly logger: Logger;
   /** The task adds its own problems. */
   readonly problems: Problems;
-  /** The task adds its losses. Bytes are those of the texts. */
+  /** The task adds its losses. Byte counts are message bytes. */
   readonly totals: TailTotals = newTotals();
   readonly #entry: Entry;
   readonly #deps: MessageDeps;
@@ -58,9 +58,9 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   readonly #refused: RefusedLines;
   readonly #stopping = new AbortController();
   #stopped: Promise<void> | undefined;
-  /** The index of the first message of this `ship()` that is not wholly with the sink. */
+  /** The index of the first message of the current `ship()` call that the sink has not fully accepted. */
   #next = 0;
-  /** Since the last message that was shipped. */
+  /** Consecutive failures. */
   #failures = 0;
 
   /** Throws PatternError. */
@@ -89,14 +89,15 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     return this.#stopping.signal;
   }
 
-  /** False: a source may save the work of finding attributes. */
+  /** If false, the input need not extract attributes. */
   get usesAttributes(): boolean {
     return this.#rules.usesAttributes;
   }
 
   /**
-   * Resolves when the sink has taken the messages, not when they are acknowledged. It waits for the rate limit and for memory, without
-   * bound. An unexpected error is a problem, and the message is tried again. One call at a time. Rejects only with the reason of `signal`.
+   * Resolves when the sink has accepted the messages, not when they are acknowledged. Waits indefinitely for the rate
+   * limit and for memory. Unexpected errors are reported and retried. Not reentrant. Rejects only with the reason of
+   * `signal`.
    */
   async ship(messages: readonly Read[]): Promise<void> {
     const { clock } = this.#deps;
@@ -110,12 +111,12 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     }
   }
 
-  /** The source has got further without a message to ship. `onAcked` gets the mark in its turn. Not while `ship()` runs. */
+  /** Advances without shipping a message. `onAcked` gets the mark in order. Don't call while `ship()` runs. */
   pass(mark: Mark): void {
     if (!this.signal.aborted) this.#ledger.pass({ mark, bytes: 0 });
   }
 
-  /** `unreadBytes`: what the source holds and has not given to `ship()` yet. */
+  /** `unreadBytes` is the input's backlog that has not been passed to `ship()` yet. */
   status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
     const { path, topic } = this.#entry;
     const destination = this.#deps.sink.topic(topic);
@@ -138,8 +139,8 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   }
 
   /**
-   * Ends `ship()` at once. With `drain`, waits for acknowledgements until the signal is aborted. When it resolves, `onAcked` has been
-   * called for the last time. Idempotent.
+   * Aborts `ship()`. With `drain`, waits for acks until the signal is aborted. `onAcked` is not called after this
+   * resolves. Idempotent.
    */
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#stopped ??= this.#stop(options);
@@ -157,7 +158,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     this.#deps.sink.letGo?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
   }
 
-  /** Waits until the rate limit allows a message, and returns the index behind the last one that it allows. */
+  /** Waits until the rate limit admits a message, and returns the end index of the admitted messages. */
   async #allowedEnd(messages: readonly Read[], first: number): Promise<number> {
     const { clock } = this.#deps;
     if (this.#rateLimit === undefined) return messages.length;
@@ -173,12 +174,12 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     return end;
   }
 
-  /** After an error it waits until the next try is due. */
+  /** After an error, returns only when the backoff has elapsed. */
   async #tryToShip(messages: readonly Read[], slice: Slice): Promise<void> {
     const { chunks, clock } = this.#deps;
     const { signal } = this;
     try {
-      // The pool gives out no chunk while the agent is short of memory.
+      // Blocks while the agent is short of memory.
       const chunk = await chunks.acquire(SMALL_CHUNK_BYTES, { signal });
       await this.#shipIn(chunk, messages, slice).finally(() => chunks.release(chunk));
     } catch (error) {
@@ -203,7 +204,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
           ? await this.#schedule(message, readAt)
           : this.#rules.apply(message, readAt);
       } catch (error) {
-        // The messages before it do not wait with it.
+        // Don't hold back the earlier messages while this one is retried.
         await this.#deliver(load);
         throw error;
       }

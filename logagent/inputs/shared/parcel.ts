@@ -3,13 +3,13 @@ import { ByteArena } from "../../pipeline/rules/byte-arena.ts";
 import type { Chunk } from "../file/shared/chunk-pool.ts";
 import type { MessageRecord } from "./message-rules.ts";
 
-/** A parcel is full with so many bytes of values. */
+/** A batch is full at this many value bytes. */
 const PARCEL_BYTES = 256 * 1024;
-/** The sink charges a byte of memory for each offset that a delivery spans, so a wider gap ends the parcel. */
+/** The sink charges a byte of memory for each offset that a delivery spans, so the span is limited too. */
 const OFFSETS_MAX = PARCEL_BYTES;
 const CAPACITY_MIN = 16 * 1024;
 
-/** The records of one delivery: they have one id, and their offsets ascend. It is valid until the next parcel in the same room. */
+/** The records of one delivery, with one ID and ascending offsets. Valid until its chunk is reused. */
 export class Parcel {
   readonly id: string;
   readonly #base: number;
@@ -19,7 +19,7 @@ export class Parcel {
   readonly #keys: (Buffer | undefined)[] = [];
   readonly #parts: PartMark[] = [];
 
-  /** Its first record will have this id and offset. */
+  /** `id` and `offset` are those of the first record. */
   constructor(id: string, offset: number, room: Pick<Chunk, "starts" | "ends">) {
     this.id = id;
     this.#base = offset;
