@@ -19,14 +19,14 @@ const COLUMNS = [
   "TRUNCATED",
   "REFUSED",
 ] as const;
-/** Of each port. The JSON has all. */
+/** Per port. The JSON output lists all. */
 const PORT_LOSSES_SHOWN_MAX = 20;
 
 export function auditText(audit: Audit): string {
   return filesText(audit) + audit.journals.map(journalText).join("") + audit.ports.map(portText).join("");
 }
 
-/** A line for the port, and one for each of its newest losses. */
+/** One line for the port, and one for each recent loss. */
 function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): string {
   const where = losses.length > 0 ? ' (in the row "long gone")' : "";
   const lines = losses.slice(0, PORT_LOSSES_SHOWN_MAX).map((loss) => {
@@ -38,7 +38,7 @@ function portText({ entry, held, lost, lossesUnknown, losses }: PortAccount): st
   return `${printable(entry)}: ${held} bytes wait in its buffer, ${lost} bytes lost, ${lossesUnknown} losses of unknown extent${where}\n${lines.join("")}`;
 }
 
-/** A line for the entry, and one for each of its losses, the newest first. */
+/** One line for the entry, and one for each loss, newest first. */
 function journalText({ entry, ackedTo, losses }: JournalAccount): string {
   const acked = ackedTo === undefined ? "nothing is acknowledged yet" : `acknowledged to ${ackedTo}`;
   const records = losses.records.map(
@@ -47,7 +47,7 @@ function journalText({ entry, ackedTo, losses }: JournalAccount): string {
   return `${printable(entry)}: ${acked}, ${losses.entries} entries lost, ${losses.unknown} losses of unknown extent\n${records.join("")}`;
 }
 
-/** The table: a row for each content of a file, one for those long gone, and the totals. */
+/** The table: one row per file content, one for the removed checkpoints, and the totals. */
 function filesText({ rows, removed, totals, unaccounted }: Audit): string {
   const lines = [
     ["PATH", ...COLUMNS, "STATE"],
@@ -84,7 +84,7 @@ function figures(name: string, row: Figures, state: string): string[] {
   return [name, id, size === undefined ? "-" : `${size}`, ...numbers, state];
 }
 
-/** Names to the left, numbers to the right. */
+/** Left-aligns text and right-aligns numbers. */
 function padded(cell: string, column: number, width: number): string {
   const space = " ".repeat(width - [...cell].length);
   return column >= 2 && column <= COLUMNS.length ? space + cell : cell + space;

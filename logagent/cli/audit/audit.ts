@@ -14,11 +14,11 @@ import type { WrittenAccounts } from "./read-accounts.ts";
 import type { JournalAccount } from "./read-cursors.ts";
 
 /**
- * - `at its path`, `moved`: the file is there, under that name or another one.
- * - `compressed`: nobody saw it before it was, and it is there; how much is in it is known by reading it only.
- * - `replaced`: it has another content by now, which has a row of its own; acknowledgements of this one may still come.
- * - `gone`: deleted, compressed, or moved out of the folders that are looked through; an agent may hold it open.
- * - `unknown`: a folder cannot be read.
+ * - `at its path`, `moved`: the file exists, under its original name or another one.
+ * - `compressed`: the file exists, and was already compressed when first seen. Its size is known only by reading it.
+ * - `replaced`: the file has a new content, which has its own row. Acks for this content may still arrive.
+ * - `gone`: deleted, compressed, or moved out of the searched folders. An agent may still have it open.
+ * - `unknown`: a folder is unreadable.
  */
 export type AuditState = "at its path" | "moved" | "compressed" | "replaced" | "gone" | "unknown";
 
@@ -28,7 +28,7 @@ export interface AuditRow extends FileAccount {
   readonly id: string;
   readonly entry: string;
   readonly topic: string;
-  /** Bytes on disk; undefined when it is not there, or compressed. */
+  /** Bytes on disk. Undefined if the file is missing or compressed. */
   readonly size: number | undefined;
   /** Seen, and neither acknowledged nor lost. */
   readonly held: number;
@@ -37,31 +37,31 @@ export interface AuditRow extends FileAccount {
 
 export interface Audit {
   readonly rows: readonly AuditRow[];
-  /** Of which no checkpoint is kept any more. */
+  /** Sums for the files that no longer have a checkpoint. */
   readonly removed: RemovedSums;
-  /** Rows and removed ones. */
+  /** `rows` plus `removed`. */
   readonly totals: RemovedSums & { readonly held: number };
-  /** Loss records of which the checkpoints do not know: written since, or by an agent that died before it wrote them. */
+  /** Loss records that are newer than the checkpoints, or whose agent crashed before it checkpointed them. */
   readonly unaccounted: { readonly records: number; readonly bytes: number; readonly unknown: number };
-  /** The entries for the systemd journal. They have no bytes, so they are in no sum. */
+  /** The systemd journal entries. They have no byte counts, so they are not in the totals. */
   readonly journals: readonly JournalAccount[];
-  /** The syslog ports. What they hold is in no sum; their losses are among those of `removed`. */
+  /** The syslog ports. Their buffered bytes are not in the totals, and their losses are part of `removed`. */
   readonly ports: readonly PortAccount[];
-  /** Sentences: why it does not add up. */
+  /** The inconsistencies found, as messages. */
   readonly problems: readonly string[];
 }
 
-/** What is there now, beside what was written. */
+/** The current state of the machine. */
 export interface Surroundings {
   readonly places: ReadonlyMap<CheckpointRecord, FilePlace>;
-  /** Does an agent own the data folder? It may hold files that are gone. */
+  /** Whether an agent owns the data folder. If so, it may have deleted files open. */
   readonly hasAgent: boolean;
 }
 
-/** Holds the accounts against themselves, the loss journal, and the files on disk. */
+/** Checks the accounts for consistency with each other, the loss journal and the files on disk. */
 export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundings): Audit {
   const { records, removed } = written.checkpoints;
-  // A content that replaced another one in a file has its identity, and was minted later.
+  // All contents of a file share its identity, and the last one created is current.
   const current = new Map(records.map((record) => [lastingKeyOf(record), record]));
   const rows = records.map((record) => rowOf(record, places.get(record), current.get(lastingKeyOf(record))));
   const totals = { ...newRemovedSums(), held: 0 };
@@ -136,7 +136,7 @@ function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>
   return problems;
 }
 
-/** With no agent, nobody has a file open any more, and nobody has in memory what was read of it. */
+/** Without a running agent, the unacknowledged bytes of a deleted or replaced file are neither open nor in memory. */
 function abandonedBytes({ path, id, held, state }: AuditRow): readonly string[] {
   if (held <= 0 || (state !== "gone" && state !== "replaced")) return [];
   const [what, unless] =

@@ -3,15 +3,15 @@ import { foldersOf } from "../../state/checkpoints/gone-records.ts";
 import type { FolderInodes, Folders } from "../../state/checkpoints/inodes-in.ts";
 import type { CheckpointRecord } from "../../state/checkpoints/record.ts";
 
-/** Where the file of a record is. */
+/** Where a checkpoint's file is now. */
 export type FilePlace =
   | { readonly kind: "there"; readonly path: string; readonly size: number }
-  /** In none of the folders in which it was found. */
+  /** Not in any folder where it was seen before. */
   | { readonly kind: "gone" }
-  /** A folder cannot be read, or must not be touched. */
+  /** A folder is unreadable, or must not be accessed. */
   | { readonly kind: "unknown" };
 
-/** Looks for the files of records in the folders in which they were found, under whatever name. */
+/** Finds each checkpoint's file by inode, in the folders where it was seen before. */
 export async function findPlaces(
   records: readonly CheckpointRecord[],
   folders: Folders,
@@ -32,7 +32,7 @@ export async function findPlaces(
   return places;
 }
 
-/** Undefined: it has left meanwhile. */
+/** Returns undefined if the file has moved since the folder was listed. */
 function placeAt(path: string, { ino }: CheckpointRecord): FilePlace | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return stats?.ino === ino ? { kind: "there", path, size: Number(stats.size) } : undefined;

@@ -2,7 +2,7 @@ import type { FileAccount } from "../../state/checkpoints/account.ts";
 import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.ts";
 import type { WrittenAccounts } from "./read-accounts.ts";
 
-/** The losses of which the checkpoints know, oldest first; not complete when the journal has forgotten the oldest. */
+/** The losses that the checkpoints include, oldest first. Incomplete if the oldest were rotated out of the journal. */
 export function accountedLosses({ checkpoints, losses }: WrittenAccounts): {
   readonly losses: readonly JournaledLoss[];
   readonly isComplete: boolean;
@@ -11,13 +11,13 @@ export function accountedLosses({ checkpoints, losses }: WrittenAccounts): {
   let number = checkpoints.losses;
   for (let loss = losses.get(number); loss !== undefined && number > 0; loss = losses.get(number)) {
     accounted.push(loss);
-    // A journal that leads forward is damaged, and no way to walk in circles.
+    // A forward link means corruption. Stop, so that it can't cause an infinite loop.
     number = loss.after < number ? loss.after : -1;
   }
   return { losses: accounted.reverse(), isComplete: number === 0 };
 }
 
-/** What of the loss journal does not fit the accounts, or itself. */
+/** Checks the loss journal against the accounts and against itself. */
 export function lossProblems(written: WrittenAccounts, totals: FileAccount): readonly string[] {
   const accounted = accountedLosses(written);
   return [
@@ -44,7 +44,7 @@ function totalProblems(
   ];
 }
 
-/** The losses of each file are in its account; those of files without one are in the account of files long gone. */
+/** Each file's losses must match its account. Losses of files without a checkpoint must match `removed`. */
 function fileProblems(
   { checkpoints }: WrittenAccounts,
   { losses, isComplete }: { readonly losses: readonly JournaledLoss[]; readonly isComplete: boolean },
@@ -74,7 +74,7 @@ function fileProblems(
   ];
 }
 
-/** Ranges of one file may overlap only by bytes that came anew where others had been cut off. */
+/** A file's loss ranges may overlap only where new bytes were written after a truncation. */
 function rangeProblems(losses: readonly JournaledLoss[]): readonly string[] {
   const problems: string[] = [];
   const before = new Map<string, JournaledLoss>();

@@ -2,12 +2,12 @@ import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.
 import type { WrittenAccounts } from "./read-accounts.ts";
 import type { BufferAccount } from "./read-buffers.ts";
 
-/** Of a syslog port that has a buffer, or has lost something. */
+/** The account of a syslog port that has a buffer or losses. */
 export interface PortAccount extends BufferAccount {
   /** Sums of `losses`. */
   readonly lost: number;
   readonly lossesUnknown: number;
-  /** The newest first. The oldest may be forgotten. */
+  /** Newest first. The oldest may have been rotated out. */
   readonly losses: readonly JournaledLoss[];
 }
 

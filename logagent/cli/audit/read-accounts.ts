@@ -11,25 +11,23 @@ import { CURRENT_FILE, PREVIOUS_FILE } from "../../state/checkpoints/read-newest
 import { type BufferAccount, readBuffers } from "./read-buffers.ts";
 import { type JournalAccount, readCursors } from "./read-cursors.ts";
 
-/** What an agent has written of what became of its files. */
+/** The accounting data in an agent's data folder. */
 export interface WrittenAccounts {
   readonly checkpoints: CheckpointContent;
   /** When the checkpoints were written, milliseconds since the Unix epoch. */
   readonly writtenAtMs: number;
-  /** By number; those of the oldest may be forgotten. */
+  /** By loss number. The oldest may have been rotated out. */
   readonly losses: ReadonlyMap<number, JournaledLoss>;
-  /** Absent: none. */
   readonly journals?: readonly JournalAccount[];
-  /** Absent: none. */
   readonly buffers?: readonly BufferAccount[];
-  /** Sentences about what cannot be read. */
+  /** One message for each corrupt file. */
   readonly damaged: readonly string[];
 }
 
 /**
- * Reads the checkpoints and then the loss journal: an agent that runs writes them the other way round, so that no loss is
- * missing of which the checkpoints know. Throws CodedError "ENOACCOUNTS" when there are none, "EUNREADABLE" when a file cannot be read, and
- * those of the two formats for a newer version.
+ * Reads the checkpoints before the loss journal. A running agent writes them in the opposite order, so every loss that
+ * the checkpoints refer to is present. Throws CodedError "ENOACCOUNTS" if there are no checkpoints, "EUNREADABLE" for
+ * an unreadable file, and the format's version error for a newer agent's file.
  */
 export async function readAccounts(folder: string): Promise<WrittenAccounts> {
   const damaged: string[] = [];
@@ -39,7 +37,7 @@ export async function readAccounts(folder: string): Promise<WrittenAccounts> {
   const buffers = await readBuffers(dirname(folder), damaged);
   if (ofFiles === undefined && journals.length + buffers.length === 0) throw noAccounts(folder);
   const losses = new Map<number, JournaledLoss>();
-  // The newer file first: it may become the older one in between.
+  // Read the current file first, because it may be rotated in between.
   const current = await readIfThere(join(folder, LOSSES_FILE));
   const previous = await readIfThere(join(folder, LOSSES_PREVIOUS_FILE));
   const journal = decodeJournal({ previous, current }, newest.checkpoints.losses);
@@ -47,9 +45,9 @@ export async function readAccounts(folder: string): Promise<WrittenAccounts> {
   return { ...newest, losses, journals, buffers, damaged: [...damaged, ...journal.damaged] };
 }
 
-/** Undefined: there are none. */
+/** Returns undefined if there are none. */
 async function readCheckpoints(folder: string, damaged: string[]) {
-  // Between two renames there is no newest file, and the previous one is the newest.
+  // Between the agent's two renames, only the previous file exists.
   for (const name of [CURRENT_FILE, PREVIOUS_FILE, CURRENT_FILE]) {
     const path = join(folder, name);
     try {
@@ -58,7 +56,7 @@ async function readCheckpoints(folder: string, damaged: string[]) {
     } catch (error) {
       if (errorCode(error) === "ENOENT") continue;
       if (errorCode(error) !== "ECHECKPOINT_DAMAGED") throw cannotRead("checkpoints", path, error);
-      // The newest is looked at twice.
+      // The current file is tried twice.
       if (!damaged.includes(errorMessage(error))) damaged.push(errorMessage(error));
     }
   }
@@ -66,7 +64,7 @@ async function readCheckpoints(folder: string, damaged: string[]) {
   return undefined;
 }
 
-/** An agent that ships no file writes its first checkpoints when it ends, or loses something. */
+/** An agent without file entries writes its first checkpoints only at shutdown or after a loss. */
 async function noCheckpointsYet(
   folder: string,
 ): Promise<Pick<WrittenAccounts, "checkpoints" | "writtenAtMs">> {

@@ -5,21 +5,21 @@ import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { versionedFile } from "../../../base/versioned-file.ts";
 
-// docs/file-formats.md has the layout of the folders. The audit reads only names, sizes and one position.
+// See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
 const BUFFERS_FOLDER = "syslog-buffers";
 const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 const SEGMENT_NAME = /^(\d{16})-[0-9a-z]+\.seg$/;
 const STATE_VERSION = 1;
 const stateSchema = z.object({ acked: z.int().min(0) });
 
-/** Of a syslog port that has a buffer on disk. */
+/** The account of a syslog port that has a buffer on disk. */
 export interface BufferAccount {
   readonly entry: string;
-  /** Bytes of the buffer that are not acknowledged, with its own headers. */
+  /** Unacknowledged bytes in the buffer, including frame headers. */
   readonly held: number;
 }
 
-/** Adds a sentence to `damaged` for each state that is. Throws CodedError "EUNREADABLE", and "EVERSION" for a newer agent's. */
+/** Reports corrupt state files in `damaged`. Throws CodedError "EUNREADABLE", or "EVERSION" for a newer format. */
 export async function readBuffers(dataDir: string, damaged: string[]): Promise<readonly BufferAccount[]> {
   const buffers = join(dataDir, BUFFERS_FOLDER);
   const accounts: BufferAccount[] = [];
@@ -40,7 +40,7 @@ export async function readBuffers(dataDir: string, damaged: string[]): Promise<r
   return accounts;
 }
 
-/** Undefined: the folder is empty. A removed entry leaves it so. */
+/** Returns undefined for an empty folder, which is what a removed entry leaves. */
 async function heldIn(folder: string, damaged: string[]): Promise<number | undefined> {
   const names = await namesIn(folder);
   if (names.length === 0) return undefined;
@@ -55,7 +55,7 @@ async function heldIn(folder: string, damaged: string[]): Promise<number | undef
   return held;
 }
 
-/** Without a state the agent sends all of the buffer. */
+/** Without a state file, the agent resends the whole buffer. */
 async function ackedIn(folder: string, damaged: string[]): Promise<number> {
   const path = join(folder, "state.json");
   const parse = (value: unknown) => stateSchema.parse(value);
@@ -72,7 +72,7 @@ async function namesIn(folder: string): Promise<readonly string[]> {
   return (await readdir(folder).catch(ifAbsent)) ?? [];
 }
 
-/** An agent that runs removes what is acknowledged. */
+/** A running agent may delete acknowledged segments at any time. */
 function ifAbsent(error: unknown): undefined {
   if (errorCode(error) !== "ENOENT" && errorCode(error) !== "ENOTDIR") throw error;
 }

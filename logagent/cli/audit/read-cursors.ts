@@ -6,16 +6,16 @@ import { cannotRead } from "../../state/checkpoints/cannot-read.ts";
 import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
 
-/** Of an entry that ships the systemd journal, or once did. */
+/** The account of a current or former systemd journal entry. */
 export interface JournalAccount {
   readonly entry: string;
-  /** The last entry of the journal that is acknowledged or left out, and when it was written. Undefined: none yet. */
+  /** The cursor and timestamp of the last journal entry that was acknowledged or filtered out, if any. */
   readonly cursor: string | undefined;
   readonly ackedTo: string | undefined;
   readonly losses: JournalLosses;
 }
 
-/** Adds a sentence to `damaged` for each file that is. Throws CodedError "EUNREADABLE", also for the file of a newer agent. */
+/** Reports corrupt cursor files in `damaged`. Throws CodedError "EUNREADABLE", also for a newer format. */
 export async function readCursors(folder: string, damaged: string[]): Promise<readonly JournalAccount[]> {
   const accounts: JournalAccount[] = [];
   for (const name of (await readdir(folder)).filter(isCursorFileName)) {

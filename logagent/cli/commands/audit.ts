@@ -23,10 +23,10 @@ interface AuditFlags {
   readonly output: "table" | "json";
 }
 
-/** Problems that are listed; the rest is counted. */
+/** Further problems are only counted. */
 const PROBLEMS_SHOWN_MAX = 100;
 
-/** `logagent audit`: what became of every byte, by what the agent has written and the files on disk. It only reads. */
+/** `logagent audit`: accounts for every byte, using the data folder and the files on disk. Read-only. */
 export function auditCommand(): Command {
   return withConfig(new Command("audit"))
     .description(
@@ -40,7 +40,7 @@ export function auditCommand(): Command {
 
 async function run({ config: path, output }: AuditFlags): Promise<void> {
   const { config } = await loadConfig(path);
-  // Before its checkpoints are read: an agent that ends writes them first.
+  // Check before reading the checkpoints, because an exiting agent writes them before it unlocks.
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
@@ -56,7 +56,7 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   throw new MultilineError("EAUDIT", ["It does not add up:", ...shown]);
 }
 
-/** Sentences on rotated files that have no account, because no agent has shipped them. */
+/** One message for each rotated file that no agent has shipped, and that therefore has no account. */
 async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
   const sentences: string[] = [];
   try {
@@ -77,7 +77,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
   return sentences;
 }
 
-/** False where it cannot be told: whoever reads the folder then says why. */
+/** Returns false on an I/O error, which is reported when the folder is read. */
 async function hasAgentIn(dataDir: string): Promise<boolean> {
   try {
     return await isFolderLocked(dataDir);

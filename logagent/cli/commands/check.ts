@@ -21,7 +21,7 @@ interface CheckOptions {
   readonly collect?: string;
 }
 
-/** `logagent check`: validates the agent's file, and a collect config against it; runs nothing. */
+/** `logagent check`: validates the agent config, and optionally a collect config against it. */
 export function checkCommand(): Command {
   return withConfig(new Command("check"))
     .description("validate the agent's file, and a collect config with it; runs nothing")
@@ -47,7 +47,7 @@ async function check(options: CheckOptions): Promise<void> {
   printLines([`${options.collect}: valid, ${summary(list, config)}`]);
 }
 
-/** Those that `run` would read. */
+/** Reads the TLS files that `run` would read. */
 async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
   const unreadable =
     (section: string) =>
@@ -74,7 +74,7 @@ async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string):
 async function readCollect(path: string, config: AgentConfig): Promise<MergedConfig> {
   const value = await readInput(path);
   try {
-    // Only the store knows the groups that an `off` is meant for, so the list is checked alone.
+    // Only the store knows the groups that an `off` refers to, so the list is checked on its own.
     const checked = parseCollectConfig(value, { checks: entryChecks(config) });
     return { ...checked, merged: mergeLists([{ group: undefined, entries: readEntries(value) }]) };
   } catch (error) {
@@ -82,7 +82,7 @@ async function readCollect(path: string, config: AgentConfig): Promise<MergedCon
   }
 }
 
-/** What only a look at this machine's files tells. */
+/** Warns about paths whose wildcard characters match a file name on this machine literally. */
 function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
   const slips: string[] = [];
@@ -94,7 +94,7 @@ function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig):
   return slips;
 }
 
-/** The agent takes such a list, and the port stays closed. */
+/** The agent accepts such a list, but the port stays closed. */
 function portsWithoutCertificate(
   { entries }: MergedConfig,
   { syslog: { tls } }: AgentConfig,

@@ -1,8 +1,8 @@
 import { type Command, Option } from "commander";
 
-/** Gives a command `--config FILE`, or the variable LOGAGENT_CONFIG, and requires it. */
+/** Adds the required `--config FILE` option, which can also be set with LOGAGENT_CONFIG. */
 export function withConfig(command: Command): Command {
-  // Commander looks for mandatory options first, and would not name the one that is misspelled.
+  // Not requiredOption(): Commander checks those first, and wouldn't report a misspelled option.
   return command
     .addOption(new Option("--config <file>", "the agent's YAML file").env("LOGAGENT_CONFIG"))
     .hook("preAction", (called) => {

@@ -16,7 +16,7 @@ interface DoctorOptions extends Asked {
   readonly examiner?: true;
 }
 
-/** `logagent doctor`: says what keeps the agent of this machine from its work, and the command that mends it. */
+/** `logagent doctor`: diagnoses this machine's agent, and prints commands that fix each problem. */
 export function doctorCommand(): Command {
   const wholeSeconds = wholeLimitMs(TIMEOUT_SECONDS.default * 1000) / 1000;
   return new Command("doctor")

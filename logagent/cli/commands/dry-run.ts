@@ -25,7 +25,7 @@ import type { CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-
 import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { readOnlyDisk } from "../../state/checkpoints/forgetful-disk.ts";
 
-/** What tasks need, for a command that must leave no trace. Close its checkpoints in the end. */
+/** Task dependencies for a command without side effects. The caller must close the checkpoints. */
 export async function dryDeps(
   parts: Pick<TailDeps, "ip" | "sink" | "logger"> &
     Pick<AgentConfig, "allow" | "networkMounts"> &
@@ -56,17 +56,17 @@ export async function dryDeps(
   };
 }
 
-/** An agent as its data folder shows it. */
+/** An agent's state, as read from its data folder. */
 export interface AgentOnDisk extends AsyncDisposable {
-  /** Of its last good config. */
+  /** The entries of the last good config. */
   readonly entries: readonly Entry[];
-  /** Where each of them is written, and which are off. */
+  /** Which list each entry comes from, and which entries are off. */
   readonly merged: MergedList;
   readonly variables: Variables;
   readonly deps: TailDeps;
 }
 
-/** Only reads, so the agent may be running. Undefined: it has not applied a collect config yet. */
+/** Read-only, so the agent may be running. Returns undefined if it has never applied a collect config. */
 export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | undefined> {
   const { dataDir, allow, networkMounts } = config;
   const disk = readOnlyDisk;

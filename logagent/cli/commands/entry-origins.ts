@@ -1,25 +1,25 @@
-/** What `logagent explain` says of the lists that entries come from. */
+/** The part of `logagent explain` that says which list an entry comes from. */
 import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { fillIn } from "../../../conf/collect/variables.ts";
 import { type PlacedEntry, pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 
-/** A sentence for an entry of a group, and none for one of the agent's own list. */
+/** One line for an entry from a group, and none for an entry from the agent's own list. */
 export function originNotes(entry: Entry, { entries, merged }: AgentOnDisk): readonly string[] {
   const placed = merged.entries[entries.indexOf(entry)];
   if (placed?.group === undefined) return [];
   return [`The entry ${entry.path} is number ${placed.number} in the list of group ${placed.group}.`];
 }
 
-/** Undefined: no entry that is off matches the file. */
+/** Returns undefined unless a disabled entry matches the file. */
 export function whyOff(file: string, { merged, variables }: AgentOnDisk): string | undefined {
   const values = pathValues(variables);
   const off = merged.off.find(({ path = "" }) => matches({ pattern: fillIn(path, values), file }));
   return off && offText(file, off);
 }
 
-/** A sentence on a file, or on a derived path. */
+/** `subject` is a file or a derived path. */
 export function offText(subject: string, off: PlacedEntry): string {
   const list = off.group === undefined ? "the agent's own list" : `group ${off.group}`;
   return `${subject} is not shipped: entry ${off.number} of ${list} turns ${off.path} off.`;
@@ -29,7 +29,7 @@ function matches({ pattern, file }: { readonly pattern: string; readonly file: s
   try {
     return matchesAny(compileGlob(pattern), file);
   } catch (error) {
-    // Nobody has checked the path of an entry that is off.
+    // The path of a disabled entry was never validated.
     if (error instanceof GlobError) return false;
     throw error;
   }

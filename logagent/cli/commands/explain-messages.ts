@@ -1,4 +1,4 @@
-/** What `logagent explain` says of entries that ship the journal or syslog. */
+/** The part of `logagent explain` for journal and syslog entries. */
 
 import type { JournalEntry, MessageEntry } from "../../../conf/collect/entry.ts";
 import { isFileEntry } from "../../../conf/collect/entry.ts";
@@ -9,13 +9,13 @@ import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { offText, originNotes } from "./entry-origins.ts";
 
-/** `journal:nginx.service` is one entry, and `journal` stands for all of the kind. A file of that name counts first: /var/log has `syslog`. */
+/** Matches `journal:nginx.service` or a kind like `journal`. An existing file wins, since /var/log has a `syslog`. */
 export function isAboutMessages(typed: string): boolean {
   const isName = isDerivedPath(typed) || MESSAGE_SOURCES.some((name) => name === typed);
   return isName && statOf(typed)?.isFile() !== true;
 }
 
-/** Paragraphs on the entries that are meant, also those that are off. */
+/** Describes the matching entries, including disabled ones. */
 export function messageBlocks(typed: string, agent: AgentOnDisk): readonly string[] {
   const isMeant = (path: string) => path === typed || (!isDerivedPath(typed) && path.startsWith(`${typed}:`));
   const all = messageEntries(agent);
@@ -31,7 +31,7 @@ export function messageBlocks(typed: string, agent: AgentOnDisk): readonly strin
   return [`${typed} is not shipped: the agent has no such entry.${others}`];
 }
 
-/** Paragraphs on the entries that read the journal which a file or a folder belongs to. */
+/** Describes the entries that read the journal to which this file or folder belongs. */
 export function journalBlocks(path: string, agent: AgentOnDisk): readonly string[] {
   const isRead = ({ journal }: MessageEntry) =>
     journal !== undefined &&

@@ -19,16 +19,16 @@ import type { CheckpointRecord } from "../../state/checkpoints/record.ts";
 /** One file of a log, as `logagent explain` shows it. */
 export interface ExplainedFile {
   readonly lane: string;
-  /** Undefined: it is gone. */
+  /** Undefined if the file is gone. */
   readonly path: string | undefined;
   readonly kind: string;
-  /** Acknowledged bytes, of how many. */
+  /** "ACKED of SIZE", in bytes. */
   readonly shipped: string;
   readonly action: Action;
   readonly why: string;
 }
 
-/** The generations of each lane, the oldest first, and then the files that only look like generations. */
+/** The generations of each lane, oldest first, followed by the files that only resemble generations. */
 export function rowsOf(
   { steps, relatives, unclear, missed }: Inspection,
   deps: TailDeps,
@@ -85,7 +85,7 @@ export function laneLines(entry: FileEntry, lane: string, rows: readonly Explain
   ];
 }
 
-/** A lane keeps no order among the files that are shipped. They are shown before the others. */
+/** Sorts fully shipped files first, by age, because a lane doesn't keep them in order. */
 function shippedByAge(a: Step, b: Step): number {
   const isShipped = ({ action, generation }: Step) => action === "rest" && !generation.isLive;
   if (isShipped(a) && isShipped(b)) return compareAges(a.generation.age, b.generation.age);
@@ -120,7 +120,7 @@ function rowOfStep(
   };
 }
 
-/** What the agent learns only when it opens a file. Undefined: nothing that changes the plan. */
+/** Runs the checks that the agent makes on opening a file. Returns undefined if they don't change the plan. */
 function onOpening(
   path: string,
   record: CheckpointRecord | undefined,

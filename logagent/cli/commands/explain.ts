@@ -23,7 +23,7 @@ import { printLines } from "./terminal.ts";
 /** One line, or the lines of a table. */
 type Paragraph = string | readonly string[];
 
-/** `logagent explain PATH`: the plan for the files of one log, as an agent that started now would make it. */
+/** `logagent explain PATH`: shows the plan that a freshly started agent would make for the files of one log. */
 export function explainCommand(): Command {
   return withConfig(new Command("explain"))
     .description("say why a file is or is not shipped, and list the rotated files of its log; only reads")
@@ -64,7 +64,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
   return blocks;
 }
 
-/** The entry that matches a path, and those whose logs may have been rotated to there. */
+/** The entry that matches a path, and the entries whose logs may have been rotated to it. */
 function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
   const folders = [dirname(path), dirname(dirname(path))];
   const logs = folders.flatMap((folder) => namesBefore(path).map(({ before }) => join(folder, before)));

@@ -1,7 +1,7 @@
 import { type LoadedAgentConfig, loadAgentConfig } from "../../../conf/agent/load.ts";
 import { allowIssues } from "../../control/config/allow-issues.ts";
 
-/** The agent's file, with the variables of this process. Throws CodedError "EBADCONFIG", which names every mistake. */
+/** Loads the agent config with this process's environment. Throws CodedError "EBADCONFIG", listing every issue. */
 export function loadConfig(path: string): Promise<LoadedAgentConfig> {
   return loadAgentConfig(path, process.env, allowIssues);
 }

@@ -7,13 +7,13 @@ import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { startJournalTask } from "../../inputs/journal/journal-task.ts";
 import type { TailDeps, TaskStatus } from "../../runtime/types.ts";
 
-/** The task is asked this often how far it is. */
+/** How often the task's status is polled. */
 const ASK_EVERY_MS = 50;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /**
- * Runs the real task until it has come to the end of the journal, or the signal is aborted, and returns its last figures. Its cursor lies
- * in a folder that is removed afterwards. Throws CodedError "ENOJOURNAL" with the task's first problem.
+ * Runs a real journal task until it reaches the end or the signal is aborted, and returns its final status. The cursor
+ * is kept in a temporary folder. Throws CodedError "ENOJOURNAL" with the task's first problem.
  */
 export async function previewJournal(
   entry: JournalEntry,

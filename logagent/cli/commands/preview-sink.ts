@@ -9,21 +9,21 @@ export interface PreviewOptions {
   readonly output: Writable;
   /** `output` is a terminal, so control characters are escaped. A pipe gets the exact bytes. */
   readonly isTerminal: boolean;
-  /** For records of which more may come. */
+  /** Receives records that may be incomplete. */
   readonly notes: Writable;
   /** `<path>:<offset>` and a tab before each line. */
   readonly offsets: boolean;
-  /** Lines after which `onEnough` is called and no more are written. */
+  /** After this many lines, output stops and `onLimit` is called. */
   readonly linesMax: number;
   readonly onEnough: () => void;
 }
 
-/** Writes lines for a person to read; each counts as acknowledged once it is written. */
+/** Prints records for a person to read, and acknowledges them once written. */
 export class PreviewSink implements Sink {
   readonly inFlightBytes = 0;
   lines = 0;
   readonly #options: PreviewOptions;
-  /** The last record so far of a file whose held end is shown; undefined: none is. */
+  /** During `showIncomplete()`, the latest record, which is held back. Otherwise undefined. */
   #last: Buffer | undefined;
 
   constructor(options: PreviewOptions) {
@@ -41,14 +41,14 @@ export class PreviewSink implements Sink {
       const start = spans.starts[i] as number;
       const place = offsets ? `${path}:${spans.base + (positions[i] as number)}\t` : "";
       const record = Buffer.concat([Buffer.from(place), spans.bytes.subarray(start, spans.ends[i]), LF]);
-      // One that another one follows is complete.
+      // A record is complete once another follows it.
       const complete = this.#last ?? record;
       if (this.#last !== undefined) this.#last = record;
       if (complete.length === 0) continue;
       parts.push(complete);
       this.lines += 1;
     }
-    // Copied: the chunk belongs to the reader again as soon as this resolves.
+    // Copy, because the reader reuses the chunk as soon as this resolves.
     const bytes = Buffer.concat(parts);
     if (!output.write(isTerminal ? printableLines(bytes.toString()) : bytes))
       await once(output, "drain", { signal: options.signal });
@@ -56,7 +56,7 @@ export class PreviewSink implements Sink {
     if (this.lines >= linesMax) onEnough();
   }
 
-  /** What comes while `ship` runs is the held end of a file: of its last record more may come, so that it goes to the notes. */
+  /** Runs `ship` for the unterminated end of a file. Its last record may be incomplete, so it goes to `notes`. */
   async showEnd(ship: () => Promise<void>): Promise<void> {
     this.#last = Buffer.alloc(0);
     await ship();

@@ -32,7 +32,7 @@ interface PreviewFlags {
   readonly config?: string;
 }
 
-/** `logagent preview PATH`: what a task would ship, by the real source and framing, to the screen. */
+/** `logagent preview PATH`: prints what a task would ship, using the real input and framing code. */
 export function previewCommand(): Command {
   return new Command("preview")
     .description(
@@ -65,7 +65,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   const ending = new AbortController();
   const end = () => ending.abort(new Error("preview ends"));
   process.stdout.once("error", (error) => {
-    // `| head` has seen enough.
+    // The reader has exited, as with `| head`.
     if (errorCode(error) === "EPIPE") end();
     else throw error;
   });
@@ -128,7 +128,7 @@ async function ship(source: TailSource, signal: AbortSignal, follow: boolean): P
   await source.idle();
 }
 
-/** The ends of files of which more may come: an agent waits for it, and a person may want to see what for. */
+/** Shows the incomplete records at the ends of files, which an agent would hold back. */
 async function showHeld(
   source: TailSource,
   {
@@ -149,7 +149,7 @@ async function showHeld(
   }
 }
 
-/** What a person may wonder about goes to stderr; throws when nothing could be read. */
+/** Prints problems and stats to stderr. Throws if no file could be read. */
 function report(source: TailSource, context: SourceContext, sink: PreviewSink): void {
   const problems = context.problems.list();
   for (const problem of problems) printNote(problem.message);

@@ -5,10 +5,10 @@ import { openNotifier } from "../../../base/systemd/open-notifier.ts";
 import { withConfig } from "./config-option.ts";
 import { loadConfig } from "./load-config.ts";
 
-/** After a second signal the process ends within this time, whatever hangs. */
+/** After a second signal, the process exits within this time even if something hangs. */
 const HURRY_MS = 2_000;
 
-/** `logagent run`: an agent, until SIGTERM or SIGINT. */
+/** `logagent run`: runs the agent until SIGTERM or SIGINT. */
 export function runCommand(): Command {
   return withConfig(new Command("run"))
     .description("run the agent until SIGTERM; a second signal stops it at once")
@@ -20,7 +20,7 @@ async function run(path: string): Promise<void> {
   const log = createLogger({ name: "logagent", level: config.logLevel });
   for (const warning of warnings) log.warn({ warning }, "config warning");
   using systemd = await openNotifier(process.env, log);
-  // Loaded here alone: the other commands need none of the agent's machinery to start.
+  // Imported lazily, so that help and config errors don't load the whole agent.
   const { runAgent } = await import("../../agent.ts");
   const stop = new AbortController();
   const hurry = new AbortController();

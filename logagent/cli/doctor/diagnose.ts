@@ -8,7 +8,7 @@ import { type Asked, type Found, findSubject } from "./facts/find-subject.ts";
 import { isClockSynchronized } from "./facts/kernel-clock.ts";
 import { readInotify } from "./facts/processes.ts";
 
-/** Finds the agent, and has it examined. `words` are the options as they were typed. Resolves within {@link wholeLimitMs}. */
+/** Locates the agent and runs all checks. `args` are the raw options. Resolves within {@link totalTimeoutMs}. */
 export async function diagnose(
   asked: Asked & { readonly timeoutMs: number; readonly words: readonly string[] },
 ): Promise<readonly Result[]> {

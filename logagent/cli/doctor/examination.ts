@@ -1,4 +1,4 @@
-/** What the doctor and its examiner share. */
+/** Types and timeouts shared by the doctor and its examiner process. */
 
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
@@ -9,19 +9,19 @@ import type { Subject } from "./checks/subject.ts";
 import type { ClockFacts } from "./checks/time.ts";
 import type { ReadConfig } from "./facts/config.ts";
 
-/** The longest chain of steps that wait: config, data folder, endpoints, identity, list, files, topics. */
+/** The longest chain of sequential steps: config, data folder, endpoints, identity, list, files, topics. */
 const STEPS_MAX = 7;
-/** The DNS lookups before them may take as long as this many steps. */
+/** DNS lookups get the timeout of this many steps. */
 export const LOOKUP_STEPS = 3;
-/** For the start of the examiner, and for finding the agent. */
+/** Time allowed for locating the agent and starting the examiner. */
 const START_MS = 10_000;
 
-/** What the examiner is told. It also has what only root can find out. */
+/** The examiner's input, including facts that only root can collect. */
 export interface Examination {
   readonly subject: Subject;
-  /** The examiner starts as root, and takes the subject's user when its code is loaded. */
+  /** The examiner starts as root, and switches to the target's user once its code is loaded. */
   readonly changesUser: boolean;
-  /** For one step. */
+  /** Per step. */
   readonly timeoutMs: number;
   readonly inotify: InotifyFacts | undefined;
   readonly isSynchronized: ClockFacts["isSynchronized"];
@@ -29,21 +29,21 @@ export interface Examination {
 
 export const WITHOUT_RIGHTS = "the doctor does not have the agent's rights";
 
-/** An examination of an agent whose file is valid. */
+/** The context for the checks that need a valid config. */
 export interface Visit extends Examination, Omit<ReadConfig, "facts" | "config"> {
   readonly config: AgentConfig;
   readonly tell: Tell;
 }
 
-/** Each check is told once, as soon as it is done. */
+/** Called once for each check, as soon as it finishes. */
 export type Tell = (check: Check, findings: readonly Finding[]) => void;
 
-/** The doctor ends within this time, whatever hangs. */
+/** The doctor exits within this time even if something hangs. */
 export function wholeLimitMs(timeoutMs: number): number {
   return START_MS + (LOOKUP_STEPS + STEPS_MAX) * timeoutMs;
 }
 
-/** A limit that begins now. */
+/** A signal that aborts with "ETIMEDOUT" after `ms`. */
 export function within(ms: number): Abortable {
   const limit = new AbortController();
   setTimeout(() => limit.abort(new CodedError("ETIMEDOUT", `no answer within ${ms / 1000} s`)), ms).unref();

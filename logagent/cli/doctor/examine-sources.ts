@@ -1,4 +1,4 @@
-/** The check of each entry's source, and what the list needs of Kafka and of the machine. */
+/** Checks each entry's input, and determines what the list needs from Kafka and from the machine. */
 
 import { counted } from "../../../base/text/format.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
@@ -16,9 +16,9 @@ import { buffersGrowth, lookAtJournal, lookAtSyslog } from "./facts/messages.ts"
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];
-  /** Those with a variable that no file has filled in. */
+  /** Topics with a variable for which no file provides a value. */
   readonly unknownTopics: readonly string[];
-  /** Undefined: not all entries were looked at. */
+  /** Undefined if some entries were not checked. */
   readonly needs: { readonly files: number; readonly folders: number } | undefined;
   readonly buffersBytes: number;
 }
@@ -29,7 +29,7 @@ interface Looked {
   readonly folders?: readonly string[];
 }
 
-/** Undefined: there is no list. */
+/** Returns undefined if there is no list. */
 export async function examineSources(
   entries: readonly Entry[] | undefined,
   visit: Visit,

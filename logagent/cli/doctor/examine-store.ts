@@ -1,4 +1,4 @@
-/** The checks that ask the store: its endpoints, the login, the list, the identity and the clock. */
+/** The checks that query the store: endpoints, login, list, identity and clock. */
 
 import { hostname } from "node:os";
 import type { Entry } from "../../../conf/collect/entry.ts";
@@ -17,15 +17,15 @@ import { lookUpAhead } from "./facts/lookups.ts";
 import { askClock, askEndpoint, askRights, clientOf, rightsNeeded, storeTrouble } from "./facts/store.ts";
 
 export interface StoreOutcome {
-  /** What the agent runs. Undefined: nobody knows. */
+  /** The entries that the agent runs, if known. */
   readonly entries: readonly Entry[] | undefined;
-  /** Absent: the agent has none. */
+  /** Absent if the agent has no identity. */
   readonly identity?: string;
-  /** The endpoints that have answered. */
+  /** The endpoints that responded. */
   readonly reached: readonly string[];
 }
 
-/** The store, or why it cannot be asked. */
+/** A client, or the reason why there is none. */
 type Access = StoreClient | string;
 
 export async function examineStore(visit: Visit): Promise<StoreOutcome> {

@@ -31,7 +31,7 @@ import { askBrokers, askTopics, brokerCertificates, type Cluster } from "./facts
 import { endpointCertificates } from "./facts/store.ts";
 import { askTransactions } from "./facts/transactions.ts";
 
-/** Tells every check but "agent". It leaves connections open: the process ends with it. */
+/** Reports every check except "agent". Leaves connections open, because the process exits afterwards. */
 export async function examine(examination: Examination, tell: Tell): Promise<void> {
   const { subject, timeoutMs, isSynchronized } = examination;
   const { facts, config, ...files } = await readConfig(subject, within(timeoutMs));
@@ -60,7 +60,7 @@ export async function examine(examination: Examination, tell: Tell): Promise<voi
   tell("certificates", await certificates);
 }
 
-/** Undefined: no broker was asked. */
+/** Returns undefined if no broker was contacted. */
 async function examineSink({
   config,
   subject,
@@ -85,7 +85,7 @@ async function examineSink({
   return undefined;
 }
 
-/** `transactor` is the agent's identity, if an entry ships exactly once. */
+/** `transactor` is the agent's identity, if any entry ships exactly once. */
 async function examineTopics(
   sources: Sources | undefined,
   cluster: Cluster | undefined,
@@ -117,7 +117,7 @@ async function examineTopics(
   }
 }
 
-/** By Kafka's default rules. A certificate's name is written from its end (RFC 2253). */
+/** Follows Kafka's default principal mapping. A distinguished name is written in reverse order (RFC 2253). */
 function principalOf({ config: { sink }, subjects }: Visit): string {
   if (sink.sasl.mechanism !== "none") return `User:${sink.sasl.username || "SUBJECT-OF-THE-TOKEN"}`;
   return `User:${subjects.sink?.split("\n").reverse().join(",") ?? "ANONYMOUS"}`;
@@ -155,7 +155,7 @@ function examineLimits(sources: Sources | undefined, { config, subject, inotify,
   );
 }
 
-/** Its own, and those of the servers that have answered. */
+/** Checks the agent's own certificates, and those of the servers that responded. */
 async function examineCertificates(
   { config, certificates, unusable, timeoutMs }: Visit,
   { reached, cluster }: { readonly reached: readonly string[]; readonly cluster: Cluster | undefined },

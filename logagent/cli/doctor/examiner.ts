@@ -1,6 +1,7 @@
 /**
- * The checks run in a second process, the examiner. It has the agent's user, groups, capabilities and mounts. So the kernel answers for
- * the agent, with ACLs and all; root opens nothing that the store names; and a check that hangs can be killed.
+ * The checks run in a child process, the examiner, which has the agent's user, groups, capabilities and mounts. That
+ * way the kernel evaluates permissions and ACLs as it would for the agent, root never opens a path that comes from the
+ * store, and a hung check can be killed.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -15,11 +16,11 @@ import { CAPABILITIES } from "./facts/accounts.ts";
 import type { Found } from "./facts/find-subject.ts";
 import { SYSTEM_PATH } from "./facts/programs.ts";
 
-/** The hidden option of `logagent doctor` that makes a process the examiner. */
+/** The hidden `logagent doctor` option that runs the examiner. */
 export const EXAMINER_OPTION = "--examiner";
 const EXAMINED = CHECKS.filter((check) => check !== "agent");
 
-/** Resolves with a result for each check, also if the examiner dies or the signal is aborted. */
+/** Resolves with a result for every check, even if the examiner dies or the signal is aborted. */
 export async function runExaminer(
   found: Found,
   told: Omit<Examination, "subject" | "changesUser">,
@@ -28,7 +29,7 @@ export async function runExaminer(
   const { subject } = found;
   const { words, changesUser } = launcherOf(found);
   const [program = "", ...rest] = [...words, ...ownCommandLine(), "doctor", EXAMINER_OPTION];
-  // Passwords go by the pipe. The other variables have to be there when Node starts.
+  // LOGAGENT_* variables may hold passwords, so they go through stdin. Node needs the others at startup.
   const variables = Object.entries(subject.variables).filter(([name]) => !name.startsWith("LOGAGENT_"));
   const child = spawn(program, rest, {
     cwd: "/",
@@ -49,18 +50,18 @@ export async function runExaminer(
   } catch (error) {
     return withUntold(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
   } finally {
-    // A process that hangs on a disk may outlive even this.
+    // A process in uninterruptible sleep may survive even this.
     child.kill("SIGKILL");
     for (const stream of child.stdio) stream?.destroy();
     child.unref();
   }
 }
 
-/** The examiner's side: it reads the examination, and writes a line of JSON for each check. */
+/** The examiner's entry point. Reads its input from stdin, and writes one line of JSON per check. */
 export async function beExaminer(): Promise<void> {
   const { examine } = await import("./examine.ts");
   const examination = (await json(process.stdin)) as Examination;
-  // A look-up of a name cannot be ended, and would hold up an exit. The timer is for a doctor that was killed.
+  // A pending getaddrinfo can't be canceled and would block a normal exit. The timer covers a killed parent.
   const end = () => process.kill(process.pid, "SIGKILL");
   setTimeout(end, wholeLimitMs(examination.timeoutMs));
   try {
@@ -80,7 +81,7 @@ export async function beExaminer(): Promise<void> {
   end();
 }
 
-/** What stands before Node on the examiner's command line. Node can change its user, and cannot keep a capability while it does. */
+/** The wrappers to run the examiner with. Node can switch users itself, but can't keep capabilities while doing so. */
 function launcherOf({ subject, caller, namespaces }: Found): {
   words: readonly string[];
   changesUser: boolean;
@@ -94,13 +95,13 @@ function launcherOf({ subject, caller, namespaces }: Found): {
   const sets = (uid === 0 ? ["bounding-set", "inh-caps"] : ["inh-caps", "ambient-caps"]).map(
     (set) => `--${set}=${signed}`,
   );
-  // A user namespace may forbid setgroups(2), also for the groups that a process has.
+  // A user namespace may forbid setgroups(2), even for the groups that the process already has.
   const isSameUser = isDeepStrictEqual({ ...account, capabilities: [] }, { ...caller, capabilities: [] });
   const user = isSameUser ? [] : [`--reuid=${uid}`, `--regid=${gid}`, `--groups=${groups.join(",")}`];
   return { words: [...enter, "setpriv", ...user, ...sets, "--"], changesUser: false };
 }
 
-/** What starts this program again. The launcher of the packages serves several commands, and takes the name of one. */
+/** The command that reruns this program. The packages' launcher takes the command name as its first argument. */
 function ownCommandLine(): readonly string[] {
   const [, script = ""] = process.argv;
   return [

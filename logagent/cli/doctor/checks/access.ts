@@ -1,32 +1,32 @@
-/** Why the agent cannot read or write at a path, and the least change that lets it. */
+/** Explains why the agent can't access a path, and suggests the smallest change that fixes it. */
 import type { Mend } from "./finding.ts";
 import { changeUnit, install, restart, unitPath } from "./mends.ts";
 import { isInside, type Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** The groups that exist to read logs. Another one would give the agent more than it asks for. */
+/** Groups meant for reading logs. Joining any other group could grant more access than needed. */
 const LOG_GROUPS = ["adm", "systemd-journal"];
 const GROUP_MAY_READ = 0o040;
 
 const TEMPORARY = ["/tmp", "/var/tmp"];
 
-/** The file or folder at which the kernel has said no. */
+/** The file or folder at which the kernel denied access. */
 export interface Obstacle {
-  /** What was asked for, with its links resolved as far as they can be read. */
+  /** The requested path, with symlinks resolved as far as they are readable. */
   readonly wanted: string;
-  /** `wanted`, or a folder on the way to it. */
+  /** `wanted`, or one of its ancestors. */
   readonly path: string;
   readonly owner: string;
   readonly group: string;
   readonly mode: number;
 }
 
-/** `/var/log/app has owner app:app and mode 0750`. `named` is the path that the sentence has named already. */
+/** `/var/log/app has owner app:app and mode 0750`. `named` is the path that the message has already mentioned. */
 export function obstacleText({ path, owner, group, mode }: Obstacle, named: string): string {
   return `${path === named ? "it" : path} has owner ${owner}:${group} and mode ${(mode & 0o7777).toString(8).padStart(4, "0")}`;
 }
 
-/** Lets the agent read what lies behind an obstacle. `grants` does it for the files themselves, if no group does. */
+/** Gives the agent read access past an obstacle: by a log group if possible, or else by ACLs and `grants`. */
 export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly string[]): Mend {
   const { group, mode } = obstacle;
   if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !subject.groupNames.includes(group)) {
@@ -48,12 +48,11 @@ export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly s
   };
 }
 
-/** For one file. */
 export function letReadFile(subject: Subject, obstacle: Obstacle): Mend {
   return letRead(subject, obstacle, [command("setfacl", "-m", `u:${subject.user}:r`, obstacle.wanted)]);
 }
 
-/** The setting of the agent's unit that hides a path, and its mend. Undefined: none does. */
+/** The unit's sandbox setting that hides a path, if any, and its fix. */
 export function hiddenBy(
   subject: Subject,
   path: string,
@@ -76,7 +75,7 @@ export function hiddenBy(
   return hidesHomes && isIn(sandbox.homes) ? by("ProtectHome=", "ProtectHome=read-only") : undefined;
 }
 
-/** Does the agent's unit mount a path read-only? */
+/** Whether the agent's unit mounts a path read-only. */
 export function isReadOnlyByUnit({ unit }: Subject, path: string): boolean {
   const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
   if (unit === undefined) return false;
@@ -90,7 +89,7 @@ export function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 
-/** From the obstacle down to the folder of what is wanted. Those behind the obstacle cannot be seen, and may be closed too. */
+/** The folders from the obstacle down to the parent of `wanted`. They can't be inspected, and may deny access too. */
 function foldersBetween({ path, wanted }: Obstacle): readonly string[] {
   const folders: string[] = [];
   for (let at = wanted; at !== path && at !== "/"; at = folderOf(at)) folders.unshift(folderOf(at));

@@ -4,23 +4,23 @@ import { edit, restart } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** What was noticed on the way to the subject. */
+/** Facts collected while locating the agent. */
 export interface AgentFacts {
   readonly unreadableVariableFiles: readonly { readonly path: string; readonly why: string }[];
-  /** Those that a file names in a way that systemd does not read. */
+  /** Variables that an environment file sets in a syntax that systemd ignores. */
   readonly ignoredVariables: readonly { readonly path: string; readonly names: readonly string[] }[];
   /** The name of the agent's unit, if that is masked. */
   readonly maskedUnit: string | undefined;
   /** The value of `--user`. */
   readonly askedUser: string | undefined;
   readonly isConfigNewer: boolean;
-  /** The file and the variables can be loaded. */
+  /** The config file and the environment load without errors. */
   readonly isConfigUsable: boolean;
-  /** The doctor's own command line, for a second run. */
+  /** The doctor's own arguments, for suggesting a rerun. */
   readonly words: readonly string[];
 }
 
-/** Does the agent run, and whose rights do the other checks go by? */
+/** Checks whether the agent is running, and reports the account under which the other checks run. */
 export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
   if (subject.isUnseen) {
     const advice = "Run the doctor as root, or in the agent's container.";
@@ -84,7 +84,7 @@ function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding
   ];
 }
 
-/** A run as root leaves files in the data folder with which the agent's own user cannot start. */
+/** Running as root would leave files in the data folder that the agent's own user can't access. */
 function asItsUser({ origin, user, account: { uid, gid } }: Subject): readonly string[] {
   if (origin === "caller" || uid === 0) return [];
   const hasName = user !== String(uid);
@@ -121,7 +121,7 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
   return ok(`checked as ${who}${subject.hasMounts ? ", with its mounts" : ""}${unused}`);
 }
 
-/** The checks go by what the next start would read. */
+/** Warns if the config changed since the agent started, because the checks use what the next start would read. */
 function staleness(subject: Subject, { isConfigNewer, isConfigUsable }: AgentFacts): readonly Finding[] {
   const { running, variables, configFile } = subject;
   if (running === undefined) return [];

@@ -9,16 +9,16 @@ import { command } from "./words.ts";
 
 export interface BrokerFacts {
   readonly address: HostPort;
-  /** It is one of `sink.brokers`. */
+  /** Whether it is listed in `sink.brokers`. */
   readonly isConfigured: boolean;
-  /** Undefined: the cluster advertises no broker at this address. */
+  /** Undefined if the cluster advertises no broker at this address. */
   readonly nodeId: number | undefined;
   readonly answer: { readonly clusterId: string } | { readonly trouble: Trouble };
 }
 
 export interface ClusterFacts {
   readonly brokers: readonly BrokerFacts[];
-  /** The only cluster that gets lines, and the file that says so if the config does not. */
+  /** The pinned cluster ID, and the file that pins it unless the config does. */
   readonly pin: { readonly clusterId: string; readonly file: string | undefined } | undefined;
 }
 
@@ -27,7 +27,7 @@ interface Context {
   readonly subject: Subject;
 }
 
-/** Lines go to the addresses that the brokers advertise. Those of the config only lead there, and one of them is enough. */
+/** Records go to the advertised addresses. The configured ones are bootstrap servers, and one of them is enough. */
 export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): readonly Finding[] {
   const ids = brokers.flatMap(({ answer }) => ("clusterId" in answer ? answer.clusterId : []));
   const ours = pin?.clusterId ?? ids[0];
@@ -65,7 +65,7 @@ function mendOf({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subj
     });
   const mend = connectionMend(trouble, { section: "sink", address }, subject);
   if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return mend;
-  // Kafka's own tools would be sent to the same address.
+  // Kafka's own tools would be redirected to the same address.
   const advice =
     "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.";
   return { ...mend, advice };

@@ -5,14 +5,14 @@ import { edit, editConfig } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** The agent's file, or one that it names. */
+/** A problem with the config file, or with a file that it refers to. */
 export interface FileProblem {
   readonly path: string;
-  /** A sentence that names the file. */
+  /** Includes the file name. */
   readonly message: string;
   readonly obstacle: Obstacle | undefined;
   readonly isMissing: boolean;
-  /** A LOGAGENT_* variable has a wrong value. */
+  /** A LOGAGENT_* variable has an invalid value. */
   readonly isFromVariable: boolean;
 }
 
@@ -25,7 +25,7 @@ export type ConfigFacts =
       /** Certificates, keys and tokens. */
       readonly namedFiles: readonly string[];
       readonly problems: readonly FileProblem[];
-      /** An edited config that rpm has put aside at a removal. */
+      /** The `.rpmsave` copy of an edited config, left when the package was removed. */
       readonly savedFile: string | undefined;
     };
 

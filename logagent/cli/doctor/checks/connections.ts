@@ -1,4 +1,4 @@
-/** What to do when a store or a broker cannot be reached, by the cause. */
+/** Suggests a fix for a failed connection to a store member or a broker. */
 
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
@@ -8,16 +8,16 @@ import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** A config that nobody has filled in has such addresses. */
+/** A loopback address suggests that the default config was never edited. */
 const LOOPBACK = /^(?:127\.[\d.]+|::1|localhost)$/;
 
-/** Who was dialled. */
+/** The server that was dialed. */
 export interface Peer {
   readonly section: "store" | "sink";
   readonly address: HostPort | { readonly path: string };
 }
 
-/** `code` is one of Node's: an errno, or a TLS error. */
+/** `code` is a Node error code: an errno or a TLS error. */
 export function connectionMend(
   { code = "", option: suspect }: Omit<Trouble, "message">,
   { section, address }: Peer,

@@ -6,30 +6,30 @@ import { editConfig } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** For one entry, of each kind. */
+/** Per entry and kind of problem. */
 const PROBLEMS_SHOWN_MAX = 3;
 
-/** What the agent may not read for one reason: files in one folder, or a folder. */
+/** Paths that are unreadable for the same reason: a folder, or files in one folder. */
 export interface Denial {
   readonly obstacle: Obstacle;
   readonly kind: "files" | "folder";
   readonly paths: readonly string[];
 }
 
-/** What the agent finds for an entry with a path. */
+/** What the agent would find for a file entry. */
 export interface FileFacts {
   readonly pattern: string;
-  /** Where the pattern begins: a folder, or the one file. */
+  /** The literal prefix of the pattern: a folder, or the file itself. */
   readonly root: string;
-  /** The last part of the pattern, if `find -name` reads it as the agent does. */
+  /** The pattern's last component, if `find -name` interprets it as the agent does. */
   readonly namePattern: string | undefined;
   readonly readable: number;
-  /** Those of the readable ones that are compressed. */
+  /** How many of the readable files are compressed. */
   readonly compressed: number;
   readonly denials: readonly Denial[];
-  /** Other than the denials. */
+  /** Problems other than the denials. */
   readonly problems: readonly Problem[];
-  /** Those that the agent would watch. */
+  /** The folders that the agent would watch. */
   readonly folders: readonly string[];
   readonly topics: readonly string[];
 }
@@ -73,7 +73,7 @@ function judgeDenial(
 ): Finding {
   const { user } = subject;
   const folder = kind === "folder" ? obstacle.wanted : folderOf(obstacle.wanted);
-  // The target of a link has a name of its own.
+  // A symlink's target may not match the name pattern.
   const isLinked = kind === "files" && !paths.includes(obstacle.wanted);
   const name = isLinked ? undefined : facts.namePattern;
   const grant = ["setfacl", "-m", `u:${user}:r`];
@@ -83,7 +83,7 @@ function judgeDenial(
         ? [command(...grant, obstacle.wanted)]
         : []
       : [`${command("find", folder, "-maxdepth", 1, "-type", "f", "-name", name, "-exec", ...grant)} {} +`];
-  // The default entry is for the files that rotation makes.
+  // The default ACL covers files that rotation creates later.
   const mend = letRead(subject, obstacle, [
     command("setfacl", "-m", `u:${user}:rx,d:u:${user}:rX`, folder),
     ...ofFiles,

@@ -1,4 +1,4 @@
-/** In the order of the report: from the agent's own file to where its lines go, then the machine. */
+/** In report order: from the agent's config to its sink, then the machine. */
 export const CHECKS = [
   "agent",
   "config",
@@ -20,17 +20,15 @@ export const CHECKS = [
 export type Check = (typeof CHECKS)[number];
 
 /**
- * - `warning`: lines flow or can flow, and a person should look.
- * - `failed`: the agent cannot do a part of its work.
- * - `skipped`: nothing is known. The text says what stood in the way.
+ * - `warning`: the agent can ship, but something needs attention.
+ * - `failed`: the agent can't do part of its work.
+ * - `skipped`: the check couldn't run. The text says why.
  */
 export type Status = "ok" | "warning" | "failed" | "skipped";
 
-/** What to do about a finding. */
 export interface Mend {
-  /** A sentence. */
   readonly advice?: string;
-  /** Lines for a shell, to be run one after the other. */
+  /** Shell commands, to be run in order. */
   readonly commands?: readonly string[];
 }
 
@@ -39,13 +37,13 @@ export interface Finding extends Mend {
   readonly text: string;
 }
 
-/** What one check has found. It has one finding at least. */
+/** The findings of one check. There is always at least one. */
 export interface Result {
   readonly check: Check;
   readonly findings: readonly Finding[];
 }
 
-/** An error as a fact. */
+/** An error as plain data. */
 export interface Trouble {
   readonly code: string | undefined;
   readonly message: string;
@@ -70,7 +68,7 @@ export function skipped(why: string): Finding {
   return { status: "skipped", text: `not checked: ${why}` };
 }
 
-/** The findings, or the line that says that all is well if there is none. */
+/** Returns the findings, or a single ok finding if there are none. */
 export function orOk(findings: readonly Finding[], text: string): readonly Finding[] {
   return findings.length > 0 ? findings : [ok(text)];
 }

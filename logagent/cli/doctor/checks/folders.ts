@@ -1,4 +1,4 @@
-/** The folders that the agent writes into: its rights there, and the room. */
+/** Checks the permissions and free space of the folders that the agent writes to. */
 
 import { someOf } from "../../../../base/text/format.ts";
 import { hiddenBy, isReadOnlyByUnit, letRead, type Obstacle, obstacleText } from "./access.ts";
@@ -8,23 +8,23 @@ import type { Subject } from "./subject.ts";
 import { command, sizeText } from "./words.ts";
 
 const MIB = 1024 * 1024;
-/** Below the first a checkpoint may not fit. The second leaves a person some time. */
+/** Below `least`, a checkpoint may not fit. `low` leaves the operator time to react. */
 const FREE_BYTES = { least: MIB, low: 100 * MIB } as const;
 const FREE_INODES = { least: 10, low: 1_000 } as const;
-/** Paths in one command. */
+/** The most paths to list in one command. */
 const STRANGERS_NAMED_MAX = 50;
 
 export type FolderState =
   | { readonly kind: "writable" | "read-only" }
-  /** `mayMake`: the nearest folder that is there is writable. */
+  /** `mayMake` means that the nearest existing ancestor is writable. */
   | { readonly kind: "missing"; readonly mayMake: boolean }
   | { readonly kind: "denied"; readonly obstacle: Obstacle }
   | { readonly kind: "unusable"; readonly message: string };
 
 export interface Room {
-  /** For the agent's user: root has some more. */
+  /** Available to the agent's user. Only root may use the reserved blocks. */
   readonly freeBytes: number;
-  /** Undefined: the file system makes them as it needs them. */
+  /** Undefined if the file system allocates inodes dynamically. */
   readonly freeInodes: number | undefined;
   readonly mountPoint: string;
 }
@@ -36,9 +36,9 @@ export interface FolderFacts {
 }
 
 export interface DataFacts extends FolderFacts {
-  /** The agent's own files and folders that it may not read or write, as a run as root leaves them. */
+  /** The agent's own files and folders that it can't read or write, typically left by a run as root. */
   readonly strangers: readonly string[];
-  /** What a start would refuse or lose. */
+  /** Files that are corrupt, or that a newer agent wrote. */
   readonly unreadable: readonly {
     readonly path: string;
     readonly message: string;
@@ -64,7 +64,7 @@ export function judgeData(facts: DataFacts, subject: Subject): readonly Finding[
   return folder.status === "ok" ? orOk(problems, folder.text) : [folder, ...problems];
 }
 
-/** May the agent write into it? */
+/** Checks that the agent can write to the folder. */
 export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Finding {
   const { user, account, unit } = subject;
   const isOfSystemd = subject.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
@@ -103,7 +103,7 @@ export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Fin
   }
 }
 
-/** `buffersBytes`: what the buffers of syslog entries may still grow by. */
+/** `buffersBytes` is how much the syslog buffers may still grow. */
 export function judgeRoom({ path, room }: FolderFacts, buffersBytes = 0): Finding {
   if (room === undefined) return skipped(`${path} cannot be looked at`);
   const { freeBytes, freeInodes, mountPoint } = room;

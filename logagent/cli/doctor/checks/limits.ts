@@ -1,4 +1,4 @@
-/** Descriptors and inotify, against what the list needs. */
+/** Compares the file descriptor and inotify limits with what the list needs. */
 
 import { counted } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
@@ -12,19 +12,19 @@ const DESCRIPTORS_LEFT_MIN = 8;
 const DESCRIPTORS_ADVISED = 65_536;
 
 export interface DescriptorFacts {
-  /** That the list matches. */
+  /** How many files the list matches. */
   readonly files: number;
-  /** So many the agent holds open at most, by its limit and its config. */
+  /** The most files that the agent keeps open, given its rlimit and config. */
   readonly heldMax: number;
-  /** So many its config asks for, or allows by default. */
+  /** `openFilesMax`, or its default. */
   readonly wantedMax: number;
 }
 
 export interface InotifyLimit {
-  /** For sysctl(8). */
+  /** The sysctl(8) name. */
   readonly name: string;
   readonly max: number;
-  /** By the user's other processes. */
+  /** Used by the user's other processes. */
   readonly used: number;
 }
 
@@ -53,7 +53,7 @@ export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
   return warning(text, editConfig(subject, `Set openFilesMax: ${2 * files}.`));
 }
 
-/** Without inotify the agent polls. So a lack of it costs time, and no line. */
+/** Without inotify the agent polls, which adds latency but loses nothing. */
 export function judgeInotify(facts: InotifyFacts, folders: number, { user }: Subject): readonly Finding[] {
   const needs = [
     { ...facts.instances, what: "instances", needed: Math.min(1, folders) },

@@ -1,4 +1,4 @@
-/** The agent's list, and its place in the fleet. */
+/** Checks the agent's list and its identity in the fleet. */
 
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
@@ -8,18 +8,18 @@ import { edit, editConfig, editOption, logctl, restart, withPassword } from "./m
 import type { Subject } from "./subject.ts";
 import { command, durationText, sizeText } from "./words.ts";
 
-/** The file in which a person edits a list. It is written over, so it has no common name. */
+/** The scratch file for editing a list. It gets overwritten, so it has an unusual name. */
 const DRAFT = "doctor-list.json";
-/** A line that waits for so long is not just on its way. */
+/** A line that is unacknowledged for this long is stuck. */
 const UNACKED_MS_MAX = 60_000;
-/** Other checks find the causes of these, or nobody has to act. */
+/** Status flags that other checks already cover, or that need no action. */
 const FLAGS_LEFT_OUT =
   /^(?:topic-(?!waiting)|more-topic-flags|worst-truncated|identity-con|address-shared|another-machine|memory-limits-reading|config-slip)/;
 
 export type ListState =
   | { readonly kind: "unread"; readonly why: string }
   | { readonly kind: "missing"; readonly key: string }
-  /** `key` has the mistake. */
+  /** `key` holds the invalid list. */
   | {
       readonly kind: "refused";
       readonly key: string;
@@ -38,24 +38,24 @@ export type ListState =
 
 export interface ListFacts {
   readonly state: ListState;
-  /** The entries of the last good list, if the other checks go by it. */
+  /** The size of the last good list, if the other checks fall back to it. */
   readonly keptEntries: number | undefined;
 }
 
-/** An agent that shows itself under the identity. */
+/** An agent that publishes a status under this identity. */
 export interface Claimant {
-  /** Undefined: it cannot be read. */
+  /** Undefined if it can't be parsed. */
   readonly status: AgentStatus | undefined;
-  /** Its lease is one that the data folder remembers. */
+  /** Its lease is recorded in our data folder. */
   readonly hasOurLease: boolean;
 }
 
 export interface IdentityFacts {
   readonly ip: string;
   readonly hostname: string;
-  /** Sentences about the choice of `ip: auto`. */
+  /** Warnings about the address that `ip: auto` chose. */
   readonly doubts: readonly string[];
-  /** A text: why the store has not told. */
+  /** A string says why the store couldn't be queried. */
   readonly claimants: readonly Claimant[] | string;
 }
 
@@ -123,7 +123,7 @@ export function judgeList(
   }
 }
 
-/** `why` are the reasons why no endpoint has a route. */
+/** `why` lists the reasons why no endpoint has a route. */
 export function judgeNoIdentity(why: readonly string[], subject: Subject): Finding {
   const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
   return failed(text, editConfig(subject, "Look at the network, or set ip: to a name."));
@@ -140,7 +140,7 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
     return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...doubts];
   const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
   const others = claimants.filter((claimant) => claimant !== own);
-  // In a container the former run has the same process id, so either claimant may count as our own.
+  // In a container the previous run has the same PID, so either claimant may be taken for our own.
   const isWaiting = (one: Claimant) =>
     isOwn(one, facts, subject) && one.status?.flags.includes("identity-awaited") === true;
   if (others.length === 1 && claimants.some(isWaiting)) {
@@ -180,7 +180,7 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
   ];
 }
 
-/** The status of an agent that was killed stays until its lease is over. A clone has its leases too, and another host name. */
+/** A killed agent's status stays until its lease expires. A clone has the same leases, but another hostname. */
 function isOwn(
   { status, hasOurLease }: Claimant,
   { hostname }: IdentityFacts,
@@ -191,7 +191,7 @@ function isOwn(
   return instance.host === hostname && (hasOurLease || instance.pid === running?.ownPid);
 }
 
-/** What only the running agent knows. */
+/** Reports the problems in the running agent's status. */
 function complaintsIn(
   { flags, details, totals, config }: AgentStatus,
   { page, subject }: { page: string; subject: Subject },

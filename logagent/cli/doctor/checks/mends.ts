@@ -1,22 +1,22 @@
-/** The commands that several checks print. */
+/** Shell commands that several checks suggest. */
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { Mend } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
-/** Without quotes: an editor may come with flags. */
+/** Unquoted, because $EDITOR may include flags. */
 const EDITOR = `\${EDITOR:-vi}`;
 
 export function edit(file: string): string {
   return `${EDITOR} ${command(file)}`;
 }
 
-/** The agent reads its file only when it starts. */
+/** Includes a restart, because the agent reads its config only at startup. */
 export function editConfig(subject: Subject, advice: string): Mend {
   return { advice, commands: [edit(subject.configFile), ...restart(subject)] };
 }
 
-/** Opens the file that sets this variable, or else the agent's own file. */
+/** Edits the environment file that sets this variable, or else the config file. */
 export function editOption(
   subject: Subject,
   change: { readonly variable: string; readonly advice: string },
@@ -28,12 +28,12 @@ export function editOption(
   return { advice: `${advice} It is set by ${variable}, from ${from}.`, commands };
 }
 
-/** Nothing for an agent that does not run, or that systemd has not started. */
+/** Empty unless the agent is running under systemd. */
 export function restart({ unit, running }: Pick<Subject, "unit" | "running">): readonly string[] {
   return unit === undefined || running === undefined ? [] : [command("systemctl", "restart", unit.name)];
 }
 
-/** Adds settings to the agent's unit, in a file that an update leaves alone. */
+/** Adds settings to the agent's unit in a drop-in, which survives package upgrades. */
 export function changeUnit(subject: Subject, settings: readonly string[]): readonly string[] {
   const folder = `/etc/systemd/system/${subject.unit?.name ?? "logagent.service"}.d`;
   return [
@@ -44,7 +44,7 @@ export function changeUnit(subject: Subject, settings: readonly string[]): reado
   ];
 }
 
-/** A path as the value of a unit's setting (systemd.syntax(7)). */
+/** Quotes a path for use in a unit file (systemd.syntax(7)). */
 export function unitPath(path: string): string {
   return /^[\w./-]+$/.test(path) ? path : JSON.stringify(path).replaceAll("%", "%%");
 }
@@ -59,7 +59,7 @@ export function install(
   return [command(installer, "install", "-y", wanted.from)];
 }
 
-/** `logctl` at the agent's store. It asks for root's password, where the agent needs a login. */
+/** A `logctl` command for the agent's store. If the agent logs in, the command prompts for root's password. */
 export function logctl(
   { endpoints, tls, username }: AgentConfig["store"],
   ...words: readonly string[]
@@ -74,7 +74,7 @@ export function logctl(
   );
 }
 
-/** For lines of `logctl` whose input or output is a file. Its own question for the password would go there. */
+/** Prompts for the password first, for `logctl` commands whose stdin or stdout is redirected. */
 export function withPassword(
   { username }: AgentConfig["store"],
   lines: readonly string[],
@@ -84,7 +84,7 @@ export function withPassword(
   return [ask, ...lines, "unset ETCDCTL_PASSWORD"];
 }
 
-/** One of Kafka's own tools. Where the brokers want TLS or a login, it takes them from an administrator's file. */
+/** A Kafka CLI command. If the brokers need TLS or SASL, it reads the settings from admin.properties. */
 export function kafkaTool(
   { brokers, tls, sasl }: AgentConfig["sink"],
   tool: string,

@@ -1,5 +1,3 @@
-/** Entries for the journal and for syslog. */
-
 import { counted } from "../../../../base/text/format.ts";
 import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { type FileFacts, judgeFiles } from "./files.ts";
@@ -11,9 +9,9 @@ import { command } from "./words.ts";
 export interface JournalFacts {
   readonly path: string;
   readonly folders: readonly string[];
-  /** For each of them. */
+  /** One for each folder. */
   readonly files: readonly FileFacts[];
-  /** With these journalctl shows the entry's last message. */
+  /** The journalctl arguments that show the last matching message. */
   readonly words: readonly string[];
   readonly answer:
     | { readonly hasMessages: boolean }
@@ -69,7 +67,7 @@ export function judgeJournal(
   return [warning(`${path}: no message in the journal passes its filters`, { advice, commands })];
 }
 
-/** `hasCertificate`: the agent's file names one for syslog. */
+/** `hasCertificate` means that the config sets `syslog.tls.cert` and `syslog.tls.key`. */
 export function judgeSyslog(
   facts: SyslogFacts,
   { subject, hasCertificate }: { subject: Subject; hasCertificate: boolean },
@@ -125,7 +123,7 @@ export function judgeSyslog(
   ];
 }
 
-/** A socket on `::` takes IPv4 too. */
+/** A socket bound to `::` also accepts IPv4. */
 function overlaps(one: string, other: string): boolean {
   const hosts = [one, other];
   return (

@@ -3,7 +3,7 @@ import { printable } from "../../../../base/text/printable.ts";
 import { CHECKS, type Check, type Finding, type Result, type Status } from "./finding.ts";
 
 const JSON_VERSION = 1;
-/** Of one check and one status. More would push the other checks off the screen. */
+/** Per check and status. More would push the other checks off the screen. */
 const LINES_MAX = 10;
 const LABELS: Readonly<Record<Status, string>> = {
   ok: "ok",
@@ -16,7 +16,7 @@ const CHECK_WIDTH = Math.max(...CHECKS.map((check) => check.length)) + 2;
 
 type Paint = (status: Status, label: string) => string;
 
-/** A line for each finding. Below it stand its advice, as a comment, and its commands: all of these can be pasted together. */
+/** One line per finding, followed by its advice as a shell comment and its commands, so that both can be pasted. */
 export function reportText(results: readonly Result[], paint: Paint): string {
   const lines = inOrder(results).flatMap(({ check, findings }) =>
     shortened(findings).flatMap(({ status, text, advice, commands = [] }) => [

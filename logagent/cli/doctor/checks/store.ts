@@ -8,10 +8,10 @@ import { command } from "./words.ts";
 
 export type EndpointState =
   | { readonly kind: "unreachable"; readonly trouble: Trouble }
-  /** It answers, and cannot serve a read: mostly it has no leader. */
+  /** It responds but can't serve a read, usually because it has no leader. */
   | { readonly kind: "not-serving"; readonly trouble: Trouble }
   | { readonly kind: "login-refused"; readonly trouble: Trouble }
-  /** The rest is absent if the login may not ask for it. */
+  /** The other fields are absent if the user may not call Status. */
   | { readonly kind: "serving"; readonly clusterId?: string; readonly alarms?: readonly string[] };
 
 export interface EndpointFacts {
@@ -20,7 +20,7 @@ export interface EndpointFacts {
   readonly state: EndpointState;
 }
 
-/** A key or a prefix that the agent needs. */
+/** A permission on a key or prefix that the agent needs. */
 export interface KeyRight {
   readonly key: string;
   readonly isPrefix: boolean;
@@ -29,12 +29,12 @@ export interface KeyRight {
 
 export interface LoginFacts {
   readonly ip: string;
-  /** The user that the store takes the agent for. Undefined: it has no name. */
+  /** The user that the agent authenticates as. Undefined if it is anonymous. */
   readonly user: string | undefined;
-  /** Undefined: the keys are not those that `logctl fleet enroll` grants. */
+  /** Undefined if the keys differ from those that `logctl fleet enroll` grants. */
   readonly prefix: string | undefined;
   readonly denied: readonly KeyRight[];
-  /** The store has refused for another reason. */
+  /** An error other than a permission denial. */
   readonly trouble: Trouble | undefined;
 }
 
@@ -43,7 +43,7 @@ interface Context {
   readonly subject: Subject;
 }
 
-/** One member that is away is a warning: the agent takes another one. */
+/** An offline member is only a warning while another one works, because the agent fails over. */
 export function judgeEndpoints(
   endpoints: readonly EndpointFacts[],
   { store, subject }: Context,

@@ -1,34 +1,34 @@
-/** The capabilities that decide a check, by their names for setpriv(1), with their bits (capabilities(7)). */
+/** The capabilities that affect a check, by setpriv(1) name, with their bit numbers (capabilities(7)). */
 export const CAPABILITY_BITS = { dac_override: 1, dac_read_search: 2, net_bind_service: 10 } as const;
 
 export type Capability = keyof typeof CAPABILITY_BITS;
 
-/** What the kernel goes by when it grants or refuses. */
+/** The credentials that the kernel uses for permission checks. */
 export interface Account {
   readonly uid: number;
   readonly gid: number;
-  /** Sorted, and `gid` is among them. */
+  /** Sorted. Includes `gid`. */
   readonly groups: readonly number[];
   readonly capabilities: readonly Capability[];
 }
 
-/** An agent that runs. */
+/** A running agent. */
 export interface AgentProcess {
   readonly pid: number;
-  /** The pid that it knows itself by. */
+  /** Its PID in its own PID namespace. */
   readonly ownPid: number;
   readonly account: Account;
   readonly isStopped: boolean;
   /** The soft limit. */
   readonly descriptorsMax: number | undefined;
-  /** Undefined: the doctor may not look. So it is with `variables`. */
+  /** This and `variables` are undefined if the doctor may not read them from /proc. */
   readonly descriptors: number | undefined;
   readonly variables: Readonly<Record<string, string>> | undefined;
-  /** Their inodes. */
+  /** The inodes of its open sockets. */
   readonly sockets: readonly number[];
 }
 
-/** A service of systemd, with its drop-ins and defaults. */
+/** A systemd service, with its drop-ins and defaults applied. */
 export interface Unit {
   readonly name: string;
   /** ActiveState and SubState: "active (running)". */
@@ -44,55 +44,55 @@ export interface Unit {
   readonly moreGroups: readonly string[];
   readonly ambientCapabilities: readonly Capability[];
   readonly boundingCapabilities: readonly Capability[];
-  /** The hard limit: Node raises the soft one to it. */
+  /** The hard limit, to which Node raises the soft limit. */
   readonly descriptorsMax: number | undefined;
   readonly variables: Readonly<Record<string, string>>;
   readonly variableFiles: readonly { readonly path: string; readonly isOptional: boolean }[];
   readonly sandbox: Sandbox;
 }
 
-/** What a unit does to the file system (systemd.exec(5)). */
+/** A unit's file system sandbox (systemd.exec(5)). */
 export interface Sandbox {
   readonly privateTmp: boolean;
   readonly protectHome: string;
-  /** The folders that ProtectHome= is about. */
+  /** The folders that ProtectHome= covers. */
   readonly homes: readonly string[];
   readonly protectSystem: string;
   readonly inaccessible: readonly string[];
   readonly writable: readonly string[];
-  /** Those of StateDirectory=. systemd makes them, and gives them to the user. */
+  /** From StateDirectory=. systemd creates them and makes the user their owner. */
   readonly stateFolders: readonly string[];
-  /** Paths that BindPaths= and BindReadOnlyPaths= bring in. */
+  /** The mount points of BindPaths= and BindReadOnlyPaths=. */
   readonly bound: readonly string[];
 }
 
-/** The agent that is examined: whose rights, limits and variables count. It is plain data, and goes to the examiner as JSON. */
+/** The agent being diagnosed: its credentials, limits and environment. Sent to the examiner as JSON. */
 export interface Subject {
   readonly configFile: string;
   readonly origin: "process" | "unit" | "option" | "package" | "caller";
-  /** The user's name, or its number if it has none. */
+  /** The user name, or the UID if it has none. */
   readonly user: string;
   readonly account: Account;
   readonly groupNames: readonly string[];
   readonly running: AgentProcess | undefined;
-  /** A process holds the data folder, and cannot be seen: it is in another container, or of another user. */
+  /** The data folder is locked by a process that isn't visible: it is in another container or has another user. */
   readonly isUnseen: boolean;
-  /** Only if it is this agent's. */
+  /** Set only if the unit belongs to this agent. */
   readonly unit: Unit | undefined;
   readonly descriptorsMax: number | undefined;
-  /** Passwords may be among them. */
+  /** May contain passwords. */
   readonly variables: Readonly<Record<string, string>>;
-  /** Where they come from: "/etc/logagent/logagent.env", "process 812". */
+  /** Their source, such as "/etc/logagent/logagent.env" or "process 812". */
   readonly variablesFrom: string;
-  /** The examiner has the agent's rights. Otherwise nothing can be said of files and ports. */
+  /** The examiner runs with the agent's credentials. Otherwise files and ports can't be checked. */
   readonly hasRights: boolean;
-  /** The examiner sees the mounts that the running agent sees. Otherwise the unit's settings stand in for them. */
+  /** The examiner is in the running agent's mount namespace. Otherwise the mounts are inferred from the unit. */
   readonly hasMounts: boolean;
-  /** Those of the programs in the printed commands that this machine has. */
+  /** Which of the programs used in suggested commands are installed. */
   readonly programs: readonly string[];
 }
 
-/** Whose limits these are, for a sentence. */
+/** Names the owner of the resource limits in a message. */
 export function holderOf({ running, unit }: Pick<Subject, "running" | "unit">): string {
   if (running !== undefined) return `process ${running.pid}`;
   return unit === undefined ? "this shell" : unit.name;

@@ -1,29 +1,29 @@
-/** The clock, and the certificates that run out by it. */
+/** Checks the clock and certificate expiry. */
 import { isRenewalLate } from "../../../../base/net/certificate-renewal.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { install } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { durationText } from "./words.ts";
 
-/** HTTP tells whole seconds, and NTP does far better than this. */
+/** The HTTP Date header has a resolution of one second, and NTP stays well within this. */
 const SKEW_MS_MAX = 5_000;
-/** Kafka refuses records that are so far ahead (message.timestamp.after.max.ms), and the agent has to give them another time. */
+/** Kafka rejects timestamps this far ahead (message.timestamp.after.max.ms), forcing the agent to replace them. */
 const SKEW_MS_FAILED = 3_600_000;
 
 export interface ClockFacts {
-  /** A text: why the kernel has not told. */
+  /** A string says why it is unknown. */
   readonly isSynchronized: boolean | string;
-  /** Ours less the store's, and how far that may be off. A text: why the store has not told. */
+  /** Our clock minus the store's, with its uncertainty. A string says why it is unknown. */
   readonly skew: { readonly ms: number; readonly errorMs: number; readonly endpoint: string } | string;
 }
 
 export interface CertificateFacts {
-  /** An option with its file, or a server. */
+  /** A config option or a server. */
   readonly where: string;
   readonly name: string;
   readonly fromMs: number;
   readonly toMs: number;
-  /** The command that shows it. */
+  /** A command that prints the certificate. */
   readonly shownBy: string;
 }
 
@@ -52,7 +52,7 @@ export function judgeClock({ isSynchronized, skew }: ClockFacts, subject: Subjec
   return [ofKernel(), (sureMs < SKEW_MS_FAILED ? warning : failed)(text, { advice, commands })];
 }
 
-/** `certificates` is not empty. */
+/** `certificates` must not be empty. */
 export function judgeCertificates(
   certificates: readonly CertificateFacts[],
   nowMs: number,

@@ -10,27 +10,27 @@ export interface PartitionFacts {
   readonly inSync: number;
 }
 
-/** What the entries of a topic ask of it. */
+/** What the entries require of a topic. */
 export interface TopicNeeds {
   readonly name: string;
   readonly hasLinesWithoutKey: boolean;
 }
 
 export interface TopicFacts extends TopicNeeds {
-  /** Kafka's name of the error. Undefined: the topic is there. */
+  /** Kafka's error name, or undefined if the topic exists. */
   readonly error: string | undefined;
   readonly partitions: readonly PartitionFacts[];
-  /** Undefined: the broker does not tell. It does from Kafka 2.3 on. */
+  /** Undefined if the broker doesn't report authorized operations (KIP-430, Kafka 2.3). */
   readonly mayWrite: boolean | undefined;
   /** Known when `mayWrite` is. */
   readonly mayRead?: boolean | undefined;
-  /** By Kafka's names. Empty: the login may not read them. */
+  /** Topic configs. Empty if the principal may not describe them. */
   readonly settings: Readonly<Record<string, string>>;
 }
 
 interface Context {
   readonly sink: AgentConfig["sink"];
-  /** As Kafka's rights name the agent: "User:web1". */
+  /** The agent's principal in Kafka ACLs, such as "User:web1". */
   readonly principal: string;
 }
 
@@ -52,7 +52,7 @@ export function judgeTopic(topic: TopicFacts, context: Context): readonly Findin
     ],
   };
   if (error === "UNKNOWN_TOPIC_OR_PARTITION") return [judgeMissing(name, sink)];
-  // Kafka does not tell a stranger whether a topic exists.
+  // Kafka doesn't reveal to an unauthorized principal whether a topic exists.
   if (error === "TOPIC_AUTHORIZATION_FAILED")
     return [failed(`${name}: ${principal} has no right on it`, grant)];
   if (error !== undefined)

@@ -4,21 +4,21 @@ import { kafkaTool } from "./mends.ts";
 import { judgeTopic, type TopicFacts } from "./topics.ts";
 
 export interface TransactionFacts {
-  /** The transactional id. */
+  /** The `transactional.id`. */
   readonly id: string;
-  /** Undefined: a broker coordinates the id. */
+  /** Undefined if FindCoordinator succeeded. */
   readonly coordinatorTrouble: Trouble | undefined;
-  /** The positions topic alone. */
+  /** Only the positions topic. */
   readonly topics: readonly TopicFacts[];
 }
 
 interface Context {
   readonly sink: AgentConfig["sink"];
-  /** As Kafka's rights name the agent: "User:web1". */
+  /** The agent's principal in Kafka ACLs, such as "User:web1". */
   readonly principal: string;
 }
 
-/** Can the exactly-once entries commit? */
+/** Checks that exactly-once entries can commit. */
 export function judgeTransactions(facts: TransactionFacts, context: Context): readonly Finding[] {
   return [judgeId(facts, context), ...facts.topics.flatMap((topic) => judgePositions(topic, context))];
 }

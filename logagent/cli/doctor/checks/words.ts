@@ -17,7 +17,7 @@ export function durationText(ms: number): string {
   return seconds < 172_800 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** A line for a shell, in which each word stays one word and is only text. */
+/** Builds a shell command line, quoting each argument as needed. */
 export function command(...words: readonly (string | number)[]): string {
   return words.map((word) => shellWord(String(word))).join(" ");
 }
@@ -25,11 +25,11 @@ export function command(...words: readonly (string | number)[]): string {
 function shellWord(word: string): string {
   if (PLAIN_WORD.test(word)) return word;
   if (withByteEscapes(word) === word) return `'${word.replaceAll("'", `'\\''`)}'`;
-  // Only these quotes can hold a line end that is not pasted as one (bash, zsh, POSIX.1-2024).
+  // Only $'…' quoting can express a newline without a literal one (bash, zsh, POSIX.1-2024).
   return `$'${withByteEscapes(word.replace(/[\\']/g, "\\$&"))}'`;
 }
 
-/** A shell gives back the same bytes for `\x` in any locale. It does not for the `\u` of `printable()`. */
+/** Shells decode `\x` to the same bytes in any locale, unlike the `\u` that `printable()` emits. */
 function withByteEscapes(text: string): string {
   return text.replace(UNPRINTABLE, (character) =>
     [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join(""),

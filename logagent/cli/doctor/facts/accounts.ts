@@ -1,4 +1,4 @@
-/** Users and groups by getent(1) and id(1), which also know those of LDAP and systemd. */
+/** Resolves users and groups with getent(1) and id(1), which also cover LDAP and systemd's dynamic users. */
 
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { CodedError } from "../../../../base/errors.ts";
@@ -7,7 +7,7 @@ import { outputOf } from "./programs.ts";
 
 export const CAPABILITIES = Object.keys(CAPABILITY_BITS) as readonly Capability[];
 
-/** The name of a user or a group, or its number if it has none. */
+/** The name of a user or group, or its numeric ID if it has none. */
 export async function nameOf(kind: "passwd" | "group", id: number, options: Abortable): Promise<string> {
   return (await rowOf(kind, String(id), options))?.[0] ?? String(id);
 }
@@ -17,7 +17,7 @@ export async function homeOf(user: string, options: Abortable): Promise<string |
   return home === "" || home === "/" ? undefined : home;
 }
 
-/** As a login has it. A number needs no entry, as in a container. Undefined: there is no such user. */
+/** The credentials that a login gets, or undefined for an unknown user. A numeric UID needs no passwd entry. */
 export async function accountOfUser(user: string, options: Abortable): Promise<Account | undefined> {
   const [name, , uid = user, gid = user] = (await rowOf("passwd", user, options)) ?? [];
   if (!/^\d+$/.test(uid)) return undefined;
@@ -31,7 +31,7 @@ export async function accountOfUser(user: string, options: Abortable): Promise<A
   });
 }
 
-/** As systemd would start it. Throws CodedError "ENOUSER". */
+/** The credentials with which systemd would start the unit. Throws CodedError "ENOUSER". */
 export async function accountOfUnit(unit: Unit, options: Abortable): Promise<Account> {
   const missing = (what: string) =>
     new CodedError("ENOUSER", `${unit.name} names ${what}, which does not exist`);
@@ -53,7 +53,7 @@ export async function accountOfUnit(unit: Unit, options: Abortable): Promise<Acc
   });
 }
 
-/** In the one spelling by which two accounts can be compared. */
+/** Normalizes an account, so that two can be compared. */
 export function accountOf(account: Account): Account {
   return {
     ...account,

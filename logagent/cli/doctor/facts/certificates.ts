@@ -16,7 +16,7 @@ export function certificateFacts(
   return { ...place, ...lifeOf(certificate) };
 }
 
-/** The certificate of a server, and those of its authorities. Rejects if the connection fails. */
+/** Fetches a server's certificate chain. Rejects if the connection fails. */
 export async function serverCertificates(
   server: {
     readonly where: string;

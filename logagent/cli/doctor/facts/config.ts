@@ -17,21 +17,21 @@ import { isDenial, obstacleAt } from "./obstacles.ts";
 
 type TlsPaths = AgentConfig["store"]["tls"];
 
-/** A section whose files the agent reads. */
+/** A config section that refers to files. */
 export type Section = "store" | "sink" | "syslog";
 
 export interface ReadConfig {
   readonly facts: ConfigFacts;
   readonly config: AgentConfig | undefined;
-  /** No connection can be made for these. */
+  /** Sections with unusable files, for which no connection can be made. */
   readonly unusable: ReadonlySet<Section>;
-  /** Its own. An authority counts when a server's chain shows it: a bundle may hold old ones that nobody uses. */
+  /** The agent's own certificates. CAs are checked only in a server's chain: a bundle may hold unused expired ones. */
   readonly certificates: readonly CertificateFacts[];
-  /** The subjects of its own, in the order of the certificate. */
+  /** The subjects of those certificates, in certificate order. */
   readonly subjects: Partial<Record<Section, string>>;
 }
 
-/** What `logagent check` reads. */
+/** Reads the same files as `logagent check`. */
 export async function readConfig(
   { configFile, variables }: Subject,
   options: Abortable,
@@ -86,7 +86,7 @@ async function readNamedFiles(config: AgentConfig, options: Abortable) {
   }
   const tokenFile = isKafka(config) ? config.sink.sasl.tokenFile : undefined;
   try {
-    // The first read tells why it cannot be read, the second what is wrong with the token.
+    // The first read surfaces I/O errors, and the second validates the token.
     if (tokenFile !== undefined) await readFile(tokenFile).then(() => readTokenFile(tokenFile));
   } catch (error) {
     unusable.add("sink");

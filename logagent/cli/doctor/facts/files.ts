@@ -22,13 +22,13 @@ import { obstacleAt } from "./obstacles.ts";
 
 export interface FileLook extends Abortable {
   readonly limits: OpenLimits;
-  /** Gets a key for each file that can be read. Entries share it, because a file is shipped once. */
+  /** Collects the keys of readable files. Shared across entries, because a file is shipped only once. */
   readonly seen: Set<string>;
 }
 
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 
-/** Finds and opens the files of an entry with the agent's own code, and reads no line. Rejects with the signal's reason. */
+/** Finds and opens an entry's files with the agent's own code. Rejects with the signal's reason. */
 export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileFacts> {
   const { limits, seen, signal } = look;
   const globs = compileGlob(entry.path);
@@ -80,7 +80,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
   };
 }
 
-/** Undefined: no file is there. */
+/** Returns undefined if the file doesn't exist. */
 function tryFile(
   path: string,
   globs: readonly Glob[],
@@ -100,7 +100,7 @@ function tryFile(
   }
 }
 
-/** Files of one folder and one group have one mend. */
+/** Groups the paths by folder and owning group, since those share a fix. */
 async function denialsOf(
   paths: readonly string[],
   kind: Denial["kind"],

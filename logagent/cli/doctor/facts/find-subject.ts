@@ -14,7 +14,7 @@ import { readProcess, wayInto } from "./processes.ts";
 import { installedPrograms } from "./programs.ts";
 import { ignoredInFile, readUnit, variablesInFile } from "./unit.ts";
 
-/** As the packages have them. */
+/** The defaults of the packages. */
 export const PACKAGED = {
   configFile: "/etc/logagent/agent.yaml",
   variableFile: "/etc/logagent/logagent.env",
@@ -22,11 +22,11 @@ export const PACKAGED = {
   user: "logagent",
 } as const;
 
-/** These change what the agent does: its options, the authorities that it trusts, and gRPC's proxy. */
+/** The variables that affect the agent: its options, its trusted CAs and the gRPC proxy. */
 const MATTERS =
   /^(?:LOGAGENT_(?!CONFIG$)|GRPC_|SSL_CERT_|NODE_EXTRA_CA_CERTS$|(?:grpc|https?|no_grpc|no)_proxy$)/;
 
-/** The command line. */
+/** The command-line options that select the agent. */
 export interface Asked {
   readonly config?: string;
   readonly user?: string;
@@ -37,14 +37,14 @@ export interface Found {
   readonly subject: Subject;
   readonly facts: Omit<AgentFacts, "words">;
   readonly caller: Account;
-  /** See {@link wayInto}. */
+  /** See {@link nsenterFlags}. */
   readonly namespaces: readonly string[];
 }
 
 type Variables = Pick<Subject, "variables" | "variablesFrom"> &
   Pick<AgentFacts, "unreadableVariableFiles" | "ignoredVariables">;
 
-/** The running process counts, else the unit, else `--user`. Throws CodedError "ENOUSER". */
+/** Prefers the running process, then the unit, then `--user`. Throws CodedError "ENOUSER". */
 export async function findSubject(asked: Asked, options: Abortable): Promise<Found> {
   const self = readProcess(process.pid);
   invariant(self !== undefined, "/proc is mounted");
@@ -90,7 +90,7 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
   return { subject, facts, caller: self.account, namespaces: way ?? [] };
 }
 
-/** A unit that runs another file is another agent's. */
+/** A unit that uses a different config file belongs to another agent. */
 async function findUnit(
   asked: Asked,
   options: Abortable,
@@ -109,7 +109,7 @@ async function findUnit(
   };
 }
 
-/** Never by its command line: any user can start a process that looks like the agent, with endpoints of their own. */
+/** Never matches by command line: any user could start a lookalike process with endpoints of their own. */
 async function findProcess({
   configFile,
   unit,
@@ -120,7 +120,7 @@ async function findProcess({
   const pid = owner?.pid ?? unit?.mainPid;
   const running = pid === undefined ? undefined : readProcess(pid);
   const changedAtMs = unlessSystemError(() => statSync(configFile).mtimeMs) ?? 0;
-  // No owner is found if the file names another data folder now, or if a container shows the unit another boot id.
+  // There is no owner if `dataDir` has changed, or if a container gives the unit a different boot ID.
   const startedAtMs = owner?.sinceMs ?? startOf(unit);
   return {
     running,
@@ -131,7 +131,7 @@ async function findProcess({
   };
 }
 
-/** By the wall clock. `process.hrtime` counts from the same moment as systemd does. */
+/** The unit's start as wall-clock time. `process.hrtime` and systemd both use CLOCK_MONOTONIC. */
 function startOf(unit: Unit | undefined): number | undefined {
   if (unit?.startedMonotonicMs === undefined) return undefined;
   return systemClock.wallMs() - Number(process.hrtime.bigint()) / 1e6 + unit.startedMonotonicMs;
@@ -161,7 +161,7 @@ async function whose(
   return account === undefined ? { origin: "caller", account: caller } : { origin: "package", account };
 }
 
-/** Those of the next start. A unit never gets the caller's, so a password in this shell must not make its checks pass. */
+/** The environment of the next start. A unit doesn't inherit this shell's, so a password set here must not count. */
 function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit">): Variables {
   const packaged =
     configFile === PACKAGED.configFile ? [{ path: PACKAGED.variableFile, isOptional: true }] : [];

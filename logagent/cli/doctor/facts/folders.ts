@@ -21,12 +21,12 @@ import type { DataFacts, FolderFacts, FolderState, Room } from "../checks/folder
 import type { Account } from "../checks/subject.ts";
 import { isDenial, obstacleAt } from "./obstacles.ts";
 
-/** Of the data folder's own folders. */
+/** How deep to search the data folder. */
 const DEPTH_MAX = 3;
 
 type Looking = Abortable & { readonly account: Account };
 
-/** Nothing is written to find this out. */
+/** Writes nothing. */
 export async function lookAtFolder(path: string, options: Looking): Promise<FolderFacts> {
   let nearest = path;
   while (nearest !== "/" && unlessSystemError(() => lstatSync(nearest)) === undefined)
@@ -68,7 +68,7 @@ async function stateOf(path: string, options: Looking & { readonly nearest: stri
   return { kind: "missing", mayMake: whyNotWritable(nearest, { account, isFolder: true }) === undefined };
 }
 
-/** access(2) leaves out the capabilities of a user who is not root. So open(2) goes the way there, and it is asked about the end alone. */
+/** access(2) ignores a non-root user's capabilities, so open(2) resolves the path and access(2) checks only the end. */
 function whyNotWritable(
   path: string,
   { account, isFolder }: { account: Account; isFolder: boolean },

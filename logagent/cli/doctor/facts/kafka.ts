@@ -1,4 +1,4 @@
-/** Asks the brokers over the agent's own connections. No request here creates a topic, takes a producer id or writes. */
+/** Queries the brokers with the agent's own client. No request creates a topic, allocates a producer ID or writes. */
 
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
@@ -28,7 +28,7 @@ const MAY_WRITE = 1 << 4;
 const MAY_READ = 1 << 3;
 
 export interface Cluster extends ClusterFacts {
-  /** To a broker of the agent's cluster. It stays open until the process ends. */
+  /** A connection to a broker of the agent's cluster. It stays open until the process exits. */
   readonly connection: KafkaConnection | undefined;
 }
 
@@ -37,7 +37,7 @@ interface Dialled extends Pick<BrokerFacts, "address" | "answer"> {
   readonly nodes?: ReadonlyMap<number, HostPort>;
 }
 
-/** `patient` makes the signal for one round of questions: the brokers of the config, then those that they advertise. `lookups` limits DNS. */
+/** Dials the bootstrap brokers, then the advertised ones. Each round has a `newDeadline()`; `lookups` limits DNS. */
 export async function askBrokers(
   config: AgentConfig,
   patient: () => Abortable,
@@ -67,7 +67,7 @@ export async function askBrokers(
   return { brokers, pin, connection: ours?.connection };
 }
 
-/** Rejects with the reason why the connection ended, or with the signal's. */
+/** Rejects if the connection closes or the signal is aborted. */
 export async function askTopics(
   needs: readonly TopicNeeds[],
   { connection, brokers }: Cluster & { readonly connection: KafkaConnection },
@@ -75,7 +75,7 @@ export async function askTopics(
 ): Promise<readonly TopicFacts[]> {
   const names = needs.map(({ name }) => name);
   const { topics } = await untilAborted(connection.request(METADATA_WITH_RIGHTS, names), options);
-  // Some hosted clusters have no such request.
+  // Some hosted clusters don't support DescribeConfigs.
   const settings = await untilAborted(
     connection.request(DESCRIBE_CONFIGS, { topics: names, keys: TOPIC_SETTINGS }),
     options,

@@ -1,12 +1,12 @@
 import { errorMessage } from "../../../../base/errors.ts";
 import type { ClockFacts } from "../checks/time.ts";
 
-/** `struct timex` on machines of 64 bits. */
+/** The layout of `struct timex` on 64-bit machines. */
 const TIMEX = { bytes: 208, maxErrorAt: 24 } as const;
-/** The kernel lets its error grow to this when nothing corrects the clock. `timedatectl` goes by the same sign. */
+/** `maxerror` saturates at this value if nothing disciplines the clock. `timedatectl` uses the same test. */
 const UNSYNCHRONIZED_MICROSECONDS = 16_000_000n;
 
-/** By adjtimex(2). With no mode set it only reads. */
+/** Calls adjtimex(2) with no modes set, which only reads. */
 export async function isClockSynchronized(): Promise<ClockFacts["isSynchronized"]> {
   if (process.arch !== "x64" && process.arch !== "arm64") return `it cannot be read on ${process.arch}`;
   try {

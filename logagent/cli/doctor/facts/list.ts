@@ -1,4 +1,4 @@
-/** Who the agent is, and what it would run: by the functions that the agent itself decides with. */
+/** Determines the agent's identity and list with the same functions that the agent uses. */
 
 import { pino } from "pino";
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
@@ -27,18 +27,18 @@ import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.
 import type { Claimant, ListState } from "../checks/list.ts";
 import { storeTrouble } from "./store.ts";
 
-/** Agents with one identity that are read. */
+/** The most agents with the same identity to fetch. */
 const CLAIMANTS_MAX = 20;
 
 export interface Asking extends Abortable {
   readonly config: AgentConfig;
-  /** Undefined: the store cannot be asked. */
+  /** Undefined if the store is unavailable. */
   readonly client: StoreClient | undefined;
 }
 
 export interface Identity {
   readonly ip: string | undefined;
-  /** Without an `ip`, why there is none. */
+  /** If `ip` is undefined, these say why. */
   readonly doubts: readonly string[];
 }
 
@@ -79,7 +79,7 @@ export async function findIdentity(asking: Asking): Promise<Identity> {
   return { ip, doubts: conditions.map(({ message }) => message) };
 }
 
-/** What the store has for the agent. `entries` only if the agent would run it. */
+/** Fetches the agent's list from the store. `entries` is set only if the agent would accept it. */
 export async function askList(
   host: FollowedHost,
   asking: Asking & { readonly client: StoreClient },
@@ -123,7 +123,7 @@ export async function askList(
   }
 }
 
-/** Those of the last good list. Undefined: there is none that this agent would run. */
+/** The entries of the last good list, or undefined if there is none that this agent would run. */
 export async function keptEntries(
   host: FollowedHost,
   config: AgentConfig,
@@ -134,12 +134,12 @@ export async function keptEntries(
     const lists = keptLists(lastGood, host.keys.prefix);
     return readLists({ lists, refusal: undefined }, config, { ip: host.ip, isLastGood: true }).entries;
   } catch {
-    // The check of the data folder tells why.
+    // The data folder check reports the cause.
     return undefined;
   }
 }
 
-/** Throws what the client throws. */
+/** Rejects with the client's errors. */
 export async function askClaimants(
   statusKey: string,
   { client, config, signal }: Asking & { readonly client: StoreClient },
@@ -160,7 +160,7 @@ export async function askClaimants(
   }));
 }
 
-/** The first read tells the groups. A login that may not read groups runs its own list alone, as the agent does. */
+/** The first read finds the groups. Like the agent, falls back to the host's own list if groups may not be read. */
 async function readHostLists(
   host: FollowedHost,
   { client, signal }: Asking & { readonly client: StoreClient },
@@ -204,7 +204,7 @@ async function askOffer(
   }
 }
 
-/** The first list with which the lists before it are refused. */
+/** Finds the first list that makes the merged config invalid. */
 function refusedKey(
   { lists, refusal, membership }: HostLists,
   host: FollowedHost,

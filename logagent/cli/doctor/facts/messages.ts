@@ -1,4 +1,3 @@
-/** The sources that are no files. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
@@ -21,15 +20,15 @@ import { type FileLook, lookAtFiles } from "./files.ts";
 import { textOf } from "./processes.ts";
 import { outputOf } from "./programs.ts";
 
-/** The name of a machine's folder, as a pattern. */
+/** A glob for a machine ID folder. */
 const MACHINE_ID = "[0-9a-f]".repeat(32);
 /** Column `st` of /proc/net/tcp and udp. */
 const LISTENING = { tcp: "0A", udp: "07" } as const;
 
-/** journalctl leaves out the files that it may not read, and succeeds. So each file is opened here. */
+/** journalctl silently skips unreadable files, so each file is opened here. */
 export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
   const roots = journalRoots(journal.directory);
-  // The journal of this machine is allowed as a whole, wherever journald keeps it.
+  // `allow` doesn't apply to the local journal, wherever journald stores it.
   const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
   const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
   const ownId = machineIdIn(textOf(MACHINE_ID_FILE) ?? "") ?? "none";
@@ -62,7 +61,7 @@ export async function lookAtJournal({ path, journal }: JournalEntry, look: FileL
   return { path, folders: roots.map(({ folder }) => folder), files, words, answer };
 }
 
-/** The port itself is never taken: a sender could lose a message to the doctor, and a starting agent its port. */
+/** Never binds the port itself, which could swallow a message or keep a starting agent from binding it. */
 export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abortable): Promise<SyslogFacts> {
   const address = syslogAddress(syslog.listen);
   return {
@@ -74,7 +73,7 @@ export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abort
   };
 }
 
-/** How many bytes the buffers of syslog entries may still grow by. */
+/** How many bytes the syslog buffers may still grow. */
 export function buffersGrowth(entries: readonly Entry[], dataDir: string): number {
   let bytes = 0;
   for (const entry of entries) {
@@ -100,7 +99,7 @@ function filtersOf({ units = [], identifiers = [], priority, directory }: Journa
   ];
 }
 
-/** Binds any free port of the address. */
+/** Tests by binding an ephemeral port. */
 async function isOwnAddress(address: string, { signal }: Abortable): Promise<boolean> {
   const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
   try {

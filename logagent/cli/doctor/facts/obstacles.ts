@@ -6,13 +6,13 @@ import type { Obstacle } from "../checks/access.ts";
 import type { Trouble } from "../checks/finding.ts";
 import { nameOf } from "./accounts.ts";
 
-/** The kernel has the same limit. */
+/** The kernel's MAXSYMLINKS. */
 const LINKS_MAX = 40;
 
-/** A process has few owners to ask for, and may have thousands of files. */
+/** Caches name lookups, because thousands of files share a few owners. */
 const names = new Map<string, Promise<string>>();
 
-/** Goes the way of the kernel to a path that it has refused, and says where that way ends. */
+/** Resolves a denied path as the kernel does, and returns the component at which resolution stops. */
 export async function obstacleAt(refused: string, options: Abortable): Promise<Obstacle> {
   const { path, wanted } = endOfWay(refused);
   const { uid = 0, gid = 0, mode = 0 } = unlessSystemError(() => statSync(path)) ?? {};

@@ -1,4 +1,4 @@
-/** What proc(5) tells of a process. */
+/** Reads process information from proc(5). */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { softLimitIn } from "../../../runtime/open-files-limit.ts";
@@ -7,15 +7,15 @@ import { type AgentProcess, CAPABILITY_BITS } from "../checks/subject.ts";
 import { accountOf, CAPABILITIES } from "./accounts.ts";
 
 const CAP_SYS_ADMIN = 21;
-/** The count of a user's inotify instances stops after so many descriptors. */
+/** Counting a user's inotify instances stops after this many descriptors. */
 const DESCRIPTORS_READ_MAX = 200_000;
 
-/** Undefined: it is gone, or hidden from this user. */
+/** Returns undefined if the process is gone or hidden from this user. */
 export function readProcess(pid: number): AgentProcess | undefined {
   const status = statusOf(pid);
   if (status.size === 0) return undefined;
   const numbers = (name: string) => (status.get(name) ?? "").split(/\s+/).filter(Boolean).map(Number);
-  // The last of each four counts for files.
+  // The last of the four IDs is the file system UID or GID.
   const [uid = -1, gid = -1] = [numbers("Uid").at(-1), numbers("Gid").at(-1)];
   const capabilities = CAPABILITIES.filter((name) => hasCapability(status, CAPABILITY_BITS[name]));
   const descriptors = descriptorsOf(pid);
@@ -35,8 +35,9 @@ export function readProcess(pid: number): AgentProcess | undefined {
 }
 
 /**
- * The flags with which nsenter(1) gets to where a process is. Empty: the doctor is there. Undefined: it cannot go, or must not. Root
- * starts programs in there. So the root folder has to be ours, and so has the user namespace, in which only root can mount.
+ * The nsenter(1) flags for joining a process's namespaces: empty if they are already shared, undefined if joining is
+ * impossible or unsafe. Root runs programs in there, so the root folder and the user namespace must be ours: only root
+ * can mount in it.
  */
 export function wayInto(pid: number): readonly string[] | undefined {
   const identityOf = (path: string) => unlessSystemError(() => `${statSync(path).dev}:${statSync(path).ino}`);
@@ -46,7 +47,7 @@ export function wayInto(pid: number): readonly string[] | undefined {
   return flags.length === 0 || hasCapability(statusOf(process.pid), CAP_SYS_ADMIN) ? flags : undefined;
 }
 
-/** The limits hold for all processes of a user together. `agentPid` is not counted. Undefined: the kernel does not tell. */
+/** Sums inotify usage over the user's processes, except `agentPid`. Returns undefined if the limits are unreadable. */
 export function readInotify({
   uid,
   agentPid,
@@ -73,7 +74,7 @@ export function readInotify({
   return instances && watches && { instances, watches };
 }
 
-/** `NAME=value` each. */
+/** Parses `NAME=value` strings. */
 export function assignments(words: readonly string[]): Record<string, string> {
   const pairs = words.flatMap((word) => {
     const at = word.indexOf("=");
@@ -86,7 +87,7 @@ export function textOf(path: string): string | undefined {
   return unlessSystemError(() => readFileSync(path, "utf8"));
 }
 
-/** A user namespace has a limit of its own beside the machine's. The lower one holds. */
+/** A user namespace has its own limit in addition to the global one. The lower one applies. */
 function inotifyLimit(what: "instances" | "watches", used: number): InotifyLimit | undefined {
   const limits = [`fs.inotify.max_user_${what}`, `user.max_inotify_${what}`].flatMap((name) => {
     const text = textOf(`/proc/sys/${name.replaceAll(".", "/")}`);
@@ -104,7 +105,7 @@ function hasCapability(status: ReadonlyMap<string, string>, bit: number): boolea
   return ((BigInt(`0x${status.get("CapEff") ?? 0}`) >> BigInt(bit)) & 1n) === 1n;
 }
 
-/** Where each leads, by number. */
+/** Maps each descriptor number to its link target. */
 function descriptorsOf(pid: number): ReadonlyMap<string, string> | undefined {
   const names = unlessSystemError(() => readdirSync(`/proc/${pid}/fd`));
   return (

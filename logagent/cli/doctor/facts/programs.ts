@@ -4,13 +4,13 @@ import { promisify } from "node:util";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 
-/** The doctor runs as root, and takes no program from a folder of the caller's PATH. */
+/** The doctor may run as root, so it never uses the caller's PATH. */
 export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/** The printed commands depend on these. */
+/** The suggested commands depend on which of these are installed. */
 const PROGRAMS = ["apt-get", "dnf", "zypper", "setfacl", "chronyc", "systemd-timesyncd"];
 const DAEMON_FOLDERS = ["/usr/lib/systemd", "/lib/systemd"];
 
-/** What a program prints. Rejects if it is missing or fails. */
+/** Returns a program's stdout. Rejects if the program is missing or fails. */
 export async function outputOf(
   program: string,
   words: readonly string[],

@@ -19,15 +19,15 @@ import { troubleOf } from "./obstacles.ts";
 
 type StoreConfig = AgentConfig["store"];
 
-/** Read to see whether a member serves. A refusal shows that as well as an answer does. */
+/** The key used to probe a member. A permission error also proves that it serves. */
 const ANY_KEY = "health";
 
-/** For one question to a server. */
+/** The timeout of one request. */
 export interface Patience {
   readonly timeoutMs: number;
 }
 
-/** A client that tries twice at most: the second time with a new token. */
+/** A client that retries once, so that it can refresh its auth token. */
 export function clientOf(store: StoreConfig, { timeoutMs }: Patience): StoreClient {
   return StoreClient.create({
     endpoints: store.endpoints,
@@ -49,7 +49,7 @@ export async function askEndpoint(
   };
 }
 
-/** A read without a login needs no leader. So it tells a member that is away from one that is alone. */
+/** An anonymous serializable read needs no leader, so it tells an offline member from one without a quorum. */
 async function stateOf(store: StoreConfig, options: Patience & Abortable): Promise<EndpointState> {
   const { signal } = options;
   using stranger = clientOf({ ...store, username: "" }, options);
@@ -75,7 +75,7 @@ async function stateOf(store: StoreConfig, options: Patience & Abortable): Promi
   };
 }
 
-/** The store checks the rights for both branches of a transaction. So a put that can never run tells whether it may, and changes no key. */
+/** Probes write access with a Txn whose put never runs: the store checks permissions for both branches. */
 export async function askRights(
   client: StoreClient,
   rights: readonly KeyRight[],
@@ -107,7 +107,7 @@ export async function askRights(
   };
 }
 
-/** All that an agent does in the store. `logctl fleet enroll` grants just this. */
+/** Every permission that an agent needs. `logctl fleet enroll` grants exactly these. */
 export function rightsNeeded({ keys, hasFleet }: FollowedHost, statusKey: string): readonly KeyRight[] {
   const read = (key: string, isPrefix: boolean): KeyRight => ({ key, isPrefix, access: "read" });
   const write = (key: string, isPrefix: boolean): KeyRight => ({ key, isPrefix, access: "write" });
@@ -129,7 +129,7 @@ export function rightsNeeded({ keys, hasFleet }: FollowedHost, statusKey: string
   ];
 }
 
-/** By the header `Date` of the store's HTTP, which any answer has. */
+/** Measures the skew with the `Date` header, which every HTTP response has. */
 export async function askClock(
   endpoint: string,
   store: StoreConfig,
@@ -144,7 +144,7 @@ export async function askClock(
     socket.destroy();
     const theirsMs = Date.parse(headers.date ?? "");
     if (Number.isNaN(theirsMs)) return `${endpoint} does not tell its time`;
-    // The header has whole seconds.
+    // The header is truncated to whole seconds.
     return { endpoint, ms: askedAtMs + halfMs - (theirsMs + 500), errorMs: halfMs + 500 };
   } catch (error) {
     return `${endpoint} does not tell its time: ${errorMessage(signal.aborted ? signal.reason : error)}`;
@@ -164,7 +164,7 @@ export async function endpointCertificates(
   return serverCertificates(server, { files: await tlsFilesOf(store), signal });
 }
 
-/** Without the name of the call and the list of endpoints. */
+/** Omits the RPC name and the endpoint list from the message. */
 export function storeTrouble(error: unknown): Trouble {
   return error instanceof ClientError
     ? { code: socketErrorCode(error.cause) ?? error.code, message: error.detail }

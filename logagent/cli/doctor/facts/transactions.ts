@@ -1,4 +1,4 @@
-/** Asks what exactly-once entries need. It takes no epoch, because that would fence the agent. */
+/** Collects the facts for exactly-once entries. Never calls InitProducerId, which would fence the agent. */
 
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
@@ -12,11 +12,11 @@ import type { Trouble } from "../checks/finding.ts";
 import type { TransactionFacts } from "../checks/transactions.ts";
 import { askTopics, type Cluster } from "./kafka.ts";
 
-/** The first such question to a cluster makes it create its transaction log, which takes a moment. */
+/** A cluster's first FindCoordinator makes it create `__transaction_state`, which takes a moment. */
 const TRIES_MAX = 8;
 const RETRY_MS = 250;
 
-/** Rejects with the reason why the connection ended, or with the signal's. */
+/** Rejects if the connection closes or the signal is aborted. */
 export async function askTransactions(
   names: TransactionLogOptions,
   cluster: Cluster & { readonly connection: KafkaConnection },

@@ -5,18 +5,18 @@ import { assignments } from "./processes.ts";
 import { outputOf } from "./programs.ts";
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r" };
-/** systemd.exec(5), EnvironmentFile=: a comment, or a name with a value. A quote counts only where a value begins, or behind another one. */
+/** An EnvironmentFile= line (systemd.exec(5)). Quotes count only at the start of a value or after another quote. */
 const ASSIGNMENT =
   /^[ \t]*(?:[#;].*|([^=\n]*)=[ \t]*((?:(?:'[^']*'|"(?:[^"\\]|\\[\s\S])*")[ \t]*)*)((?:[^\\\n]|\\[\s\S])*))/gm;
 
-/** systemd is asked, because only it knows all drop-ins and defaults. Undefined: it does not run, or has no such unit. */
+/** Uses systemctl, which knows all drop-ins and defaults. Returns undefined without systemd or without the unit. */
 export async function readUnit(name: string, options: Abortable): Promise<Unit | "masked" | undefined> {
   const shown = await outputOf("systemctl", ["show", "--", name], options).catch(() => "");
   if (/^LoadState=masked$/m.test(shown)) return "masked";
   return unitIn(shown, { rootHome: await homeOf("0", options) });
 }
 
-/** From what `systemctl show` prints. */
+/** Parses the output of `systemctl show`. */
 export function unitIn(
   shown: string,
   { rootHome }: { readonly rootHome?: string | undefined } = {},
@@ -61,7 +61,7 @@ export function unitIn(
   };
 }
 
-/** The variables of an environment file, as systemd reads it. No shell does: there is no `export`, and `$` is text. */
+/** Parses an environment file as systemd does. Unlike in a shell, there is no `export`, and `$` is literal. */
 export function variablesInFile(text: string): Record<string, string> {
   const pairs = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = "", quoted = "", rest = ""]) => {
     if (!/^[A-Za-z_]\w*$/.test(name.trim())) return [];
@@ -75,14 +75,14 @@ export function variablesInFile(text: string): Record<string, string> {
   return Object.fromEntries(pairs);
 }
 
-/** The agent's variables that begin a line of an environment file, and that systemd does not take from it. */
+/** The LOGAGENT_* variables that appear in an environment file, but that systemd ignores. */
 export function ignoredInFile(text: string): readonly string[] {
   const taken = variablesInFile(text);
   const names = [...text.matchAll(/^[ \t]*(?:export[ \t]+)?(LOGAGENT_\w+)/gm)].map(([, name = ""]) => name);
   return [...new Set(names)].filter((name) => !Object.hasOwn(taken, name));
 }
 
-/** systemctl puts a word into quotes if it has a blank or a character that a shell would read. */
+/** systemctl quotes words that contain whitespace or shell metacharacters. */
 function wordsIn(text: string): readonly string[] {
   return [...text.matchAll(/"((?:[^"\\]|\\.)*)"|\S+/g)].map(
     ([word, quoted]) =>
