@@ -8,8 +8,7 @@ import { readLines } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { NO_HEADER, type WatchAnswer } from "../format/format.ts";
-import { goQuote } from "../format/go-text.ts";
-import { splitWords } from "../txn-lines.ts";
+import { goQuote, splitWords } from "../format/go-text.ts";
 
 interface WatchFlags {
   readonly interactive: boolean;

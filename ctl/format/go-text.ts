@@ -53,6 +53,19 @@ export function goUnquote(quoted: string): Buffer | undefined {
   return Buffer.concat(parts);
 }
 
+const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
+
+/** Words as etcdctl splits them: quotes hold spaces, and escapes in double quotes are Go's. */
+export function splitWords(line: string): string[] {
+  return (line.match(WORD) ?? []).map((word) => {
+    if (word.startsWith("'")) return word.slice(1, -1);
+    if (!word.startsWith('"')) return word;
+    const text = goUnquote(word);
+    if (text === undefined) throw new UsageError(`bad quoted string ${word}`);
+    return text.toString("utf8");
+  });
+}
+
 /** A 64-bit integer as Go's ParseInt reads it. Throws UsageError in Go's words. */
 export function parseInt64(text: string, radix: 10 | 16): bigint {
   const digits = radix === 10 ? /^[+-]?[0-9]+$/ : /^[+-]?[0-9a-f]+$/i;

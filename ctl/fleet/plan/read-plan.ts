@@ -5,8 +5,6 @@ import { type FleetStore, readFleetKeys } from "../fleet-keys.ts";
 import { badFile, FILE_BYTES_MAX, parseFleetFile } from "./fleet-file.ts";
 import { makePlan, type Plan } from "./make-plan.ts";
 
-export type { Plan } from "./make-plan.ts";
-
 export interface PlanSource extends FleetStore {
   /** A path, or "-" for standard input. */
   readonly file: string;

@@ -10,8 +10,8 @@ import {
   parseCount,
   parseDuration,
   parseInt64,
+  splitWords,
 } from "../../../ctl/format/go-text.ts";
-import { splitWords } from "../../../ctl/txn-lines.ts";
 
 suite("Go's texts", () => {
   test("goQuote() escapes as %q does", () => {

@@ -8,8 +8,6 @@ import { oneLine } from "../../../format/text.ts";
 import { type HostStanding, standingOf } from "../../apply-state.ts";
 import { HostChanges, type LiveKeys } from "../../live-keys.ts";
 
-export type { WaitResult } from "./wait.ts";
-
 export interface WaitOptions {
   /** Opened after the caller's write. Before it, each host would seem to run what the keys say. */
   readonly live: LiveKeys;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import path from "node:path";
-import { splitWords } from "../../../../ctl/txn-lines.ts";
+import { splitWords } from "../../../../ctl/format/go-text.ts";
 import { StoreClient } from "../../../../store/client/client.ts";
 import { memberId } from "../../../../store/membership/member-id.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
