@@ -1,31 +1,34 @@
-import { systemClock } from "../base/async/clock.ts";
+import { type Clock, systemClock } from "../base/clock.ts";
 import { ClientError } from "../store/client/client-error.ts";
-import type { CallOptions } from "../store/client/types.ts";
+import type { CallOptions } from "../store/client/operations.ts";
 
-/** Between two calls, each of which has tried for its own time. */
-const PAUSE_MS = 500;
-/** A command that runs for long waits this long for a store that is away. */
-const AWAY_MS_MAX = 10 * 60_000;
+/** Delay between attempts. Each attempt has its own timeout. */
+const RETRY_DELAY_MS = 500;
+/** How long a long-running command waits for an unavailable store. */
+const OUTAGE_MS_MAX = 10 * 60_000;
 
-interface PersistOptions extends CallOptions {
-  /** Told of each failure after which the call is made again. */
-  readonly onTrouble?: (error: ClientError) => void;
+interface RetryOptions extends CallOptions {
+  readonly clock?: Clock;
+  /** Default: only errors that the client marks as safe to retry. */
+  readonly isRetryable?: (error: ClientError) => boolean;
+  /** Called before each delay. `attempt` counts from 1. */
+  readonly onRetry?: (error: ClientError, attempt: number) => void;
 }
 
-/** Makes a call again while the store is away, as long as that can do no harm. Throws what the call throws. */
+/** Retries a call while the store is unavailable. Throws the last error when it gives up. */
 export async function persist<Result>(
   call: () => Promise<Result>,
-  { signal, onTrouble }: PersistOptions,
+  { signal, clock = systemClock, isRetryable = (error) => error.retryable, onRetry }: RetryOptions,
 ): Promise<Result> {
-  const endsAtMs = systemClock.monotonicMs() + AWAY_MS_MAX;
-  for (;;) {
+  const endsAtMs = clock.monotonicMs() + OUTAGE_MS_MAX;
+  for (let attempt = 1; ; attempt += 1) {
     try {
       return await call();
     } catch (error) {
-      if (!(error instanceof ClientError) || !error.retryable || systemClock.monotonicMs() > endsAtMs)
+      if (!(error instanceof ClientError) || !isRetryable(error) || clock.monotonicMs() > endsAtMs)
         throw error;
-      onTrouble?.(error);
-      await systemClock.sleep(PAUSE_MS, { signal });
+      onRetry?.(error, attempt);
+      await clock.sleep(RETRY_DELAY_MS, { signal });
     }
   }
 }

@@ -75,7 +75,7 @@ async function mirror(session: Session, endpoint: string, flags: MirrorFlags): P
     onCopied: (keys) => {
       copied += keys;
     },
-    onTrouble: (error) => io.err(`Warning: ${error.message}; trying again\n`),
+    onRetry: (error) => io.err(`Warning: ${error.message}; trying again\n`),
   });
 }
 

@@ -32,7 +32,7 @@ export interface Mirror extends Rules {
   /** So many more keys were put or deleted. */
   readonly onCopied: (keys: number) => void;
   /** A store is away, and is waited for. */
-  readonly onTrouble: (error: ClientError) => void;
+  readonly onRetry: (error: ClientError) => void;
 }
 
 /** Keys that are read at once. */

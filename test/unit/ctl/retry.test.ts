@@ -5,14 +5,14 @@ import { ClientError } from "../../../store/client/client-error.ts";
 
 const failure = (retryable: boolean) => new ClientError("Unreachable", "away", { detail: "away", retryable });
 
-test("persist() calls again only where that can do no harm, and tells of it", async () => {
+test("retries only errors that are safe to retry, and reports each retry", async () => {
   const [harmless, unknown] = [failure(true), failure(false)];
   const failures = [harmless, unknown];
-  const told: ClientError[] = [];
+  const reported: ClientError[] = [];
   const calling = persist(() => Promise.reject(failures.shift()), {
     signal: new AbortController().signal,
-    onTrouble: (error) => told.push(error),
+    onRetry: (error) => reported.push(error),
   });
   await assert.rejects(calling, (error) => error === unknown);
-  assert.deepEqual(told, [harmless]);
+  assert.deepEqual(reported, [harmless]);
 });

@@ -1,8 +1,9 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
-import { ClientError } from "../../../../store/client/client-error.ts";
+import type { ClientError } from "../../../../store/client/client-error.ts";
 import type { ClientErrorCode } from "../../../../store/client/types.ts";
+import { persist } from "../../../retry.ts";
 
 export type RolloutClient = Pick<
   StoreClient,
@@ -29,9 +30,6 @@ export interface PatientPorts extends Ports {
   readonly outages: () => number;
 }
 
-const RETRY_MS = 500;
-const AWAY_MS_MAX = 10 * 60_000;
-
 /** After these nobody knows whether a write was done. */
 const NO_ANSWER: readonly ClientErrorCode[] = [
   "Unreachable",
@@ -54,27 +52,19 @@ const NO_ANSWER: readonly ClientErrorCode[] = [
 export function patiently(ports: Ports): PatientPorts {
   const { client, clock, signal, report } = ports;
   let outages = 0;
-  const persist = async <Result>(call: () => Promise<Result>): Promise<Result> => {
-    const endsAtMs = clock.monotonicMs() + AWAY_MS_MAX;
-    for (let tries = 1; ; tries += 1) {
-      try {
-        return await call();
-      } catch (error) {
-        if (!(error instanceof ClientError) || !isUnanswered(error) || clock.monotonicMs() > endsAtMs)
-          throw error;
-        if (tries === 1) report(`The store does not answer, trying again: ${error.detail}`);
-        outages += 1;
-        await clock.sleep(RETRY_MS, { signal });
-      }
-    }
+  const onRetry = (error: ClientError, attempt: number) => {
+    if (attempt === 1) report(`The store does not answer, trying again: ${error.detail}`);
+    outages += 1;
   };
+  const retry = <Result>(call: () => Promise<Result>) =>
+    persist(call, { signal, clock, isRetryable: isUnanswered, onRetry });
   return {
     ...ports,
     outages: () => outages,
     client: {
-      range: (key, options) => persist(() => client.range(key, options)),
-      txn: (transaction, options) => persist(() => client.txn(transaction, options)),
-      leaseGrant: (ttlSeconds, options) => persist(() => client.leaseGrant(ttlSeconds, options)),
+      range: (key, options) => retry(() => client.range(key, options)),
+      txn: (transaction, options) => retry(() => client.txn(transaction, options)),
+      leaseGrant: (ttlSeconds, options) => retry(() => client.leaseGrant(ttlSeconds, options)),
       leaseKeepAlive: (id, options) => client.leaseKeepAlive(id, options),
       leaseRevoke: (id, options) => client.leaseRevoke(id, options),
       watch: (options) => client.watch(options),
