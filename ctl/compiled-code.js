@@ -4,9 +4,9 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 
 /**
- * Most of the time of a short command goes into compiling its code. Node keeps what it compiled in `$XDG_CACHE_HOME/logagent`,
- * or `~/.cache/logagent`, and a later run takes it from there. Both folders must be the user's own: who can write to them
- * decides what runs. Where that cannot be, the command is slower, and does the same.
+ * Enables Node's compile cache in `$XDG_CACHE_HOME/logagent` or `~/.cache/logagent`, because compilation dominates a
+ * short command. The user must own both folders: anyone who can write to them can inject code. Otherwise the command
+ * runs without a cache.
  */
 export function keepCompiledCode() {
   try {
@@ -14,13 +14,12 @@ export function keepCompiledCode() {
     const folder = join(caches, "logagent");
     if ([caches, folder].every(isOwnFolder)) module.enableCompileCache?.(folder);
   } catch {
-    // No home, or one that cannot be written to.
+    // No home folder, or a read-only one.
   }
 }
 
 /**
- * Made if it is not there; not with its parents, for a home that does not exist is not to be.
- *
+ * Creates the folder if it's missing. Not recursive, so that a missing home folder isn't created.
  * @param {string} path
  */
 function isOwnFolder(path) {

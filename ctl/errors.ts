@@ -2,15 +2,15 @@ import { constants } from "node:os";
 import { errorMessage } from "../base/errors.ts";
 import { ClientError } from "../store/client/client-error.ts";
 
-/** The command was called wrongly: exit code 2. The message is etcdctl's where it has one. */
+/** Invalid usage: exit code 2. The message matches etcdctl's where it has one. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** The command did not do what it was asked for, and says why: exit code 1. */
+/** An expected failure, with a message for the user: exit code 1. */
 export class CommandFailed extends Error {
   override readonly name = "CommandFailed";
-  /** etcdctl prints no "Error: " before it. */
+  /** Print the message without the "Error: " prefix, as etcdctl does. */
   readonly isWholeLine: boolean;
 
   constructor(message: string, { isWholeLine = false }: { readonly isWholeLine?: boolean } = {}) {
@@ -19,7 +19,7 @@ export class CommandFailed extends Error {
   }
 }
 
-/** Why a command ends before it is done: a person pressed Ctrl-C, or a supervisor sent SIGTERM. */
+/** The abort reason after SIGINT or SIGTERM. */
 export class Interrupted extends Error {
   override readonly name = "Interrupted";
   readonly signalName: "SIGINT" | "SIGTERM";
@@ -29,19 +29,19 @@ export class Interrupted extends Error {
     this.signalName = signalName;
   }
 
-  /** What a shell shows for a command that a signal ended: 130 after Ctrl-C, 143 after SIGTERM. */
+  /** The shell's convention: 130 after SIGINT, 143 after SIGTERM. */
   get exitCode(): number {
     return 128 + constants.signals[this.signalName];
   }
 }
 
-/** What follows "Error: ": the store's own words, as etcdctl prints them; where there was no answer, why not. */
+/** The text after "Error: ": the server's message as etcdctl prints it, or the reason why there was no response. */
 export function printedError(error: unknown): string {
   if (!(error instanceof ClientError)) return errorMessage(error);
   return isWithoutAnswer(error) ? `context deadline exceeded: ${error.message}` : error.detail;
 }
 
-/** {@link printedError} where the endpoint that was asked is named already. */
+/** Like {@link printedError}, for messages that already name the endpoint. */
 export function printedCause(error: ClientError): string {
   return isWithoutAnswer(error) ? `context deadline exceeded: ${error.detail}` : error.detail;
 }

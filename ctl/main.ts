@@ -11,13 +11,13 @@ const FAILED = 1;
 const WRONG_USAGE = 2;
 
 /**
- * Runs one command line (`["put", "/a", "1"]`). Resolves with the exit code: 0 done, 1 failed, 2 wrong usage. A signal that
- * ended it before it was done ends the process too, so that a shell's loop around it ends as well.
+ * Runs one command line (`["put", "/a", "1"]`) and returns the exit code: 0 success, 1 failure, 2 usage error. If a
+ * signal interrupted the command, it's raised again, so that a surrounding shell loop stops too.
  */
 export async function main(argv: readonly string[]): Promise<number> {
   const { code, reason } = await runInProcess(argv);
   if (reason instanceof Interrupted && code === reason.exitCode) process.kill(process.pid, reason.signalName);
-  // Process 1 of a container outlives its own signal.
+  // PID 1 in a container survives that signal.
   return code;
 }
 
@@ -29,7 +29,7 @@ async function runInProcess(
   return { code, reason: io.signal.reason };
 }
 
-/** {@link main} with input and output of the caller's. */
+/** Like {@link main}, with the caller's I/O. */
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const program = createProgram(io);
   using session = new Session(program, io);
@@ -46,7 +46,7 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
 }
 
 function exitCodeOf(error: unknown, { io, endsWhenStopped }: Session): number {
-  // commander has printed what it had to say; help and version end this way too.
+  // commander has already printed its message. It also throws after printing the help or the version.
   if (error instanceof CommanderError) return error.exitCode === 0 ? DONE : WRONG_USAGE;
   if (io.signal.aborted) {
     const { reason } = io.signal;
@@ -57,7 +57,7 @@ function exitCodeOf(error: unknown, { io, endsWhenStopped }: Session): number {
   return error instanceof UsageError || isBadInput(error) ? WRONG_USAGE : FAILED;
 }
 
-/** An endpoint or a limit that makes no sense. */
+/** An invalid endpoint or limit. */
 function isBadInput(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "EINVAL";
 }

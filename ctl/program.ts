@@ -9,7 +9,7 @@ import { versionText } from "./commands/version.ts";
 
 type AddVerb = (program: Command, session: Session) => void;
 
-/** In the order of the help. A file is loaded when its verb is asked for: a person waits for all that is loaded. */
+/** In help order. Each verb is imported on demand, because loading code dominates start-up time. */
 const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   put: async () => (await import("./commands/put.ts")).addPut,
   get: async () => (await import("./commands/get.ts")).addGet,
@@ -45,7 +45,7 @@ const VERBS: Readonly<Record<string, () => Promise<AddVerb>>> = {
   version: async () => (await import("./commands/version.ts")).addVersion,
 };
 
-/** The command line with its global options; {@link addVerbs} adds what can be done. */
+/** Creates the program with its global options. {@link addVerbs} adds the subcommands. */
 export function createProgram(io: Io): Command {
   const program: Command = new Command("logctl")
     .description("Talks to the store that drives logagent, or to any etcd, as etcdctl does.")
@@ -64,17 +64,17 @@ export function createProgram(io: Io): Command {
   return program;
 }
 
-/** Adds the verb that `argv` names, or all of them where it names none: for the help, and to find the nearest. */
+/** Adds the verb that `argv` names. If it names none, adds all of them, for the help and for suggestions. */
 export async function addVerbs(program: Command, session: Session, argv: readonly string[]): Promise<void> {
   const names = Object.keys(VERBS);
   const name = fullName(argv[verbIndex(program, argv, names)] ?? "", names);
-  // Completion offers every verb.
+  // Completion needs every verb.
   const named = name === undefined || name === "completion" ? undefined : VERBS[name];
   const loading = named === undefined ? Object.values(VERBS) : [named];
   for (const addVerb of await Promise.all(loading.map((load) => load()))) addVerb(program, session);
 }
 
-/** As etcdctl's help does it: a default that is false, empty or 0 goes without saying. */
+/** Like etcdctl's help, omits a default that is false, empty or 0. */
 function optionDescription(option: Option): string {
   const isPlain = [false, "", 0].includes(option.defaultValue);
   const shown: Option = isPlain ? Object.assign(Object.create(option), { defaultValue: undefined }) : option;

@@ -5,15 +5,15 @@ import { findOption } from "./flags.ts";
 import { splitVerbs } from "./verbs.ts";
 
 export interface Arranged {
-  /** For commander. */
+  /** The arguments to pass to commander. */
   readonly words: readonly string[];
-  /** What follows `--` on a `watch`: the command to run for each event. */
+  /** The arguments after `--` in `watch`: a command to run for each event. */
   readonly execArgs: readonly string[];
 }
 
 /**
- * Arranges a command line written for etcdctl for commander. The verbs come first, with their full names. `--flag=true` and
- * `--flag=false` become the flag, or its opposite. Several `--endpoints` become one. Throws UsageError.
+ * Rewrites an etcdctl command line into the form that commander expects. Verbs come first, unabbreviated. `--flag=true`
+ * and `--flag=false` become the flag or its negation. Repeated `--endpoints` are joined. Throws UsageError.
  */
 export function arrangeArguments(program: Command, argv: readonly string[]): Arranged {
   const { command, verbs, rest } = splitVerbs(program, argv);
@@ -28,7 +28,7 @@ export function arrangeArguments(program: Command, argv: readonly string[]): Arr
     if (option === undefined || value === undefined) words.push(word);
     else if (option.isBoolean()) words = withBoolean(words, { command, option, isOn: readFlag(flag, value) });
     else if (option.long === "--endpoints") endpoints.push(value);
-    // In one word, so that a value which looks like a global flag is not taken for one.
+    // Joined with "=", so that a value that looks like a global flag isn't parsed as one.
     else words.push(`${option.long}=${value}`);
   }
   if (endpoints.length > 0) words.splice(verbs.length, 0, `--endpoints=${endpoints.join(",")}`);
@@ -38,7 +38,7 @@ export function arrangeArguments(program: Command, argv: readonly string[]): Arr
   return { words, execArgs: left.slice(1) };
 }
 
-/** What is said last of a flag holds. */
+/** The last occurrence of a flag wins. */
 function withBoolean(
   words: readonly string[],
   { command, option, isOn }: { readonly command: Command; readonly option: Option; readonly isOn: boolean },

@@ -8,7 +8,7 @@ export interface Offer {
   readonly description: string;
 }
 
-/** The flags that have a few values to choose from. */
+/** Flags with a fixed set of values. */
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   "--write-out": FORMATS,
   "--consistency": ["l", "s"],
@@ -17,7 +17,7 @@ const VALUES: Readonly<Record<string, readonly string[]>> = {
   "--sort-by": ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
 };
 
-/** What the last of the words may become. The store is not asked. */
+/** Completions for the last word. Never contacts the store. */
 export function offersFor(program: Command, words: readonly string[]): readonly Offer[] {
   const begun = words.at(-1) ?? "";
   const before = words.slice(0, -1);
@@ -46,8 +46,8 @@ function allOffers(
 }
 
 /**
- * What each shell loads. A script knows no verb: at each Tab it runs `logctl completion --offers -- WORD…`, which prints a word,
- * a tab and a description on each line. Where there is no offer, the shell offers files.
+ * The completion scripts. They contain no verbs: each Tab runs `logctl completion --offers -- WORD…`, which prints one
+ * tab-separated word and description per line. If it prints nothing, the shell completes file names.
  */
 export const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `# Completion of logctl for bash. Load it with: source <(logctl completion bash)

@@ -6,9 +6,9 @@ import { parseBoolean } from "../format/go-text.ts";
 import type { Io } from "./io.ts";
 
 const PREFIX = "ETCDCTL_";
-/** Variables that no global option stands for. */
+/** Variables without a matching global option. */
 const OTHERS = ["ETCDCTL_API", "ETCDCTL_CLUSTER", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
-/** These hold any text: blanks and quotes may be part of them. */
+/** Spaces and quotes are significant in these values. */
 const SECRETS = ["--user", "--password"];
 
 /** `ETCDCTL_DIAL_TIMEOUT` for `--dial-timeout`. */
@@ -16,7 +16,7 @@ export function variableOf(option: Option): string {
   return `${PREFIX}${option.long?.slice(2).toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** What a variable says for its option, without a line's end or quotes around it. Throws UsageError. */
+/** Parses a variable's value, stripping a trailing newline and surrounding quotes. Throws UsageError. */
 export function valueOfVariable(option: Option, raw: string): string | boolean {
   if (SECRETS.includes(option.long ?? "")) return withoutLineEnd(raw);
   const text = variableText(raw);
@@ -31,7 +31,7 @@ export function valueOfVariable(option: Option, raw: string): string | boolean {
   }
 }
 
-/** Says on stderr which variable was most likely meant by one that nothing reads: `ETCDCTL_ENDPOINT`. */
+/** Warns of unknown variables that look like a typo, such as `ETCDCTL_ENDPOINT`. */
 export function tellMistypedVariables(
   options: readonly Option[],
   { env, err }: Pick<Io, "env" | "err">,

@@ -2,7 +2,7 @@ import { untilAborted } from "../../base/async/abort.ts";
 import { endpointList, type GlobalOptions } from "./global-options.ts";
 import type { Io } from "./io.ts";
 
-/** The endpoints that the SRV records of `--discovery-srv` name. Where they name none that may be used, those of `--endpoints`. */
+/** Resolves the SRV records of `--discovery-srv`. Falls back to `--endpoints` if they yield no usable endpoint. */
 export async function findEndpoints(
   options: GlobalOptions,
   io: Pick<Io, "err" | "signal">,

@@ -4,47 +4,47 @@ import { parseCount, parseInt64 } from "../format/go-text.ts";
 
 export const DEFAULT_PREFIX = "/logagent";
 
-/** Lets `--flag=false` turn off each flag that the command has so far: it is arranged into a hidden `--no-flag`. */
+/** Adds a hidden `--no-flag` for each boolean flag defined so far. `--flag=false` is rewritten to it. */
 export function addOpposites(command: Command): void {
   for (const option of command.options.filter((one) => one.isBoolean())) {
     command.addOption(new Option(option.long?.replace("--", "--no-") ?? "").hideHelp());
   }
 }
 
-/** A flag of its own whose name begins with `--no-`. commander would take it for the opposite of another one. */
+/** A flag whose real name starts with `--no-`, which commander would otherwise treat as a negation. */
 export function flagWithNo(name: `--no-${string}`, description: string): Option {
   const option = new Option(name, description).default(false);
   option.negate = false;
   return option;
 }
 
-/** The options that may follow a command: its own, and those of the commands above it. */
+/** The command's own options and those of its ancestors. */
 export function optionsOf(command: Command): readonly Option[] {
   return [...command.options, ...(command.parent === null ? [] : optionsOf(command.parent))];
 }
 
-/** `flag`: `--write-out` or `-w`. */
+/** `flag` is the long or the short form: `--write-out` or `-w`. */
 export function findOption(command: Command, flag: string): Option | undefined {
   return optionsOf(command).find(({ long, short }) => flag === long || flag === short);
 }
 
-/** Reads the number of an option; what is wrong with it is told together with the option's name. */
+/** Parses an integer option. Throws InvalidArgumentError, to which commander adds the option's name. */
 export function countOption(text: string): number {
   try {
-    // Go's flags also take 0x10, 0o20 and 0b10000.
+    // Go's flag parser also accepts 0x10, 0o20 and 0b10000.
     return parseCount(/^0(x[\da-f]+|o[0-7]+|b[01]+)$/i.test(text) ? BigInt(text).toString() : text);
   } catch (error) {
     throw error instanceof UsageError ? new InvalidArgumentError(error.message) : error;
   }
 }
 
-/** `--prefix` of the verbs that are about a fleet. Its value has no slash at its end. */
+/** Adds `--prefix` to a fleet verb. Trailing slashes are stripped from its value. */
 export function addPrefixOption(command: Command): Command {
   const withoutSlash = (key: string) => key.replace(/\/+$/, "");
   return command.option("--prefix <key>", "where the agents' keys are", withoutSlash, DEFAULT_PREFIX);
 }
 
-/** A lease id in hexadecimal. Throws UsageError in etcdctl's words, which start with `what`. */
+/** Parses a hexadecimal lease ID. Throws UsageError with etcdctl's message, which starts with `what`. */
 export function parseLeaseId(text: string, what: "bad lease ID" | "bad lease ID arg"): bigint {
   try {
     return parseInt64(text, 16);

@@ -9,7 +9,7 @@ import { tellMistypedVariables, valueOfVariable, variableOf } from "./environmen
 import { addOpposites } from "./flags.ts";
 import type { Io } from "./io.ts";
 
-/** Names, meanings and defaults are etcdctl's; each can come from `ETCDCTL_<NAME>` too, where the flag wins. */
+/** Same names, meanings and defaults as in etcdctl. Each can also be set by `ETCDCTL_<NAME>`; the flag wins. */
 export interface GlobalOptions {
   readonly endpoints: string;
   readonly discoverySrv: string;
@@ -34,10 +34,10 @@ export interface GlobalOptions {
   readonly maxRecvBytes: string;
 }
 
-/** etcd cuts off a client that asks more often than its limit; Go's clients ask no more often than this. */
+/** grpc-go's minimum ping interval. etcd disconnects clients that ping too often. */
 const KEEP_ALIVE_MIN_MS = 10_000;
 
-/** A person waits: within the command's few seconds it tries often. */
+/** Short, so that several retries fit into an interactive command's timeout. */
 const BACKOFF_MAX_MS = 500;
 
 export function addGlobalOptions(program: Command): void {
@@ -75,17 +75,14 @@ export function addGlobalOptions(program: Command): void {
   addOpposites(program);
 }
 
-/**
- * What the command line said; where it is silent, the environment; then the default. Throws UsageError for a variable that
- * makes no sense: etcdctl goes on without it, and whoever set it believes that it holds.
- */
+/** Precedence: command line, environment, default. Throws UsageError for an invalid variable, whereas etcdctl ignores it. */
 export function readGlobalOptions(program: Command, io: Io): GlobalOptions {
   tellMistypedVariables(program.options, io);
   readVariables(program, io.env);
   return program.opts<GlobalOptions>();
 }
 
-/** Gives each option of a command that the command line has left out the value of its variable. Throws UsageError. */
+/** Fills in the options that the command line omits from the environment. Throws UsageError. */
 export function readVariables(command: Command, env: Io["env"]): void {
   for (const option of command.options) {
     const name = option.attributeName();
@@ -98,15 +95,15 @@ export function readVariables(command: Command, env: Io["env"]): void {
   }
 }
 
-/** Whose options they are: of the store, or of the destination of a mirror. */
+/** The store to connect to: the main one, or a mirror's destination. */
 export interface StoreSide {
-  /** What its flags begin with. */
+  /** The prefix of its flags, for error messages. */
   readonly flagPrefix: "--" | "--dest-";
   readonly askPassword: () => Promise<string>;
   readonly endpoints: readonly string[];
 }
 
-/** What the store's client is made with. Throws UsageError for values that make no sense. */
+/** Builds the store client's options. Throws UsageError for invalid values. */
 export async function clientOptions(options: GlobalOptions, side: StoreSide): Promise<StoreClientOptions> {
   const commandMs = duration(options, "commandTimeout");
   const tls = await tlsOptions(options, side.flagPrefix);
@@ -131,7 +128,7 @@ export async function clientOptions(options: GlobalOptions, side: StoreSide): Pr
   };
 }
 
-/** The endpoints of a flag, as the user wrote them. Throws CodedError "EINVAL" if one has credentials in it. */
+/** Splits a list of endpoints. Throws CodedError "EINVAL" if one contains credentials. */
 export function endpointList(text: string): string[] {
   const endpoints = text
     .split(",")
@@ -142,7 +139,7 @@ export function endpointList(text: string): string[] {
   return endpoints;
 }
 
-/** Any flag about TLS turns it on, for each endpoint that does not begin with `http://`. */
+/** Any TLS flag enables TLS for all endpoints that don't start with `http://`. */
 export function isTlsByDefault(options: GlobalOptions): boolean {
   const { insecureTransport, insecureSkipTlsVerify, cacert, cert } = options;
   const needsSecureRecords = options.discoverySrv !== "" && !options.insecureDiscovery;
@@ -152,13 +149,13 @@ export function isTlsByDefault(options: GlobalOptions): boolean {
 const DURATIONS = ["dialTimeout", "commandTimeout", "keepaliveTime", "keepaliveTimeout"] as const;
 type DurationName = (typeof DURATIONS)[number];
 
-/** A duration option in milliseconds, above zero. */
+/** Parses a positive duration option into milliseconds. */
 function duration(options: GlobalOptions, name: DurationName): number {
   const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return durationOf(options[name], `"--${flag}" flag`);
 }
 
-/** `where`: the flag or the variable that says so. */
+/** `where` names the flag or variable in the error message. */
 function durationOf(text: string, where: string): number {
   const invalid = (reason: string) =>
     new UsageError(`invalid argument ${JSON.stringify(text)} for ${where}: ${reason}`);
@@ -171,7 +168,7 @@ function durationOf(text: string, where: string): number {
   }
 }
 
-/** 0: not given. */
+/** Returns 0 if the flag is not set. */
 function bytesOf(text: string, flag: string): number {
   if (!/^\d*$/.test(text)) {
     throw new UsageError(
@@ -186,7 +183,7 @@ async function credentialsOf(
   { flagPrefix, askPassword }: StoreSide,
 ): Promise<StoreClientOptions["credentials"]> {
   if (options.authJwtToken !== "") {
-    // gRPC would refuse it as a header, and its error would show the token.
+    // gRPC would reject it as a header, with an error that shows the token.
     if (/[^ -~]/.test(options.authJwtToken))
       throw new UsageError("--auth-jwt-token has characters that no token has");
     return { token: options.authJwtToken };
@@ -203,7 +200,7 @@ async function credentialsOf(
 
 const FLAGS = { ca: "cacert", cert: "cert", key: "key" } as const;
 
-/** The files that the flags name, read. Throws UsageError for one that cannot be used. */
+/** Loads the files named by the TLS flags. Throws UsageError if one is unusable. */
 export async function tlsOptions(
   options: GlobalOptions,
   flagPrefix: string,
@@ -214,7 +211,7 @@ export async function tlsOptions(
     throw new UsageError(`${flagPrefix}cert and ${flagPrefix}key go together, got only ${given}`);
   }
   const read = async () => {
-    // Most stores have no TLS, and its part of Node takes a while to load.
+    // Imported lazily: node:tls is slow to load, and most stores don't use it.
     const { readTlsFiles, withGrpcAuthorities } = await import("../../base/net/tls-files.ts");
     const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
     const files = await readTlsFiles(
@@ -224,6 +221,6 @@ export async function tlsOptions(
     );
     return { ...files, skipVerify };
   };
-  // Without files there is no wrong usage to find. The client then asks only when it dials an https endpoint.
+  // Without files there's nothing to validate, so loading is deferred until the client dials an https endpoint.
   return cacert === "" && cert === "" ? read : read();
 }

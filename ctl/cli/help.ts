@@ -4,8 +4,8 @@ import { fullName, subCommand, verbIndex } from "./verbs.ts";
 const HELP_WORDS = ["help", "--help", "-h"];
 
 /**
- * Arranges a command line that asks for help: `help lease grant` becomes `lease grant --help`. Of a verb that does not exist
- * only the name stays, so that commander says that it is unknown; asked for its help, it gives that of what stands above.
+ * Rewrites a request for help: `help lease grant` becomes `lease grant --help`. For an unknown verb it drops `--help`,
+ * so that commander reports the verb instead of printing the parent's help.
  */
 export function arrangeHelp(program: Command, words: readonly string[]): readonly string[] {
   const argv = withFullHelp(program, words);
@@ -28,7 +28,7 @@ export function arrangeHelp(program: Command, words: readonly string[]): readonl
   return asked ? [...verbs, "--help"] : argv;
 }
 
-/** `help` may be cut short like any other verb. */
+/** `help` can be abbreviated like any other verb. */
 function withFullHelp(program: Command, words: readonly string[]): readonly string[] {
   const index = verbIndex(program, words, []);
   return fullName(words[index] ?? "", ["help"]) === undefined ? words : words.with(index, "help");

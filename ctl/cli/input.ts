@@ -2,21 +2,21 @@ import { UsageError } from "../errors.ts";
 import { type Io, inputOf } from "./io.ts";
 
 const NEWLINE = 10;
-/** Of a line that answers a prompt. */
+/** Limit for a line read at a prompt. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** Standard input, for several readers one after another: each goes on where the one before has stopped. */
+/** Stdin, shared by consecutive readers. Each one continues where the previous one stopped. */
 export class SharedInput implements AsyncIterable<Uint8Array> {
   readonly #io: Io;
   #chunks: AsyncIterator<Uint8Array, void> | undefined;
-  /** Read from the input, and not yet given to a reader. */
+  /** Bytes that were read but not yet consumed. */
   #ahead = Buffer.alloc(0);
 
   constructor(io: Io) {
     this.#io = io;
   }
 
-  /** The next line without its end. At the end of the input it is what is left, which may be nothing. */
+  /** Reads the next line, without its newline. At EOF it returns the remaining text, which may be empty. */
   async line(): Promise<string> {
     let bytes = Buffer.alloc(0);
     for await (const chunk of this) {
@@ -43,17 +43,17 @@ export class SharedInput implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** Where a question goes, and where its answer comes from. */
+/** The streams that a prompt uses. */
 interface Dialogue {
   readonly io: Io;
   readonly input: SharedInput;
   readonly promptsOnStderr: boolean;
 }
 
-/** Asks for a line that does not show on the screen. Blanks around it are not part of it. */
+/** Prompts for a line with echo disabled, and trims it. */
 export async function askPassword({ io, input, promptsOnStderr }: Dialogue, prompt: string): Promise<string> {
   const say = promptsOnStderr ? io.err : io.out;
-  // Before the prompt: somebody may answer at once.
+  // Before the prompt, because input can follow it immediately.
   using _hidden = io.hideTyping?.();
   say(prompt);
   try {
@@ -63,7 +63,7 @@ export async function askPassword({ io, input, promptsOnStderr }: Dialogue, prom
   }
 }
 
-/** A user's new password: asked for twice, or else the first word of the input. Throws UsageError. */
+/** Prompts twice for a new password. If not interactive, reads the first word of stdin. Throws UsageError. */
 export async function newPassword(
   dialogue: Dialogue,
   { user, interactive }: { readonly user: string; readonly interactive: boolean },

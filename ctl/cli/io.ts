@@ -5,25 +5,25 @@ import { printableLines } from "../../base/text/printable.ts";
 import { redactLoginFlags, redactUrls } from "../../base/text/redact.ts";
 import { CommandFailed, Interrupted } from "../errors.ts";
 
-/** Where a command reads from and writes to, so that it can run inside another program. */
+/** A command's standard streams and environment. Injected, so that a command can run inside another program. */
 export interface Io {
-  /** Keys and values are bytes, and stay as they are. */
+  /** Keys and values are passed as bytes, and are written unchanged. */
   readonly out: (chunk: string | Uint8Array) => void;
   readonly err: (text: string) => void;
-  /** For {@link inputOf} alone: who reads it as it is cannot be interrupted. */
+  /** Read it through {@link inputOf}: a direct read can't be interrupted. */
   readonly input: AsyncIterable<Uint8Array>;
-  /** A person looks at the output: what is too long for a screen may be cut. */
+  /** Whether stdout is a terminal, where long output may be truncated. */
   readonly isTerminal: boolean;
-  /** Of the terminal, as it is now. Absent, or 0: nobody knows. */
+  /** The terminal's current size. Absent or 0 if unknown. */
   readonly screenSize?: () => { readonly columns: number; readonly rows: number };
-  /** Keeps what a person types off the screen, until the result is disposed of. Absent: nobody types. */
+  /** Disables terminal echo until the result is disposed. Absent if the input is never interactive. */
   readonly hideTyping?: () => Disposable | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted when a person or a supervisor wants the command to end: then the reason is {@link Interrupted}. */
+  /** Aborted when the command should stop. After SIGINT or SIGTERM the reason is {@link Interrupted}. */
   readonly signal: AbortSignal;
 }
 
-/** The process's own. SIGINT, SIGTERM and the end of the npm that started it abort the signal; a reader that went away (`| head`) does too. */
+/** The process's own I/O. The signal aborts on SIGINT, SIGTERM, the exit of a parent npm, and EPIPE (`| head`). */
 export function processIo(): Io & Disposable {
   const ending = new AbortController();
   const stopListening = onStopRequest((request) => {
@@ -33,7 +33,7 @@ export function processIo(): Io & Disposable {
     if (errorCode(error) !== "EPIPE") failOutput(error);
     ending.abort(new Error("nobody reads the output"));
   });
-  // There is nobody left to tell.
+  // There's nowhere to report a failure of stderr.
   process.stderr.on("error", () => undefined);
   let readsInput = false;
   return {
@@ -50,17 +50,14 @@ export function processIo(): Io & Disposable {
     signal: ending.signal,
     [Symbol.dispose]: () => {
       stopListening();
-      // The listeners of stdout and stderr stay: what was written last is still on its way, and may find no reader.
-      // Whoever writes to it may hold it open for long; the command is over.
+      // The error listeners stay, because a pending write can still fail with EPIPE.
+      // An open stdin would keep the process alive.
       if (readsInput) process.stdin.destroy();
     },
   };
 }
 
-/**
- * What the command is given to read. Every verb reads by this: it throws the signal's reason as soon as the command is to
- * end, also while a terminal or an open pipe has nothing to say.
- */
+/** Reads stdin. Throws the signal's reason as soon as it aborts, even while blocked on a terminal or an idle pipe. */
 export async function* inputOf({
   input,
   signal,
@@ -73,14 +70,13 @@ export async function* inputOf({
   }
 }
 
-/** Everything that is left to read. */
 export async function readAll(input: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of input) chunks.push(chunk);
   return Buffer.concat(chunks);
 }
 
-/** Lines without their ends; text after the last "\n" is no line. */
+/** Yields lines without their "\n". Text after the last "\n" is dropped. */
 export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string, void> {
   let rest = Buffer.alloc(0);
   for await (const chunk of input) {
@@ -92,7 +88,7 @@ export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerat
   }
 }
 
-/** A full disk, for one. It may be heard of after the command is done, when its exit code stands already. */
+/** For example ENOSPC. The error can arrive after the command has set its exit code, hence the exit hook. */
 function failOutput(error: unknown): void {
   process.stderr.write(`Error: cannot write the output: ${errorMessage(error)}\n`);
   process.once("exit", () => {
@@ -113,7 +109,7 @@ export function escapedIo(io: Io, isData: () => boolean): Io {
   return Object.assign(Object.create(io), escaping);
 }
 
-/** Text for stderr. A progress bar begins with a carriage return, which stays. */
+/** Redacts and escapes text for stderr. Keeps a leading carriage return, which the progress bar needs. */
 export function escapedMessage(text: string): string {
   return redactLoginFlags(redactUrls(text)).replace(
     /^(\r?)(.*)$/s,
@@ -122,8 +118,8 @@ export function escapedMessage(text: string): string {
 }
 
 /**
- * Turns the terminal's echo off, until the result is disposed of. Undefined: the input is no terminal. Throws CommandFailed.
- * Node's raw mode would also turn off the editing of the line, and Ctrl-C.
+ * Disables terminal echo until the result is disposed. Returns undefined if stdin isn't a terminal. Throws
+ * CommandFailed. Uses stty, because Node's raw mode would also disable line editing and Ctrl-C.
  */
 export function hideTyping(): Disposable | undefined {
   if (!process.getBuiltinModule("node:tty").isatty(0)) return undefined;
@@ -134,7 +130,7 @@ export function hideTyping(): Disposable | undefined {
   return { [Symbol.dispose]: () => void stty("echo") };
 }
 
-/** Returns what went wrong. */
+/** Returns an error message, or undefined on success. */
 function stty(setting: string): string | undefined {
   const { spawnSync } = process.getBuiltinModule("node:child_process");
   const { error, status } = spawnSync("stty", [setting], { stdio: ["inherit", "ignore", "ignore"] });

@@ -12,15 +12,14 @@ import { askPassword, SharedInput } from "./input.ts";
 import type { Io } from "./io.ts";
 import { escapedIo } from "./io.ts";
 
-/** Formats for programs. They do their own quoting. */
+/** Machine-readable formats, which do their own escaping. */
 const DATA_FORMATS: readonly string[] = ["json", "fields", "protobuf"] satisfies FormatName[];
 
-/** What the verbs of one run share: the options of the whole program, the client and the way results are written. */
+/** The state of one invocation: global options, store clients and the output format. */
 export class Session implements Disposable {
   readonly io: Io;
-  /** Standard input. */
   readonly input: SharedInput;
-  /** What follows `--` on a command line of `watch`: a command to run for each event. */
+  /** The arguments after `--` in `watch`: a command to run for each event. */
   execArgs: readonly string[] = [];
   readonly #program: Command;
   #clientOptions: Promise<StoreClientOptions> | undefined;
@@ -29,12 +28,12 @@ export class Session implements Disposable {
   #options: GlobalOptions | undefined;
   #isOver = false;
   #clients: StoreClient[] = [];
-  /** What `main` returns when no verb throws. */
+  /** The exit code if the verb doesn't throw. */
   exitCode = 0;
-  /** The verb has no end of its own (`watch`): a signal that ends it is no failure. */
+  /** Set by verbs such as `watch`, for which a signal is the normal way to exit. */
   endsWhenStopped = false;
 
-  /** The verb's output is meant for a file. Otherwise a prompt goes to stdout, as etcdctl's does. */
+  /** Set if stdout is meant for a file. By default prompts go to stdout, as in etcdctl. */
   promptsOnStderr = false;
 
   constructor(program: Command, io: Io) {
@@ -43,7 +42,7 @@ export class Session implements Disposable {
     this.input = new SharedInput(io);
   }
 
-  /** Of the whole program; to be read once the command line is parsed. */
+  /** The global options. Valid only after the command line is parsed. */
   get options(): GlobalOptions {
     this.#options ??= readGlobalOptions(this.#program, this.io);
     return this.#options;
@@ -67,27 +66,27 @@ export class Session implements Disposable {
     return { out, hex: this.options.hex, isTerminal };
   }
 
-  /** Runs before a verb. Loads the format `protobuf` if it may be asked for: it needs the code of all messages. */
+  /** Runs before the verb. Imports the `protobuf` format only if it may be selected, because it loads every message codec. */
   async loadFormat(): Promise<void> {
     const asked = [this.#program.getOptionValue("writeOut"), this.io.env.ETCDCTL_WRITE_OUT];
     if (!asked.join().includes("protobuf")) return;
     this.#protobuf = (await import("../format/protobuf.ts")).protobufFormat(this.io);
   }
 
-  /** The writer of one kind of result. Asked for before anything is done: some formats have none for it. */
+  /** Returns the writer for one kind of result. Call it before any side effect: it throws if the format lacks one. */
   writer<Kind extends keyof Format>(kind: Kind): Format[Kind] {
     const writer = this.#format()[kind];
     if (writer === undefined) throw new UsageError(`${this.formatName} not supported as output format`);
     return writer;
   }
 
-  /** Those that DNS names, or else those of `--endpoints`. DNS is asked once. */
+  /** The endpoints from SRV discovery or `--endpoints`. Cached. */
   endpoints(): Promise<readonly string[]> {
     this.#endpoints ??= findEndpoints(this.options, this.io);
     return this.#endpoints;
   }
 
-  /** What a client for all the endpoints is made with. A password is asked for once, however many clients there are. */
+  /** Client options for all endpoints. Cached, so that the password is prompted for only once. */
   clientOptions(): Promise<StoreClientOptions> {
     this.#clientOptions ??= this.endpoints().then((endpoints) =>
       clientOptions(this.options, {
@@ -105,10 +104,10 @@ export class Session implements Disposable {
     return this.clientWith(endpoint === undefined ? options : { ...options, endpoints: [endpoint] });
   }
 
-  /** A client of any store. Closed with the session. */
+  /** A client with custom options, possibly for another store. Closed with the session. */
   async clientWith(options: StoreClientOptions): Promise<StoreClient> {
     const { debug } = this.options;
-    // By far the largest part of the program: wrong usage is told without it.
+    // Imported lazily: it's by far the largest module, and usage errors don't need it.
     const { StoreClient } = await import("../../store/client/client.ts");
     const client = StoreClient.create({
       ...options,
@@ -118,7 +117,7 @@ export class Session implements Disposable {
       },
     });
     this.#clients.push(client);
-    // The command may have ended while its options were read.
+    // The session may have been disposed while this call was waiting.
     if (this.#isOver) client.close();
     return client;
   }
@@ -150,7 +149,7 @@ export class Session implements Disposable {
   }
 }
 
-/** The endpoints that a verb asks one by one: those that were named, or with `--cluster` those of the member list. */
+/** The endpoints to query one by one: the configured ones, or with `--cluster` those of the member list. */
 export async function endpointsOf(session: Session, command: Command): Promise<readonly string[]> {
   if (!command.opts<{ readonly cluster: boolean }>().cluster) return session.endpoints();
   const client = await session.client();

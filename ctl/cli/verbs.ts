@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import { UsageError } from "../errors.ts";
 import { findOption } from "./flags.ts";
 
-/** Verbs that etcdctl does not have. They take no short form away from one that it has: `p` is `put`, and `ro` is `role`. */
+/** These lose a tie between abbreviations, so that etcdctl's keep working: `p` is `put`, and `ro` is `role`. */
 const YIELDING = ["plan", "rollout", "console"];
 
-/** The name that a word stands for: itself, or the only one that begins like it, as `compact` does. */
+/** Resolves an exact name or an unambiguous prefix, such as `compact` for `compaction`. */
 export function fullName(word: string, names: readonly string[]): string | undefined {
   if (names.includes(word)) return word;
   const begun = names.filter((name) => name.startsWith(word));
@@ -13,20 +13,20 @@ export function fullName(word: string, names: readonly string[]): string | undef
   return word !== "" && meant.length === 1 ? meant[0] : undefined;
 }
 
-/** The command below `command` that a word stands for. */
+/** Finds a subcommand by name, abbreviation or alias. */
 export function subCommand(command: Command, word: string): Command | undefined {
   const name = fullName(word, namesBelow(command));
   return command.commands.find((one) => one.name() === name || one.aliases().includes(word));
 }
 
-/** Where the first word stands that is no flag and no value of one; -1 if there is none. `names`: the verbs that may come. */
+/** The index of the first word that is neither a flag nor a flag's value, or -1. `names` lists the possible verbs. */
 export function verbIndex(command: Command, words: readonly string[], names: readonly string[]): number {
   for (let index = 0; index < words.length && words[index] !== "--"; index++) {
     const word = words[index] ?? "";
     if (!word.startsWith("-")) return index;
     const option = findOption(command, word);
     const next = words[index + 1] ?? "";
-    // A verb's own flag may stand before the verb, where nothing is known of it.
+    // A verb's own flag can precede the verb. It's unknown at this level, so guess whether it takes a value.
     const seemsToHaveValue =
       /^--(?!help$)[^=]+$/.test(word) && !next.startsWith("-") && !names.includes(next);
     if (option === undefined ? seemsToHaveValue : option.required) index++;
@@ -34,7 +34,7 @@ export function verbIndex(command: Command, words: readonly string[], names: rea
   return -1;
 }
 
-/** Follows the verbs of a command line down from `program`. `verbs` has their full names, `rest` all other words. */
+/** Walks down the subcommands of a command line. Returns their full names in `verbs`, and all other words in `rest`. */
 export function splitVerbs(
   program: Command,
   argv: readonly string[],
@@ -55,7 +55,7 @@ function namesBelow(command: Command): string[] {
   return command.commands.map((one) => one.name());
 }
 
-/** Adds a verb that takes just these arguments. Any other number of them is wrong usage, told by `otherwise`. */
+/** Adds a verb with a fixed number of arguments. Any other number throws UsageError with `usageMessage`. */
 export function verbWithArguments(
   parent: Command,
   verb: {

@@ -21,12 +21,12 @@ import { LiveKeys } from "../fleet/live-keys.ts";
 import { goJson } from "../format/go-json.ts";
 import { oneLine } from "../format/text.ts";
 
-/** Where to look: all agents below a prefix (without a slash at its end), or one of them. */
+/** Selects all agents under the prefix, or the one with `ip`. */
 interface Wanted extends AgentsOptions {
   readonly ip: string | undefined;
 }
 
-/** `agents [ip] [options]`: who is alive, what config each runs, how far behind it is, what to do. */
+/** `agents [ip] [options]` */
 export function addAgents(program: Command, session: Session): void {
   const command = addAgentsOptions(program.command("agents [ip]")).description(
     "Shows the agents: who is alive, what config each runs, how far behind it is; of one agent, its tasks and what to do",
@@ -57,7 +57,7 @@ async function showFleet(session: Session, wanted: Wanted): Promise<void> {
   if (agents.length === 0) io.err(`No agents under ${wanted.prefix}/\n`);
   else for (const problem of emptyGroups(agents, wanted)) io.err(`Warning: ${problem}\n`);
   if (!io.isTerminal || overview !== undefined) return;
-  // Nobody needs a sum of one row.
+  // A single row needs no summary.
   if (agents.length > 1) io.err(`${countsLine(shown, agents.length)}\n`);
   if (shown.some(hasProblem)) io.err("What to do about it: logctl agents AGENT\n");
 }
@@ -76,13 +76,13 @@ async function showAgent(session: Session, wanted: Wanted & { readonly ip: strin
   else session.io.out(agents.map((agent) => agentPage(agent, { configKey })).join("\n"));
 }
 
-/** Who monitors reads stdout: it also has why nothing could be checked. */
+/** Monitoring systems read stdout, so a failure to run the check is printed there too. */
 async function check(session: Session, wanted: Wanted): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const isText = session.formatName === "simple";
   try {
     const all = await read(session, wanted);
-    // A mistyped prefix or group must not say that all is well.
+    // A mistyped prefix or group must not report OK.
     if (all.length === 0) throw nothingFound(wanted);
     const [problem] = emptyGroups(all, wanted);
     if (problem !== undefined) throw new CommandFailed(problem);
@@ -105,7 +105,7 @@ async function watch(session: Session, wanted: Wanted): Promise<void> {
   const isScreen = canRedraw(io) && !isJson;
   const printed = overview === undefined ? changesView(io, { isJson }) : overviewView(io, overview);
   const view = isScreen ? screenView(io, overview) : printed;
-  // A screen has room for few agents.
+  // Few agents fit on a screen, so show problems first.
   const selection = isScreen ? { sort: "problems" as const, ...wanted } : wanted;
   session.endsWhenStopped = true;
   let away: string | undefined;
@@ -123,7 +123,7 @@ async function watch(session: Session, wanted: Wanted): Promise<void> {
   }
 }
 
-/** Of `--count` and `--summary`. */
+/** The renderer for `--count` or `--summary`, if either is set. */
 function overviewOf(session: Session, { count, summary }: Wanted): Overview | undefined {
   if (!count && !summary) return undefined;
   const isJson = isJsonWanted(session);
@@ -131,13 +131,13 @@ function overviewOf(session: Session, { count, summary }: Wanted): Overview | un
   return isJson ? (shown) => `${goJson(countGroups(shown))}\n` : groupsTable;
 }
 
-/** Throws UsageError for a format that is neither JSON nor for people. */
+/** Throws UsageError unless the format is `json`, `simple` or `table`. */
 function isJsonWanted({ formatName }: Session): boolean {
   if (["simple", "table", "json"].includes(formatName)) return formatName === "json";
   throw new UsageError(`${formatName} not supported as output format`);
 }
 
-/** Of the groups that were asked for, as sentences. */
+/** A message for each requested group that has no agent. */
 function emptyGroups(agents: readonly AgentReport[], { group: asked = [] }: Wanted): string[] {
   const empty = asked.filter((group) => !agents.some((agent) => isInGroup(agent, group)));
   const known = empty.length === 0 ? [] : [...new Set(agents.flatMap(({ groups }) => groups))];

@@ -23,7 +23,7 @@ export function addAlarm(program: Command, session: Session): void {
     const { alarms } = await client.alarms({ signal });
     const disarmed = [];
     for (const one of alarms) disarmed.push(...(await client.disarmAlarm(one, { signal })).alarms);
-    // Of several answers, and so without the header of one.
+    // Combines several responses, so there's no header.
     write({ alarms: disarmed });
   });
 }

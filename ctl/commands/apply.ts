@@ -27,7 +27,7 @@ interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly dryRun?: string | true;
 }
 
-/** `apply -f FILE`: makes the store say what the file says, all or nothing. */
+/** `apply -f FILE`: atomically updates the store to match the file. */
 export function addApply(program: Command, session: Session): void {
   const command = program
     .command("apply")
@@ -52,7 +52,7 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const pace = paceOf(flags);
   checkWaitFlags(flags);
   await clearLeftovers(ports);
-  // A password may come first on standard input.
+  // Use the shared input, because a password may precede the file on stdin.
   const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
   const {
     refusals: [obstacle],

@@ -28,7 +28,7 @@ export function addAuth(program: Command, session: Session): void {
   });
 }
 
-/** Gives the user root its role, if it lacks it. */
+/** Grants the root role to the root user if it's missing. */
 async function enable(session: Session): Promise<void> {
   const { auth } = await session.client();
   try {

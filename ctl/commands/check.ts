@@ -5,7 +5,7 @@ import { loadOf } from "../maintenance/check/loads.ts";
 
 type Flags = CheckFlags & { readonly load: string };
 
-/** `check perf | datascale`. Each is loaded when it is asked for. */
+/** `check perf | datascale`. Both are imported on demand. */
 export function addCheck(program: Command, session: Session): void {
   const check = program.command("check").description("Puts load on the store, and tells how it fares");
   const verb = (name: string, description: string): Command =>

@@ -6,7 +6,7 @@ import { endpointsOf } from "../cli/session.ts";
 import { printedCause } from "../errors.ts";
 import { formatDuration } from "../format/go-text.ts";
 
-/** `defrag [--cluster]`: one member after another, so that the others serve meanwhile. */
+/** `defrag [--cluster]`: one member at a time, so that the others keep serving. */
 export function addDefrag(program: Command, session: Session): void {
   const command = program
     .command("defrag")

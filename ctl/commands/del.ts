@@ -14,7 +14,7 @@ interface DelFlags {
 }
 
 const USAGE = "del command needs one argument as key and an optional argument as range_end";
-/** Time to think again before a whole range is deleted. */
+/** Gives the user time to cancel a range delete. */
 const SECOND_THOUGHT_MS = 2_000;
 
 /** `del [options] <key> [range_end]` */
@@ -39,7 +39,7 @@ export function addDel(program: Command, session: Session): void {
   });
 }
 
-/** Arguments and flags of `del`, also as a line of `txn` has them. */
+/** Declares the arguments and flags of `del`. Shared with `txn`. */
 export function describeDel(command: Command): Command {
   return command
     .description("Removes the specified key or range of keys [key, range_end)")
@@ -51,7 +51,7 @@ export function describeDel(command: Command): Command {
     .option("--range", "delete a range without waiting", false);
 }
 
-/** Throws UsageError for what does not go together. */
+/** Throws UsageError for a missing key or conflicting options. */
 export function delRequest(
   [key, rangeEnd]: readonly (string | undefined)[],
   flags: DelFlags,

@@ -3,7 +3,7 @@ import type { DowngradeAction } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 
-/** `downgrade validate | enable | cancel`. They are for an etcd: `logstore` refuses every version. */
+/** `downgrade validate | enable | cancel`. Useful only with etcd: `logstore` rejects every version. */
 export function addDowngrade(program: Command, session: Session): void {
   const downgrade = program
     .command("downgrade")

@@ -9,14 +9,14 @@ import { endpointsOf } from "../cli/session.ts";
 import { CommandFailed, printedCause } from "../errors.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../format/format.ts";
 
-/** `endpoint status | health | hashkv`, each endpoint asked for itself. */
+/** `endpoint status | health | hashkv`. Queries each endpoint separately. */
 export function addEndpoint(program: Command, session: Session): void {
   const endpoint = program
     .command("endpoint")
     .description("Endpoint related commands")
     .option("--cluster", "all endpoints of the member list", false);
   addOpposites(endpoint);
-  // Of all flags that are not global, etcdctl has a variable for this one alone.
+  // The only non-global flag that etcdctl also reads from the environment.
   endpoint.hook("preAction", () => readVariables(endpoint, session.io.env));
   endpoint
     .command("status")
@@ -64,7 +64,7 @@ async function printHealth(session: Session, command: Command): Promise<void> {
   if (list.some((one) => !one.healthy)) throw new CommandFailed("unhealthy cluster");
 }
 
-/** Asks one endpoint after the other; returns what to print about those that failed, which is also told at once. */
+/** Queries the endpoints in sequence. Prints each failure as it occurs, and returns the reasons. */
 async function askEach(
   session: Session,
   command: Command,
@@ -88,7 +88,7 @@ async function askEach(
   return failures;
 }
 
-/** Healthy: a linearizable read went through, and there is no alarm. */
+/** An endpoint is healthy if a linearizable read succeeds and no alarm is active. */
 async function health(session: Session, endpoint: string): Promise<EndpointHealth> {
   const { signal } = session;
   const client = await session.client(endpoint);

@@ -22,7 +22,7 @@ export function addExplain(program: Command, session: Session): void {
     const { prefix } = command.opts<{ readonly prefix: string }>();
     const source = { client: await session.client(), prefix, nowMs: Date.now(), signal };
     const { fleet, reports } = await readIdentity(source, ip);
-    // Of agents that share the identity, the one that holds its status key.
+    // If agents share the identity, the first one holds the status key.
     const [report] = reports;
     if (report === undefined) throw await unknownAgent(source, ip);
     const { status } = report;

@@ -7,7 +7,7 @@ import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import { exportFleet, exportJson, exportText } from "../fleet/plan/export-fleet.ts";
 import { FILE_BYTES_MAX } from "../fleet/plan/fleet-file.ts";
 
-/** `export [--prefix /logagent]`: the fleet's file, from what the store has. */
+/** `export [--prefix /logagent]`: prints the store's settings as a fleet file. */
 export function addExport(program: Command, session: Session): void {
   const command = program
     .command("export")

@@ -18,9 +18,9 @@ interface EnrollFlags {
   readonly newPassword: boolean;
 }
 
-/** What an agent takes as its `ip`. */
+/** The values that an agent accepts as its `ip`. */
 const IDENTITY = /^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/;
-/** In hexadecimal they stay below the 72 bytes that bcrypt reads. */
+/** Hex-encoded, this stays below bcrypt's limit of 72 bytes. */
 const PASSWORD_BYTES = 24;
 
 /** `fleet enroll --ip IP` */
@@ -83,7 +83,7 @@ function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName 
     throw new UsageError(`${formatName} not supported as output format`);
 }
 
-/** Where this command has reached the store. The certificate of whoever runs it is not the agent's, and is left out. */
+/** The connection settings for agent.yaml. Omits the client certificate, which is the operator's and not the agent's. */
 async function placeOf(session: Session): Promise<object> {
   const { options } = session;
   const defaults = await session.clientOptions();

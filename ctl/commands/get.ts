@@ -49,7 +49,7 @@ export function addGet(program: Command, session: Session): void {
   });
 }
 
-/** Arguments and flags of `get`, also as a line of `txn` has them. */
+/** Declares the arguments and flags of `get`. Shared with `txn`. */
 export function describeGet(command: Command): Command {
   return command
     .description("Gets the key or a range of keys")
@@ -71,7 +71,7 @@ export function describeGet(command: Command): Command {
     .option("--max-mod-rev <n>", "changed at this revision or earlier", countOption, 0);
 }
 
-/** Throws UsageError for what does not go together. */
+/** Throws UsageError for a missing key or conflicting options. */
 export function getRequest(
   [key, rangeEnd]: readonly (string | undefined)[],
   flags: GetFlags,
@@ -104,7 +104,7 @@ export function getRequest(
   return { key, options };
 }
 
-/** Throws UsageError when more than one way to say a range is used. */
+/** Throws UsageError if the range is specified in more than one way. */
 export function checkRange(
   flags: { readonly prefix: boolean; readonly fromKey: boolean },
   rangeEnd: string | undefined,
@@ -157,7 +157,7 @@ function sortOptions(
   sortOrder: "ascend" | "descend" | undefined,
   sortTarget: SortTarget,
 ): Pick<RangeOptions, "sortOrder" | "sortTarget"> {
-  // By key, ascending, is what the index yields: asking for a sort would only cost the store one.
+  // The index is already in ascending key order, so don't make the server sort.
   const asIndexed = sortTarget === "key" && sortOrder === "ascend";
   return sortOrder === undefined || asIndexed ? { sortTarget } : { sortTarget, sortOrder };
 }

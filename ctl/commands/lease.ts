@@ -109,7 +109,7 @@ async function keepAlive(
   if (session.formatName === "simple") session.io.out(`lease ${leaseHex(id)} expired or revoked.\n`);
 }
 
-/** etcdctl puts its own words around the store's for these two. */
+/** etcdctl wraps the server's error message for these two verbs. */
 async function inWords<Result>(verb: "grant" | "revoke", act: () => Promise<Result>): Promise<Result> {
   try {
     return await act();

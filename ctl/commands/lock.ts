@@ -36,7 +36,7 @@ export function addLock(program: Command, session: Session): void {
   });
 }
 
-/** A signal to logctl does not end this: the lock must outlast the command. */
+/** Keeps waiting after a signal to logctl, because the lock must outlast the command. */
 async function runWhileHeld(session: Session, { own, lost }: Turn, words: readonly string[]): Promise<void> {
   const env = {
     ...session.io.env,

@@ -22,9 +22,9 @@ interface MirrorFlags {
   readonly destPassword: string;
 }
 
-/** What a store takes in one transaction, unless it was started with another `--max-txn-ops`. */
+/** The server's default `--max-txn-ops`. */
 const TXN_OPERATIONS_MAX = 128;
-/** So often the number of copied keys is printed. */
+/** Interval for printing the number of copied keys. */
 const COUNT_EVERY_MS = 30_000;
 
 /** `make-mirror [options] <destination>` */
@@ -79,7 +79,7 @@ async function mirror(session: Session, endpoint: string, flags: MirrorFlags): P
   });
 }
 
-/** It shares the times and sizes with the source, and nothing that proves or checks an identity. */
+/** Shares timeouts and size limits with the source, but no credentials or TLS settings. */
 async function destinationClient(
   session: Session,
   endpoint: string,

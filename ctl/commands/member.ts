@@ -62,7 +62,7 @@ function addAdd(member: Command, session: Session): void {
   });
 }
 
-/** In the words of etcd's client, which checks them before it asks. */
+/** Validates on the client side, with the same messages as etcd's client. */
 function urlsOf(text: string): readonly string[] {
   const urls = text.split(",");
   const parsed = parsePeerUrls(urls);
@@ -70,7 +70,7 @@ function urlsOf(text: string): readonly string[] {
   return urls;
 }
 
-/** Who forgets `--peer-urls` is told so. */
+/** A hint for a URL that was passed without `--peer-urls`. */
 function urlHints(words: readonly string[]): string {
   const urls = words.filter((word) => word.toLowerCase().startsWith("http"));
   return urls.map((url) => `, did you mean --peer-urls=${url}`).join("");

@@ -3,7 +3,7 @@ import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { parseUint64 } from "../format/go-text.ts";
 
-/** `move-leader <transferee-member-id>`: asks the one of the endpoints that leads. */
+/** `move-leader <transferee-member-id>`. The leader must be one of the endpoints. */
 export function addMoveLeader(program: Command, session: Session): void {
   const command = program
     .command("move-leader")

@@ -20,7 +20,7 @@ interface Options extends FileFlags {
 const ASK_TIMEOUT_DEFAULT_MS = 5_000;
 const ASK_TIMEOUT_MAX_MS = 600_000;
 
-/** `plan -f FILE`: what `apply` would do with it. It changes no setting. */
+/** `plan -f FILE`: shows what `apply` would do. Changes no setting. */
 export function addPlan(program: Command, session: Session): void {
   const command = program
     .command("plan")
@@ -45,7 +45,7 @@ export function addPlan(program: Command, session: Session): void {
 async function showPlan({ session, ports }: Run, options: Options): Promise<void> {
   const { io, formatName } = session;
   const { file, prune, ask = DEFAULT_SAMPLE, askTimeout = ASK_TIMEOUT_DEFAULT_MS } = options;
-  // A password may come first on standard input.
+  // Use the shared input, because a password may precede the file on stdin.
   const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
   const { refusals, warnings } = await foresee(ports, read, options);
   const plan = {
@@ -64,7 +64,7 @@ async function showPlan({ session, ports }: Run, options: Options): Promise<void
   if (plan.refusals.length > 0 || (options.exitCode && plan.changes.length > 0)) session.exitCode = 1;
 }
 
-/** Who names a number gets it for each entry, however many hosts that makes. */
+/** An explicit number applies to each entry, with no limit on the total number of hosts. */
 function sampleOption(text: string): Sample {
   if (!/^(?:\d+|all)$/.test(text)) throw new InvalidArgumentError("expected a number of hosts, or all");
   const every = Number.POSITIVE_INFINITY;

@@ -15,7 +15,7 @@ interface PutFlags {
 
 const USAGE = "put command needs 1 argument and input from stdin or 2 arguments";
 
-/** `put [options] <key> [value]`; without a value it is read from standard input. */
+/** `put [options] <key> [value]`. Reads the value from stdin if it's omitted. */
 export function addPut(program: Command, session: Session): void {
   const command = describePut(program.command("put")).option(
     "--force",
@@ -36,7 +36,7 @@ export function addPut(program: Command, session: Session): void {
   });
 }
 
-/** Arguments and flags of `put`, also as a line of `txn` has them. */
+/** Declares the arguments and flags of `put`. Shared with `txn`. */
 export function describePut(command: Command): Command {
   return command
     .description("Puts the given key into the store")
@@ -48,7 +48,7 @@ export function describePut(command: Command): Command {
     .option("--ignore-lease", "keep the lease", false);
 }
 
-/** Throws UsageError. `value` undefined: to be read from the input. */
+/** Throws UsageError. An undefined `value` must be read from stdin. */
 export function putRequest(
   [key, value]: readonly (string | undefined)[],
   flags: PutFlags,

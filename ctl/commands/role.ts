@@ -12,7 +12,7 @@ interface RangeFlags {
 }
 
 const TYPES = ["READ", "WRITE", "READWRITE"] as const;
-/** As a key it is the first of all. As the end of a range it says that there is none. */
+/** As a key, the lowest one. As a range end, no upper bound. */
 const ZERO = Buffer.from([0]);
 
 /** `role add | delete | get | list | grant-permission | revoke-permission` */
@@ -101,7 +101,7 @@ function withRange(command: Command): Command {
     .option("--from-key", "keys from the key on, in byte order", false);
 }
 
-/** Throws UsageError when the range is said in two ways. */
+/** Throws UsageError if the range is specified in more than one way. */
 function rangeOf(
   { key, end }: { readonly key: string; readonly end: string | undefined },
   { prefix, fromKey }: RangeFlags,

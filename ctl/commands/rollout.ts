@@ -39,7 +39,7 @@ import { refuseUnusable, wayBack } from "../fleet/rollout/history/undo.ts";
 import type { Ports } from "../fleet/rollout/storage/context.ts";
 import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
 
-/** Each verb has some of them. */
+/** The union of all subcommands' flags. */
 interface Flags extends WaitFlags, PaceFlags {
   readonly prefix: string;
   readonly message: string;
@@ -129,7 +129,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
     return undoRunning(run, flags);
   }
   await clearLeftovers(ports);
-  // Who types this means the rollout, and would be shown the way back from the change before it.
+  // The user probably means the running rollout, but this would undo the change before it.
   const running = await rolloutOf(ports, owner);
   if (running !== undefined) {
     const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, takes it back`;
@@ -145,7 +145,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   run.io.out(differenceText(ports.prefix, changes.map(editOf)));
   if (!flags.force) refuseUnusable(ports.prefix, changes);
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
-  // What was put by hand is in the history that the person has chosen from.
+  // Manual changes are in the history that the user chose from, so they may be overwritten.
   const ending = await makeChange(run, { fleet, changes, message, pace, overwrite: true });
   await waitIfAsked(run, flags, { ending });
 }
@@ -197,7 +197,7 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
   show(`From ${goal} to now:${since.length === 0 ? " no change" : ""}`, since);
 }
 
-/** The history has a rollout only when it has ended. */
+/** A rollout enters the history only when it ends. */
 async function tellRunning({ ports, io }: Run, owner: Owner | undefined): Promise<void> {
   const running = await rolloutOf(ports, owner);
   if (running !== undefined)
@@ -206,7 +206,7 @@ async function tellRunning({ ports, io }: Run, owner: Owner | undefined): Promis
     );
 }
 
-/** The keys first: a change that ends between the two reads is left out, and not taken for a put by hand. */
+/** Reads the keys first, so a change that ends between the two reads is omitted rather than mistaken for a manual put. */
 async function readMoments(ports: Ports, owner: Owner | undefined) {
   const fleet = await readFleetKeys(ports);
   const { changes, isTrimmed } = await readHistory(ports);

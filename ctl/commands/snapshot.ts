@@ -6,12 +6,12 @@ import type { RestoreFlags } from "../maintenance/snapshot/restore.ts";
 
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
-/** `snapshot save`, as in etcdctl, and `snapshot status | restore`, as in etcdutl. Each is loaded when it is asked for. */
+/** etcdctl's `snapshot save`, and etcdutl's `snapshot status | restore`. Each is imported on demand. */
 export function addSnapshot(program: Command, session: Session): void {
   const snapshot = program.command("snapshot").description("Saves, checks and restores backups");
   snapshot
     .command("save")
-    // etcdctl has no `status` here, so one letter is enough there.
+    // etcdctl has no `snapshot status`, so `s` is unambiguous there.
     .alias("s")
     .description("Saves the state of one member into a file")
     .usage("<filename>")
@@ -19,7 +19,7 @@ export function addSnapshot(program: Command, session: Session): void {
     .action(async (words: readonly string[]) => {
       const path = onlyFile(words, "snapshot save expects one argument <filename>");
       const { save } = await import("../maintenance/snapshot/save.ts");
-      // A large state takes long. So the default of --command-timeout does not count.
+      // A large snapshot is slow, so only an explicit --command-timeout applies.
       const hasDeadline = () => program.getOptionValueSource("commandTimeout") !== "default";
       await save(session, { path, hasDeadline });
     });

@@ -18,7 +18,7 @@ interface TxnFlags {
 
 type Part = "compares" | "success requests" | "failure requests";
 
-/** `txn [options]`: compares, success requests and failure requests from standard input, an empty line after each part. */
+/** `txn [options]`: reads compares, success requests and failure requests from stdin, each ended by an empty line. */
 export function addTxn(program: Command, session: Session): void {
   const command = verbWithArguments(program, {
     name: "txn",
@@ -32,7 +32,7 @@ export function addTxn(program: Command, session: Session): void {
     const { interactive, force } = command.opts<TxnFlags>();
     const prompt = (text: string) => interactive && session.io.out(`${text}\n`);
     const write = session.writer("txn");
-    // A password that is asked for comes before the transaction in the input.
+    // Connect first, because a password precedes the transaction on stdin.
     const client = await session.client();
     const lines = readLines(session.input);
     prompt("compares:");
@@ -52,7 +52,7 @@ export function addTxn(program: Command, session: Session): void {
   });
 }
 
-/** The lines up to an empty one, which must be there. */
+/** Reads lines up to the mandatory empty line. */
 async function readPart(lines: AsyncGenerator<string, void>, part: Part): Promise<string[]> {
   const found: string[] = [];
   for (;;) {
@@ -64,7 +64,7 @@ async function readPart(lines: AsyncGenerator<string, void>, part: Part): Promis
   }
 }
 
-/** Follows etcdctl's own word for it, which stays alone on its line: scripts may look for that. */
+/** Printed below etcdctl's "EOF", which keeps its own line because scripts may match it. */
 function missing(part: Part): string {
   return (
     `The input ended within the ${part}: compares, success requests and failure requests each end with an empty line, ` +
@@ -92,7 +92,7 @@ const TARGETS: Readonly<Record<string, Compare["target"]>> = {
   lease: "lease",
 };
 
-/** A compare line of `txn`: `mod("key") > "0"`. Throws UsageError in etcdctl's words. */
+/** Parses a compare line: `mod("key") > "0"`. Throws UsageError with etcdctl's message. */
 function parseCompare(line: string): Compare {
   const open = line.indexOf("(");
   if (open < 0) throw new UsageError(`malformed comparison: ${line}`);
@@ -118,7 +118,7 @@ function parseCompare(line: string): Compare {
   }
 }
 
-/** A request line of `txn`: `put key "value" --lease=1`, with the flags of the verb. Throws UsageError. */
+/** Parses a request line, with the verb's flags: `put key "value" --lease=1`. Throws UsageError. */
 async function parseOperation(line: string): Promise<Operation> {
   const words = splitWords(line);
   const invalid = new UsageError(`invalid txn request: ${line}`);

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { packageVersion } from "../../base/version.ts";
 import type { Session } from "../cli/session.ts";
 
-/** Of the etcd interface that is spoken. */
+/** The etcd API version that logctl implements. */
 const API_VERSION = "3.7";
 
 /** `version` */
@@ -15,7 +15,6 @@ export function addVersion(program: Command, session: Session): void {
     });
 }
 
-/** What `version` and `--version` print. */
 export function versionText(): string {
   return `logctl version: ${packageVersion()}\nAPI version: ${API_VERSION}\n`;
 }

@@ -44,7 +44,7 @@ function describeWatch(command: Command): Command {
     .option("--progress-notify", "tell now and then how far the store is", false);
 }
 
-/** Throws UsageError. The key may come from the environment, and then not from the arguments. */
+/** Throws UsageError. The key comes from either the arguments or the environment. */
 function watchWanted(
   args: readonly string[],
   at: { readonly flags: WatchFlags; readonly session: Session; readonly execArgs: readonly string[] },
@@ -73,9 +73,9 @@ function watchWanted(
   };
 }
 
-/** Each line starts a watch beside those that run, or asks for their progress. It ends with the input, as etcdctl does. */
+/** Each line starts another watch or requests progress. Like etcdctl, it fails at EOF. */
 async function watchLines(session: Session): Promise<void> {
-  // A password that is asked for comes before the first watch in the input.
+  // Connect first, because a password precedes the first watch on stdin.
   await session.client();
   const failed = Promise.withResolvers<never>();
   const progressRequests = new EventTarget();
@@ -87,7 +87,7 @@ async function watchLines(session: Session): Promise<void> {
       }
       const wanted = await parseLine(session, line);
       if (wanted === undefined) continue;
-      // The next line may ask for the progress of this watch.
+      // Wait until it's created, because the next line may request its progress.
       await new Promise<void>((onCreated) => {
         followWatch(session, wanted, { progressRequests, onCreated }).then(onCreated, failed.reject);
       });
@@ -97,7 +97,7 @@ async function watchLines(session: Session): Promise<void> {
   await Promise.race([read(), failed.promise]);
 }
 
-/** Undefined: not a watch, which was said on stderr. */
+/** Prints an error and returns undefined if the line isn't a valid watch. */
 async function parseLine(session: Session, line: string): Promise<WatchWanted | undefined> {
   const refuse = (text: string): undefined => void session.io.err(`Invalid command${text}\n`);
   const [verb, ...rest] = splitWords(line);
@@ -119,7 +119,7 @@ export interface WatchWanted {
   readonly key: string;
   readonly rangeEnd: string | undefined;
   readonly prefix: boolean;
-  /** 0: from now. */
+  /** 0 starts at the current revision. */
   readonly startRevision: number;
   readonly prevKv: boolean;
   readonly progressNotify: boolean;
@@ -127,7 +127,7 @@ export interface WatchWanted {
   readonly execArgs: readonly string[];
 }
 
-/** Who reads the lines of `watch -i`. */
+/** Connects a watch to the input loop of `watch -i`. */
 export interface Asker {
   readonly progressRequests: EventTarget;
   readonly onCreated: () => void;
@@ -135,7 +135,7 @@ export interface Asker {
 
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
-/** Writes what a watch brings until the store ends it. */
+/** Prints a watch's responses until the server cancels it. */
 export async function followWatch(session: Session, wanted: WatchWanted, asker?: Asker): Promise<void> {
   const write = session.writer("watch");
   const { io, signal } = session;
@@ -175,7 +175,7 @@ export async function followWatch(session: Session, wanted: WatchWanted, asker?:
   }
 }
 
-/** A watch that the store refuses ends like one that it cancels. */
+/** Prints a rejected watch like a canceled one. */
 async function* untilRefused(
   items: AsyncIterable<WatchItem>,
   session: Session,
@@ -189,7 +189,7 @@ async function* untilRefused(
   }
 }
 
-/** Runs the command that the user gave after `--`, with the event in `ETCD_WATCH_*`. Throws when it fails. */
+/** Runs the command given after `--`, with the event in `ETCD_WATCH_*`. Throws if it fails. */
 async function runForEvent(
   session: Session,
   [command, ...args]: readonly string[],

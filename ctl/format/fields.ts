@@ -13,13 +13,13 @@ import { formatDuration, goQuote } from "./go-text.ts";
 type KeyFormat = Pick<Format, "get" | "put" | "del" | "txn" | "watch">;
 type LeaseFormat = Pick<Format, "grant" | "revoke" | "keepAlive" | "timeToLive" | "leases">;
 
-/** These have no form in etcdctl's either. */
+/** etcdctl has no `fields` output for these either. */
 type FieldsFormat = Omit<
   Format,
   "memberAdd" | "memberChanged" | "moveLeader" | "downgrade" | "authStatus" | "userGet" | "userList"
 >;
 
-/** `fields`: a `"Name" : value` on each line. */
+/** The `fields` format: one `"Name" : value` per line. */
 export function fieldsFormat(options: FormatOptions): FieldsFormat {
   const writer = fieldsWriter(options);
   const { field, text, head, gap, memberId } = writer;
@@ -65,7 +65,7 @@ export function fieldsFormat(options: FormatOptions): FieldsFormat {
   return format;
 }
 
-/** `format`: the one that the answers of a transaction are written with. */
+/** `format` writes the nested responses of a transaction. */
 function keyFields({ field, head, keyValue }: FieldsWriter, format: () => KeyFormat): KeyFormat {
   return {
     get: (result) => {
@@ -135,7 +135,7 @@ function roleFields(
     roleGet: (_, result) => {
       head(result.header);
       for (const { type, key, rangeEnd } of result.permissions) {
-        // etcdctl has a second blank here.
+        // etcdctl prints a second space here.
         field("PermType", ` ${type}`);
         text("Key", key);
         text("RangeEnd", rangeEnd);
@@ -182,7 +182,7 @@ export interface FieldsWriter {
   readonly text: (name: string, value: string | Uint8Array) => void;
   readonly head: (header: Header) => void;
   readonly keyValue: (prefix: "" | "Prev", kv: KeyValue) => void;
-  /** Ends one of several. */
+  /** The empty line after an item of a list. */
   readonly gap: () => void;
   readonly memberId: (id: bigint) => string;
   readonly leaseId: (id: bigint) => string;

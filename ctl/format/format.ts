@@ -24,13 +24,13 @@ import type {
   WatchEvent,
 } from "../../store/client/types.ts";
 
-/** One answer of a watch. */
+/** One response of a watch. */
 export interface WatchAnswer {
   readonly header: Header;
   readonly events: readonly WatchEvent[];
-  /** Not 0: the store ended the watch, the oldest revision it keeps is this. */
+  /** If nonzero, the server canceled the watch, and this is its oldest revision. */
   readonly compactRevision: number;
-  /** The store has not taken the watch. */
+  /** The server rejected the watch. */
   readonly isRefused?: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface EndpointHealth {
   readonly endpoint: string;
   readonly healthy: boolean;
   readonly tookMs: number;
-  /** Empty: none. */
+  /** Empty if there is none. */
   readonly error: string;
 }
 
@@ -52,16 +52,16 @@ export interface EndpointHash {
   readonly hash: HashKvResult;
 }
 
-/** What was done to a member, in etcdctl's words. */
+/** Inserted into etcdctl's message about a member change. */
 export type MemberChanged = "removed from" | "updated in" | "promoted in";
 
-/** What etcdctl prints where its client has made up an answer. */
+/** The header that etcdctl prints for a response that its client synthesized. */
 export const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
 export const FORMATS = ["simple", "json", "fields", "table", "protobuf"] as const;
 export type FormatName = (typeof FORMATS)[number];
 
-/** One way to write results, byte for byte as etcdctl does where it has the verb. */
+/** An output format. Matches etcdctl byte for byte. */
 export interface Format extends AuthFormat {
   get(result: RangeResult, options: { readonly valueOnly: boolean }): void;
   put(result: PutResult): void;
@@ -74,12 +74,12 @@ export interface Format extends AuthFormat {
   timeToLive(result: LeaseTimeToLiveResult, options: { readonly keys: boolean }): void;
   leases(result: LeasesResult): void;
   memberList(result: MemberListResult): void;
-  /** `name`: what the new member is to be called. */
+  /** `name` is the new member's name. */
   memberAdd(result: MemberAddResult, options: { readonly name: string; readonly peerUrls: string }): void;
   memberChanged(change: MemberChanged, id: bigint, result: MemberListResult): void;
   moveLeader(leaders: { readonly from: bigint; readonly to: bigint }): void;
   downgrade(action: DowngradeAction, result: DowngradeResult): void;
-  /** Without a header: of several answers. */
+  /** The header is absent if several responses were combined. */
   alarms(result: Pick<AlarmsResult, "alarms"> & Partial<AlarmsResult>): void;
   endpointHealth(list: readonly EndpointHealth[]): void;
   endpointStatus(list: readonly EndpointStatus[]): void;
@@ -89,7 +89,7 @@ export interface Format extends AuthFormat {
 /** The results of `auth`, `user` and `role`. */
 export interface AuthFormat {
   authStatus(result: AuthStatusResult): void;
-  /** `sentence`: what was done, for people. The other formats have only the header. */
+  /** Only `simple` prints `sentence`. The other formats print the header. */
   authChanged(result: AuthChangeResult, sentence: string | Uint8Array): void;
   userGet(name: string, roles: NamesResult): void;
   userList(result: NamesResult): void;
@@ -101,16 +101,16 @@ export interface FormatOptions {
   readonly out: (chunk: string | Uint8Array) => void;
   /** Ids (and, in `simple`, keys and values) in hexadecimal. */
   readonly hex: boolean;
-  /** Tables for a screen: long cells are cut. */
+  /** Long table cells are truncated on a terminal. */
   readonly isTerminal: boolean;
 }
 
-/** A lease id as people write it: 16 hexadecimal digits. */
+/** Formats a lease ID as 16 hexadecimal digits. */
 export function leaseHex(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }
 
-/** Writes the answer to one operation of a transaction as the verb's own answer is written. */
+/** Writes one response of a transaction as the matching verb would. */
 export function writeResponse(
   format: Pick<Format, "get" | "put" | "del" | "txn">,
   result: OperationResult,

@@ -1,4 +1,4 @@
-/** What {@link goJson} writes: bytes as base64, as Go does with []byte. */
+/** The input of {@link goJson}. Bytes become base64, like Go's []byte. */
 export type Json =
   | string
   | number

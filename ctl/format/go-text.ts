@@ -1,7 +1,7 @@
 import { parseGoBoolean, parseGoDuration } from "../../conf/schema/go-parse.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 
-/** How Go writes and reads the texts that etcdctl's input and output are made of (packages fmt, strconv, time). */
+/** Go's text formats (packages fmt, strconv and time), as etcdctl reads and prints them. */
 
 const ESCAPES: ReadonlyMap<number, string> = new Map([
   [0x07, "\\a"],
@@ -17,7 +17,7 @@ const ESCAPES: ReadonlyMap<number, string> = new Map([
 
 const PRINTABLE = /^[ \p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 
-/** Go's `%q` of a string: in double quotes, everything that does not print escaped, bytes that are no UTF-8 as `\xff`. */
+/** Go's `%q`: double quotes, with unprintable characters escaped and invalid UTF-8 as `\xff`. */
 export function goQuote(bytes: Uint8Array): string {
   let text = '"';
   for (let at = 0; at < bytes.length; ) {
@@ -33,7 +33,7 @@ export function goQuote(bytes: Uint8Array): string {
   return `${text}"`;
 }
 
-/** What Go's `%q` of Sscanf takes: a string in double quotes with escapes, or in back quotes without. */
+/** Go's `%q` in Sscanf: double quotes with escapes, or back quotes without. Undefined if malformed. */
 export function goUnquote(quoted: string): Buffer | undefined {
   const inner = quoted.slice(1, -1);
   if (quoted.startsWith("`")) return Buffer.from(inner, "utf8");
@@ -55,7 +55,7 @@ export function goUnquote(quoted: string): Buffer | undefined {
 
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
 
-/** Words as etcdctl splits them: quotes hold spaces, and escapes in double quotes are Go's. */
+/** Splits a line like etcdctl: quotes protect spaces, and double quotes allow Go's escapes. */
 export function splitWords(line: string): string[] {
   return (line.match(WORD) ?? []).map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
@@ -66,7 +66,7 @@ export function splitWords(line: string): string[] {
   });
 }
 
-/** A 64-bit integer as Go's ParseInt reads it. Throws UsageError in Go's words. */
+/** Go's ParseInt. Throws UsageError with Go's message. */
 export function parseInt64(text: string, radix: 10 | 16): bigint {
   const digits = radix === 10 ? /^[+-]?[0-9]+$/ : /^[+-]?[0-9a-f]+$/i;
   if (!digits.test(text))
@@ -79,7 +79,7 @@ export function parseInt64(text: string, radix: 10 | 16): bigint {
   return value;
 }
 
-/** A 64-bit id in hexadecimal as Go's ParseUint reads it. Throws UsageError in Go's words. */
+/** Go's ParseUint in base 16. Throws UsageError with Go's message. */
 export function parseUint64(text: string): bigint {
   const shown = JSON.stringify(text);
   if (!/^[0-9a-f]+$/i.test(text)) throw new UsageError(`strconv.ParseUint: parsing ${shown}: invalid syntax`);
@@ -88,7 +88,7 @@ export function parseUint64(text: string): bigint {
   throw new UsageError(`strconv.ParseUint: parsing ${shown}: value out of range`);
 }
 
-/** A revision, a limit, a TTL: {@link parseInt64} that fits a number. */
+/** Like {@link parseInt64}, for values that must fit a number: revisions, limits and TTLs. */
 export function parseCount(text: string): number {
   const value = parseInt64(text, 10);
   if (BigInt.asIntN(54, value) !== value) {
@@ -97,14 +97,14 @@ export function parseCount(text: string): number {
   return Number(value);
 }
 
-/** A boolean as Go's ParseBool reads it. Throws UsageError in Go's words. */
+/** Go's ParseBool. Throws UsageError with Go's message. */
 export function parseBoolean(text: string): boolean {
   const value = parseGoBoolean(text);
   if (value !== undefined) return value;
   throw new UsageError(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);
 }
 
-/** A Go duration ("5s", "1m30s", "300ms") in milliseconds. Throws UsageError in Go's words. */
+/** Parses a Go duration ("5s", "1m30s", "300ms") into milliseconds. Throws UsageError with Go's message. */
 export function parseDuration(text: string): number {
   const ms = parseGoDuration(text);
   if (ms !== undefined) return ms;
@@ -126,7 +126,7 @@ export function formatDuration(milliseconds: number): string {
   return hours === 0 ? `${minutes}m${seconds}` : `${hours}h${minutes % 60}m${seconds}`;
 }
 
-/** The same in whole seconds, for ages that nobody needs more exactly. */
+/** Like {@link formatDuration}, rounded to whole seconds. */
 export function formatSeconds(milliseconds: number): string {
   return formatDuration(Math.round(milliseconds / 1000) * 1000);
 }
@@ -143,7 +143,7 @@ export function formatBytes(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${unit}`;
 }
 
-/** As Go's `%.0f` does; toFixed() takes a half up. */
+/** Matches Go's `%.0f`; toFixed() rounds half up. */
 function roundHalfToEven(value: number): number {
   const floor = Math.floor(value);
   if (value - floor !== 0.5) return Math.round(value);
@@ -175,7 +175,7 @@ function unquoteUnit(found: RegExpExecArray): Buffer | undefined {
 
 const LETTERS: Readonly<Record<string, number>> = { a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 };
 
-/** Bytes of the UTF-8 sequence at `at`; 0 when there is none. */
+/** The length of the UTF-8 sequence at `at`, or 0 if it's invalid. */
 function utf8Length(bytes: Uint8Array, at: number): number {
   const first = bytes[at] as number;
   if (first < 0x80) return 1;

@@ -19,7 +19,7 @@ import { formatDuration } from "./go-text.ts";
 
 type JsonObject = { readonly [name: string]: Json };
 
-/** `json`: one line an answer, names and order of rpc.proto's Go types. */
+/** The `json` format: one line per response, with the field names and order of rpc.proto's Go types. */
 export function jsonFormat(options: FormatOptions): Format {
   const write = (value: Json) => options.out(`${goJson(value)}\n`);
   return {
@@ -56,7 +56,7 @@ export function jsonFormat(options: FormatOptions): Format {
       write({ header, member: memberJson(result.member, options.hex), members });
     },
     memberChanged: (_, __, result) => write(membersJson(result, options)),
-    // The answer has not even a header.
+    // This response has no fields, not even a header.
     moveLeader: () => write({}),
     downgrade: (_, { header, version }) => write(omitEmpty({ header: headerJson(header), version })),
     alarms: ({ header, alarms }) =>
@@ -115,7 +115,7 @@ function permissionJson({ type, key, rangeEnd }: Permission): Json {
   return omitEmpty({ permType: PERMISSION_NUMBER[type], key, range_end: rangeEnd });
 }
 
-/** Go writes a list that nothing was ever put into as null. */
+/** Go encodes a nil slice as null. */
 function listOrNull(list: readonly Json[]): Json {
   return list.length === 0 ? null : list;
 }

@@ -35,10 +35,10 @@ import type { AuthFormat, Format, FormatOptions } from "./format.ts";
 
 type Write = (encoded: { finish(): Uint8Array }) => void;
 
-/** `protobuf`: the store's answers as the messages of rpc.proto, with nothing between them. `endpoint` has none. */
+/** The `protobuf` format: rpc.proto messages without delimiters. `endpoint` doesn't support it. */
 export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format, `endpoint${string}`> {
   const write: Write = (encoded) => out(Buffer.from(encoded.finish()));
-  // Of the answers about a lease, etcdctl writes the header alone.
+  // For most lease responses etcdctl writes only the header.
   const header = (result: { readonly header: Header }) => write(ResponseHeader.encode(result.header));
   const members = (result: MemberListResult) => write(MemberListResponse.encode(membersMessage(result)));
   return {
@@ -73,9 +73,9 @@ export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format
     memberList: members,
     memberAdd: (result) =>
       write(MemberAddResponse.encode({ ...membersMessage(result), member: memberMessage(result.member) })),
-    // These answers have the same fields as the list.
+    // These responses have the same fields as MemberListResponse.
     memberChanged: (_, __, result) => members(result),
-    // The answer has not even a header.
+    // This response has no fields, not even a header.
     moveLeader: () => undefined,
     downgrade: (_, result) => write(DowngradeResponse.encode(result)),
     alarms: (result) => {
@@ -91,7 +91,7 @@ export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format
 function authProtobuf(write: Write): AuthFormat {
   return {
     authStatus: (result) => write(AuthStatusResponse.encode(result)),
-    // The answers to all changes have the same field.
+    // All responses to auth changes have only a header.
     authChanged: (result) => write(AuthUserAddResponse.encode(result)),
     userGet: (_, { header, names }) => write(AuthUserGetResponse.encode({ header, roles: [...names] })),
     userList: ({ header, names }) => write(AuthUserListResponse.encode({ header, users: [...names] })),

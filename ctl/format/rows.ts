@@ -2,7 +2,7 @@ import type { MemberListResult } from "../../store/client/types.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "./format.ts";
 import { formatBytes, formatDuration } from "./go-text.ts";
 
-/** A table: what `table` draws and `simple` joins with commas. */
+/** Tabular data. `table` draws it, and `simple` joins the cells with commas. */
 export interface Rows {
   readonly header: readonly string[];
   readonly rows: readonly (readonly string[])[];

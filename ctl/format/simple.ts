@@ -4,7 +4,7 @@ import { type AuthFormat, type Format, type FormatOptions, leaseHex, writeRespon
 import { formatDuration, goQuote } from "./go-text.ts";
 import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
-/** `simple`, for people and for scripts: keys and values as the bytes they are. */
+/** The `simple` format, which is the default. Keys and values are written as raw bytes. */
 export function simpleFormat(options: FormatOptions & { readonly err: (text: string) => void }): Format {
   const { out } = options;
   const keyValue = (kv: KeyValue, valueOnly = false) => {
@@ -114,10 +114,10 @@ function* spaced(keys: readonly Buffer[]): Generator<Buffer> {
 }
 
 const NO_END = Buffer.from([0]);
-/** The role root may do everything without a permission. */
+/** The root role has full access without explicit permissions. */
 const EVERYTHING: Permission = { type: "READWRITE", key: Buffer.alloc(0), rangeEnd: NO_END };
 
-/** `simple` for `auth`, `user` and `role`. Keys are written as the bytes they are, also with `--hex`. */
+/** The `simple` format for `auth`, `user` and `role`. Keys are written as raw bytes, even with `--hex`. */
 export function simpleAuth({ out }: FormatOptions): AuthFormat {
   const list = ({ names }: NamesResult) => out(names.map((name) => `${name}\n`).join(""));
   return {
@@ -137,12 +137,11 @@ export function simpleAuth({ out }: FormatOptions): AuthFormat {
   };
 }
 
-/** `[a, b)`, or `[a, <open ended>`. The end of a prefix may be no UTF-8. */
+/** `[a, b)` or `[a, <open ended>`. Returns bytes, because the end of a prefix may be invalid UTF-8. */
 export function rangeText({ key, rangeEnd }: Omit<Permission, "type">): Buffer {
   return joined("[", key, ", ", rangeEnd.equals(NO_END) ? "<open ended>" : joined(rangeEnd, ")"));
 }
 
-/** Text and bytes, one after another. */
 export function joined(...parts: readonly (string | Uint8Array)[]): Buffer {
   return Buffer.concat(parts.map((part) => Buffer.from(part)));
 }

@@ -2,7 +2,7 @@ import { printable } from "../../base/text/printable.ts";
 import type { Format, FormatOptions } from "./format.ts";
 import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
-/** `table`: of the verbs whose results are rows; the others have none, as in etcdctl. */
+/** The `table` format. As in etcdctl, only verbs with tabular results support it. */
 export function tableFormat(options: FormatOptions): Partial<Format> {
   const write = (rows: Rows) => options.out(drawTable(rows));
   return {
@@ -13,7 +13,7 @@ export function tableFormat(options: FormatOptions): Partial<Format> {
   };
 }
 
-/** A table in etcdctl's looks: headings in capitals and centred, cells to the right, no lines between rows. */
+/** Draws a table in etcdctl's style: centred upper-case headings, right-aligned cells, no rules between rows. */
 export function drawTable({ header, rows: raw }: Rows): string {
   const rows = raw.map((row) => row.map((cell) => printable(cell)));
   const heads = header.map((head) => head.toUpperCase().replaceAll("_", " "));

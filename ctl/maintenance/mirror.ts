@@ -5,40 +5,39 @@ import type { Operation, WatchEvent } from "../../store/client/types.ts";
 import { CommandFailed } from "../errors.ts";
 import { persist } from "../retry.ts";
 
-/** How the changes of the source are made at the destination. */
+/** How changes at the source map to transactions at the destination. */
 export interface Rules {
-  /** Every mirrored key begins with it. */
+  /** Only keys with this prefix are mirrored. */
   readonly prefix: Buffer;
-  /** Takes its place. */
+  /** Replaces `prefix`. */
   readonly destinationPrefix: Buffer;
-  /** Of one transaction; at least 1. */
+  /** Per transaction. At least 1. */
   readonly operationsMax: number;
 }
 
-/** A put or a delete. Those of one revision belong together. */
+/** A put or a delete. */
 export interface Change extends Pick<WatchEvent, "type"> {
   readonly kv: Pick<WatchEvent["kv"], "key" | "value" | "modRevision">;
 }
 
-/** Keys and values of one transaction. With its framing it stays below the 1.5 MiB that a store takes. */
+/** Limit on keys and values per transaction. Leaves room for framing below the server's default of 1.5 MiB. */
 const TRANSACTION_BYTES_MAX = 1400 * 1024;
 
 export interface Mirror extends Rules {
   readonly source: StoreClient;
   readonly destination: StoreClient;
-  /** The first revision whose changes are copied. Below 2: all keys are copied first. */
+  /** The first revision to replay. Below 2, all existing keys are copied first. */
   readonly startRevision: number;
   readonly signal: AbortSignal;
-  /** So many more keys were put or deleted. */
+  /** Called with the number of keys that a transaction put or deleted. */
   readonly onCopied: (keys: number) => void;
-  /** A store is away, and is waited for. */
+  /** Called before each retry while a store is unavailable. */
   readonly onRetry: (error: ClientError) => void;
 }
 
-/** Keys that are read at once. */
 const PAGE_KEYS_MAX = 1000;
 
-/** Copies keys and then their changes, without their leases. Ends only by throwing. */
+/** Copies the keys and then follows their changes. Leases aren't copied. Ends only by throwing. */
 export async function runMirror(mirror: Mirror): Promise<never> {
   const { source, prefix, signal } = mirror;
   const startRevision = mirror.startRevision > 1 ? mirror.startRevision : (await copyKeys(mirror)) + 1;
@@ -48,7 +47,7 @@ export async function runMirror(mirror: Mirror): Promise<never> {
   throw new CommandFailed("etcdserver: mvcc: required revision has been compacted");
 }
 
-/** Copies all keys as they are at one revision, and returns it. */
+/** Copies a consistent snapshot of the keys and returns its revision. */
 async function copyKeys(mirror: Mirror): Promise<number> {
   const { source, signal } = mirror;
   const { key, rangeEnd } = keyRange(mirror.prefix, { prefix: true });
@@ -56,7 +55,7 @@ async function copyKeys(mirror: Mirror): Promise<number> {
   let page = await source.range(key, pageOptions);
   const { revision } = page.header;
   for (;;) {
-    // The keys of a page count as one revision, so that many share a transaction.
+    // Give all keys the same revision, so that they're batched.
     await write(
       mirror,
       page.kvs.map((kv) => ({ type: "put", kv: { ...kv, modRevision: revision } })),
@@ -76,7 +75,7 @@ async function write(mirror: Mirror, changes: readonly Change[]): Promise<void> 
   }
 }
 
-/** The operations of each transaction. A revision stays one transaction, unless it is too large for one. */
+/** Groups changes into one transaction per revision, and splits a revision that exceeds the limits. */
 export function transactionsOf(changes: readonly Change[], rules: Rules): Operation[][] {
   const transactions: Operation[][] = [];
   let last: { readonly revision: number; readonly operations: Operation[]; bytes: number } | undefined;

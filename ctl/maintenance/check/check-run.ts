@@ -18,16 +18,16 @@ export interface Puts {
   /** Without the prefix. At least 8. */
   readonly keyBytes: number;
   readonly valueBytes: number;
-  /** A client asks this before each put. False: it stops. */
+  /** Called before each put. A client stops when it returns false. */
   readonly next: () => boolean | Promise<boolean>;
 }
 
-/** A slow answer is what a check measures. So a call has this long, or `--command-timeout` if that is longer. */
+/** Minimum call timeout. A check measures slow responses, so it must not time out early. */
 const CALL_MS_MIN = 30_000;
-/** So many clients connect and log in at once. */
+/** Limit on clients that connect and authenticate concurrently. */
 const CONNECTING_MAX = 10;
 
-/** What both checks do: find the prefix empty, put keys below it from many clients, and take them away again. */
+/** The steps that both checks share: verify that the prefix is empty, write keys from many clients, and delete them. */
 export class CheckRun {
   readonly #session: Session;
   readonly #flags: CheckFlags;
@@ -46,7 +46,7 @@ export class CheckRun {
     this.#cleaner = cleaner;
   }
 
-  /** Throws UsageError if the prefix has keys: the end of the check would delete them. `quote` goes around the hint. */
+  /** Throws UsageError if the prefix has keys, because the cleanup would delete them. `quote` surrounds the hint. */
   static async open(
     session: Session,
     flags: CheckFlags,
@@ -63,7 +63,7 @@ export class CheckRun {
     const usual = await session.clientOptions();
     const callMs = Math.max(CALL_MS_MIN, usual.limits?.callTimeoutMs ?? 0);
     const options = { ...usual, limits: { ...usual.limits, tryTimeoutMs: callMs, callTimeoutMs: callMs } };
-    // The time of a connection and a login is not that of a put.
+    // Connect and authenticate up front, so that neither counts as put latency.
     const connect = async (): Promise<StoreClient> => {
       const client = await session.clientWith(options);
       await client.range(prefix, { prefix: true, limit: 1, serializable: true, signal });
@@ -77,7 +77,7 @@ export class CheckRun {
     return new CheckRun(session, flags, writers, await session.clientWith(options));
   }
 
-  /** Resolves when each client has stopped, and has the answer to its last put. So no key comes after the clean-up. */
+  /** Resolves when every client has the response to its last put, so no key can be written after the cleanup. */
   async put({ keyBytes, valueBytes, next }: Puts): Promise<Tally> {
     const tally = new Tally();
     const prefix = Buffer.from(this.#flags.prefix);
@@ -101,13 +101,13 @@ export class CheckRun {
     return tally;
   }
 
-  /** Deletes the keys, also after a signal. Returns the revision of that. Throws ClientError. */
+  /** Deletes the keys, even after a signal, and returns the revision of the delete. Throws ClientError. */
   async deleteKeys(): Promise<number> {
     const { header } = await this.#cleaner.delete(this.#flags.prefix, { prefix: true, ...unstoppable() });
     return header.revision;
   }
 
-  /** Compacts and defragments, where the flags ask for it and no signal has come. Throws ClientError. */
+  /** Compacts and defragments as the flags request, unless interrupted. Throws ClientError. */
   async giveSpaceBack(revision: number): Promise<void> {
     const { io, signal } = this.#session;
     if (signal.aborted) return;
@@ -136,7 +136,7 @@ function unstoppable(): { readonly signal: AbortSignal } {
 const DRAW_EVERY_MS = 500;
 const BAR_COLUMNS = 40;
 
-/** Shows a person how far a check is, until the result is disposed of. A script gets nothing. */
+/** Draws a progress bar until the result is disposed. Does nothing unless the output is a terminal. */
 export function showProgress(
   io: Pick<Io, "err" | "isTerminal">,
   total: number,

@@ -8,7 +8,7 @@ import { datascaleVerdict } from "./results.ts";
 
 const SIZES = { keyBytes: 512, valueBytes: 512 };
 
-/** `check datascale`. It deletes its keys also when it fails, and after a signal. */
+/** `check datascale`. Deletes its keys even after a failure or a signal. */
 export async function checkDatascale(session: Session, load: Load, flags: CheckFlags): Promise<void> {
   const run = await CheckRun.open(session, flags, { clients: load.clients, quote: "" });
   const before = await measure(session, run, "before");
@@ -30,7 +30,7 @@ async function putAll({ io }: Session, run: CheckRun, { keys }: Load): Promise<T
   return await run.put({ ...SIZES, next: () => begun++ < keys });
 }
 
-/** Undefined: it has said why there is no number, or a signal has come. */
+/** Returns undefined after reporting a failure, or if interrupted. */
 async function measure(
   session: Session,
   run: CheckRun,

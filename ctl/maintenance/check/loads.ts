@@ -1,13 +1,13 @@
 import { UsageError } from "../../errors.ts";
 
-/** One size of `--load`. The numbers are etcdctl's, so that the results can be compared. */
+/** A `--load` preset. The numbers match etcdctl's, so that results are comparable. */
 export interface Load {
-  /** Each has a connection of its own, and one put under way. */
+  /** Each client has its own connection and one put in flight. */
   readonly clients: number;
-  /** Of `check perf`. */
+  /** For `check perf`. */
   readonly writesPerSecond: number;
   readonly seconds: number;
-  /** Of `check datascale`. */
+  /** For `check datascale`. */
   readonly keys: number;
 }
 

@@ -7,10 +7,10 @@ import type { Load } from "./loads.ts";
 import { perfVerdict, type Tally } from "./results.ts";
 
 const SIZES = { keyBytes: 256, valueBytes: 1024 };
-/** Above this share of its time at work, logctl sends no more puts however fast the store is. */
+/** Above this event loop utilization, logctl itself is the bottleneck. */
 const BUSY_SHARE_MAX = 0.9;
 
-/** `check perf`. A signal ends it early: it then judges the puts so far. */
+/** `check perf`. If interrupted, it evaluates the puts so far. */
 export async function checkPerf(session: Session, load: Load, flags: CheckFlags): Promise<void> {
   const run = await CheckRun.open(session, flags, { clients: load.clients, quote: "'" });
   const before = performance.eventLoopUtilization();
@@ -47,20 +47,20 @@ async function putSteadily(
   return await run.put({ ...SIZES, next });
 }
 
-/** When each put of a steady load is due. Times are milliseconds of one monotonic clock. */
+/** Schedules puts at a constant rate. Times are monotonic milliseconds. */
 export class Pace {
   readonly #gapMs: number;
   readonly #backlogMs: number;
   #nextMs: number;
 
-  /** `backlog`: so many puts that are overdue are still sent. A store that stalls for longer loses throughput for good. */
+  /** `backlog` limits how many overdue puts are still sent. After a longer stall the lost throughput isn't made up. */
   constructor(options: { readonly startMs: number; readonly perSecond: number; readonly backlog: number }) {
     this.#gapMs = 1000 / options.perSecond;
     this.#backlogMs = options.backlog * this.#gapMs;
     this.#nextMs = options.startMs;
   }
 
-  /** Takes the next put, and returns when it is due. That may be in the past. */
+  /** Reserves the next slot and returns its time, which may be in the past. */
   take(nowMs: number): number {
     const dueMs = Math.max(this.#nextMs, nowMs - this.#backlogMs);
     this.#nextMs = dueMs + this.#gapMs;

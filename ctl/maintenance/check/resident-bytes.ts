@@ -7,7 +7,7 @@ export const RESIDENT_METRIC = "process_resident_memory_bytes";
 const PAGE_BYTES_MAX = 16 * 2 ** 20;
 const FETCH_MS_MAX = 30_000;
 
-/** The memory that the first endpoint's process holds, from its `/metrics`. It connects as the store's client does. */
+/** Scrapes the first endpoint's resident memory from `/metrics`, with the client's connection options. */
 export async function residentBytes(
   options: StoreClientOptions,
   { signal }: { readonly signal: AbortSignal },

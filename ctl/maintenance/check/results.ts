@@ -1,16 +1,16 @@
-/** Errors with more different texts than this are counted together. */
+/** Limit on distinct error messages. Further ones share a counter. */
 const ERROR_TEXTS_MAX = 100;
 
-/** What became of the puts of a check. It keeps no value for each put (Welford's method). */
+/** Latency and error stats of the puts, in constant space (Welford's algorithm). */
 export class Tally {
-  /** How often each text came. */
+  /** Counts by error message. */
   readonly errors = new Map<string, number>();
   #count = 0;
   #meanMs = 0;
   #squares = 0;
   #slowestMs = 0;
 
-  /** Puts that succeeded. The times are of these alone. */
+  /** Successful puts. The latency stats cover only these. */
   get count(): number {
     return this.#count;
   }
@@ -37,7 +37,7 @@ export class Tally {
   }
 }
 
-/** etcdctl's bounds. */
+/** etcdctl's thresholds. */
 const THROUGHPUT_SHARE_MIN = 0.9;
 const SLOWEST_MS_MAX = 500;
 const DEVIATION_MS_MAX = 100;
@@ -47,7 +47,7 @@ export interface Verdict {
   readonly lines: readonly string[];
 }
 
-/** `tookMs`: from the first put to the last answer. */
+/** `tookMs` runs from the first put to the last response. */
 export function perfVerdict(
   tally: Tally,
   { tookMs, writesPerSecond }: { readonly tookMs: number; readonly writesPerSecond: number },
@@ -68,7 +68,7 @@ export function perfVerdict(
   return { passes, isFastEnough, lines };
 }
 
-/** `grownBytes`: how much more memory the member holds than before. */
+/** `grownBytes` is the increase of the member's resident memory. */
 export function datascaleVerdict(tally: Tally, grownBytes: number): Verdict {
   if (tally.errors.size > 0) return { passes: false, lines: errorLines(tally) };
   const megabytes = (grownBytes / 2 ** 20).toFixed(2);

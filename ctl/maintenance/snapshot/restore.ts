@@ -18,7 +18,7 @@ export interface RestoreFlags {
   readonly walDir: string;
 }
 
-/** `snapshot restore`. Like etcdutl it prints nothing on stdout. */
+/** `snapshot restore`. Like etcdutl, it prints nothing on stdout. */
 export async function restore({ io, signal }: Session, path: string, flags: RestoreFlags): Promise<void> {
   const { name, bumpRevision, skipHashCheck } = flags;
   if (bumpRevision > 0 !== flags.markCompacted) {

@@ -12,7 +12,7 @@ import type { Session } from "../../cli/session.ts";
 import { CommandFailed } from "../../errors.ts";
 import { parseDuration } from "../../format/go-text.ts";
 
-/** `snapshot save`. The file gets its name when it is whole, checked and synced. Until then an older one of that name stays. */
+/** `snapshot save`. Writes to a temporary file and renames it once it's verified and synced. */
 export async function save(
   session: Session,
   { path, hasDeadline }: { readonly path: string; readonly hasDeadline: () => boolean },
@@ -37,7 +37,7 @@ export async function save(
     await file.sync();
     await rename(part, path);
     await nodeDisk.syncFolder(dirname(path)).catch((error: unknown) => {
-      // A drop folder for backups may be written to, and not read.
+      // A drop folder for backups can be writable but not readable.
       if (errorCode(error) !== "EACCES") throw error;
     });
     io.out(`Snapshot saved at ${path}\n${version === "" ? "" : `Server version ${version}\n`}`);
@@ -47,11 +47,11 @@ export async function save(
   }
 }
 
-/** Writes the file from its start. Returns the server's version. */
+/** Overwrites the file and verifies the checksum. Returns the server's version. */
 async function receive(pieces: AsyncIterable<SnapshotResponse>, file: FileHandle): Promise<string> {
   await file.truncate(0);
   const hash = createHash("sha256");
-  /** The last bytes so far: the hash, if nothing follows. */
+  /** The trailing bytes so far. At the end of the stream they are the checksum. */
   let end = Buffer.alloc(0);
   let bytes = 0;
   let version = "";
@@ -77,8 +77,8 @@ const SNAPSHOT: Method<SnapshotRequest, SnapshotResponse> = {
 };
 
 /**
- * Asks a member for its snapshot, over a connection of its own. The pieces come as fast as `receive` takes them, for as long as that
- * lasts. A new try calls `receive` again, from the first piece. Throws ClientError, the signal's reason, and what `receive` throws.
+ * Streams a member's snapshot over a dedicated connection, with backpressure and no timeout. A retry calls `receive`
+ * again from the first chunk. Throws ClientError, the signal's reason, or what `receive` throws.
  */
 export async function fetchSnapshot<Result>(
   options: StoreClientOptions,
@@ -92,7 +92,7 @@ export async function fetchSnapshot<Result>(
       signal.throwIfAborted();
       const call = connection.stream(SNAPSHOT, metadata);
       const cancel = () => call.cancel();
-      // The library tells of an error once, perhaps before anybody reads, and ends the stream as if all were well.
+      // grpc-js emits an error once, possibly before the first read, and then ends the stream normally.
       let failure: unknown;
       call.on("error", (error) => {
         failure = error;

@@ -5,7 +5,7 @@ import { UsageError } from "../../errors.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { drawTable } from "../../format/table.ts";
 
-/** As etcdutl prints them. */
+/** The output formats, matching etcdutl's. */
 const TEXTS: Readonly<Record<string, (status: SnapshotStatus) => string>> = {
   simple: (status) => `${rowOf(status).join(", ")}\n`,
   table: (status) =>
