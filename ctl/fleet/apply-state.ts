@@ -1,10 +1,10 @@
-/** Has a host taken what the keys say now? */
+/** Whether a host has applied its current config. */
 import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
 import { fleetHost, listsMeantFor, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";
 
-/** "late": alive, and without an answer so far. An object is a refusal. */
+/** "away" is offline, and "late" is online but not applied yet. An object is a refusal. */
 export type HostStanding =
   | "applied"
   | "away"
@@ -26,7 +26,7 @@ export function standingOf(ip: string, fleet: FleetKeys): HostStanding {
     : { reason: unfollowedGroups(status, missed), followsNoGroups: true };
 }
 
-/** A deleted key has no revision left that a status could name. */
+/** A deleted key has no revision that a status could report. */
 function runsNothing({ config, totals }: AgentStatus, wanted: HostLists): boolean {
   return config.digest === undefined ? totals.tasks === 0 : config.digest === wanted.digest;
 }

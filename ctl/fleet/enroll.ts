@@ -9,16 +9,16 @@ export interface Enrollment {
   readonly user: string;
   readonly role: string;
   readonly keys: HostKeys;
-  /** Of a user that is made. Undefined: it logs in by a certificate. */
+  /** For a new user. Undefined means certificate authentication. */
   readonly password: string | undefined;
-  /** A user that is there is made anew, with its roles. */
+  /** Recreate an existing user, keeping its roles. */
   readonly replacesUser: boolean;
 }
 
 export interface Enrolled {
-  /** The user was made, and has the given password. */
+  /** The user was created with the given password. */
   readonly isUserNew: boolean;
-  /** What somebody has granted beside the agent's rights. It stays. */
+  /** The role has permissions that the agent doesn't need. They aren't revoked. */
   readonly hasOtherPermissions: boolean;
   readonly otherRoles: readonly string[];
 }
@@ -26,8 +26,8 @@ export interface Enrolled {
 const NOT_FOUND = /^etcdserver: (user|role) name not found$/;
 
 /**
- * Makes what is missing of an agent's role and user. A second run changes nothing, and so outdates nobody's token. It also
- * finishes what a broken run has begun. Throws what the client throws.
+ * Creates whatever is missing of an agent's role and user. Idempotent: a second run writes nothing, so it invalidates
+ * no auth token, and it completes an interrupted run. Throws the client's errors.
  */
 export async function enroll(
   auth: AuthCalls,
@@ -38,7 +38,7 @@ export async function enroll(
   const hasOtherPermissions = await ensureRole(auth, wanted, { signal });
   const roles = (await auth.userGet(user, { signal }).catch(ignoreNotFound))?.names;
   const isUserNew = roles === undefined || wanted.replacesUser;
-  // etcd answers "updated" to a new password for a user without one, and sets none. A new user does get it.
+  // etcd acknowledges a password change for a no-password user but ignores it, so recreate the user.
   if (roles !== undefined && isUserNew) await auth.userDelete(user, { signal });
   if (isUserNew) await auth.userAdd(user, { password, signal });
   const otherRoles = (roles ?? []).filter((name) => name !== role);
@@ -64,7 +64,7 @@ async function ensureRole(
   return granted.some((one) => !needed.some((right) => isSameRange(one, right) || isPartOf(one, right)));
 }
 
-/** A role from before groups has one key where a prefix is granted now. */
+/** A role that predates groups has a single key where a prefix is granted now. */
 function isPartOf(one: Permission, right: Permission): boolean {
   return one.rangeEnd.length === 0 && one.key.equals(right.key) && one.type === right.type;
 }
@@ -77,20 +77,20 @@ function ignoreNotFound(error: unknown): undefined {
   if (!(error instanceof ClientError) || !NOT_FOUND.test(error.detail)) throw error;
 }
 
-/** All that the agent with these keys does in the store. Its leases need no permission of their own. */
+/** The minimal permissions of the agent with these keys. Leases need none. */
 export function agentRights({ prefix, list, groups, questions }: HostKeys): readonly Permission[] {
   const statusKey = statusKeyOf(list);
   return [
-    // A rollout stages the next value right behind a key.
+    // Prefixes, because a rollout stages the next value under the key plus a suffix.
     keysFrom("READ", list),
     keysFrom("READ", groups),
-    // Any group may become one of its own.
+    // The agent can be added to any group.
     keysFrom("READ", groupsFolder(prefix)),
-    // It answers `logctl plan` in the key of the question.
+    // It responds to a query from `logctl plan` by overwriting the query's key.
     keysFrom("READWRITE", questions),
-    // It writes its status only if no other agent holds the key, and so it reads it too.
+    // It writes its status only if no other agent holds the key, so it must read it too.
     oneKey("READWRITE", statusKey),
-    // A second agent of the same identity shows itself here, and the first one watches for that.
+    // A duplicate agent writes its status here, and the holder watches for that.
     keysFrom("READWRITE", `${statusKey}/`),
     oneKey("READWRITE", seenKey(list)),
     oneKey("READWRITE", seenKey(groups)),

@@ -4,28 +4,28 @@ import type { StoreClient } from "../../store/client/client.ts";
 import { prefixEnd } from "../../store/client/key-range.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 
-/** Keys asked for at a time: a fleet of thousands is more than one message should hold. */
+/** Page size. A fleet of thousands is too large for one response. */
 const PAGE_KEYS = 1_000;
-/** A read of several pages begins again when a compaction overtakes it. */
+/** A paginated read restarts if its revision is compacted. */
 const READS_MAX = 5;
 
-/** All keys of a fleet, or of a part of it, as of one revision. */
+/** A snapshot of a fleet's keys, or a subset of them, at one revision. */
 export interface FleetKeys {
-  /** Without a slash at its end. */
+  /** No trailing slash. */
   readonly prefix: string;
   readonly revision: number;
   readonly keys: ReadonlyMap<string, KeyValue>;
 }
 
-/** The keys of a fleet, or those that count for one host. */
+/** The keys of a fleet, or those that apply to one host. */
 export interface KnownKeys extends Omit<FleetKeys, "revision"> {
-  /** This login may not read the folder of the groups. */
+  /** The user may not read the groups' keys. */
   readonly areGroupsHidden?: boolean;
 }
 
 export interface FleetStore {
   readonly client: Pick<StoreClient, "range">;
-  /** Without a slash at its end. */
+  /** No trailing slash. */
   readonly prefix: string;
   readonly signal: AbortSignal;
 }
@@ -39,10 +39,10 @@ export function byKey(kvs: readonly KeyValue[]): Map<string, KeyValue> {
   return new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
 }
 
-/** Work on one page, while the store makes the next one. The last page is not told. */
+/** Processes a page while the next one is fetched. Not called for the last page. */
 type Meanwhile = (kvs: readonly KeyValue[]) => void;
 
-/** All keys of a folder ("/a/") at one revision, a page at a time. */
+/** Reads all keys under a folder ("/a/") at one revision, in pages. */
 export async function readFolder(
   store: Omit<FleetStore, "prefix">,
   folder: string,
@@ -71,7 +71,7 @@ async function readPages(
     const next = Buffer.concat([last, Buffer.from([0])]);
     [page] = await Promise.all([
       client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal }),
-      // The request has left by the next turn.
+      // Wait one event loop turn, so that the request is sent first.
       meanwhile && nextTurn(page.kvs).then(meanwhile),
     ]);
     kvs.push(...page.kvs);

@@ -1,4 +1,4 @@
-/** The hosts of a fleet, and whether each runs what the keys say. */
+/** The hosts of a fleet: their statuses, their lists, and whether they have applied them. */
 
 import { z } from "zod";
 import type { Variables } from "../../conf/collect/variables.ts";
@@ -12,24 +12,24 @@ import type { FleetKeys } from "./fleet-keys.ts";
 import { STATUS_KEY } from "./key-names.ts";
 import { statusProblem } from "./validate-status.ts";
 
-/** An identity that has a key of its own in the store. */
+/** An identity with at least one key in the store. */
 export interface FleetHost {
   readonly ip: string;
-  /** Undefined: it is away, or its status cannot be read. */
+  /** Undefined if the host is offline or its status is invalid. */
   readonly status: AgentStatus | undefined;
-  /** Why its status cannot be read. Only {@link fleetHosts} tells. */
+  /** Why its status is invalid. Only {@link fleetHosts} sets this. */
   readonly unreadable?: string;
 }
 
-/** What became of the keys of a host, as the agent tells. */
+/** What an agent reports about its current config. */
 export type ConfigOutcome =
   | "applied"
-  /** The agent has not got to it yet. */
+  /** The agent hasn't processed it yet. */
   | "waiting"
   | "refused"
   /** There is no config for this agent. */
   | "none"
-  /** Nobody tells: the agent is absent, or its status can't be read. */
+  /** The agent is offline, or its status is invalid. */
   | "unknown";
 
 export function fleetHosts({ prefix, keys }: Omit<FleetKeys, "revision">): readonly FleetHost[] {
@@ -46,14 +46,14 @@ export function fleetHosts({ prefix, keys }: Omit<FleetKeys, "revision">): reado
   return [...hosts.values()];
 }
 
-/** One host, without a look at the others. */
+/** Looks up one host without scanning the fleet. */
 export function fleetHost({ prefix, keys }: Omit<FleetKeys, "revision">, ip: string): FleetHost {
   const kv = keys.get(`${prefix}/${ip}/${STATUS_KEY}`);
   const status = kv && readStatus(kv);
   return { ip, status: status === undefined || "unreadable" in status ? undefined : status };
 }
 
-/** The agent's variables, without those whose values its status hides. */
+/** The agent's variables, except those whose values the status redacts. */
 export function shownVariables(status: AgentStatus | undefined): Variables {
   const all = Object.entries(status?.accepts?.variables ?? {});
   return new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const])));
@@ -64,12 +64,12 @@ export function machineNameOf(status: AgentStatus | undefined): string | undefin
   return status?.accepts?.variables.hostname ?? status?.instance?.host;
 }
 
-/** False for an agent that is too old, or may not read groups. One that is away is taken for a new one. */
+/** False if the agent is too old or may not read groups. An offline agent is assumed to support them. */
 export function followsGroups({ status }: Pick<FleetHost, "status">): boolean {
   return status === undefined || status.groups !== undefined;
 }
 
-/** An agent that follows no groups reads its own plain key, and nothing else. */
+/** The lists that the host's agent should run. An agent that doesn't follow groups reads only its own plain key. */
 export function listsOf(
   host: FleetHost,
   fleet: { readonly prefix: string; readonly keys: Snapshot },
@@ -81,7 +81,7 @@ export function listsOf(
   return { ...listsMeantFor(host, { prefix, keys }), groups: [] };
 }
 
-/** What the keys give to a host, whether or not its agent follows groups. */
+/** The lists that the keys assign to a host, whether or not its agent follows groups. */
 export function listsMeantFor(
   { ip, status }: FleetHost,
   fleet: { readonly prefix: string; readonly keys: Snapshot },
@@ -89,22 +89,22 @@ export function listsMeantFor(
   return hostLists({ ip, keys: hostKeys(fleet.prefix, ip), groups: status?.groups ?? [] }, fleet.keys);
 }
 
-/** `wanted`: what {@link listsOf} says of that host. */
+/** `wanted` is the result of {@link listsOf} for this host. */
 export function outcomeOf({ status }: FleetHost, wanted: HostLists): ConfigOutcome {
   if (status === undefined) return "unknown";
   if (wanted.revision === 0) return "none";
   const { applied, digest, failed } = status.config;
   if (failed?.digest === undefined ? failed?.revision === wanted.revision : failed.digest === wanted.digest)
     return "refused";
-  // A higher revision is one of another history.
+  // Compare for equality: a higher revision comes from another store history, such as before a restore.
   const runs = digest === undefined ? applied === wanted.revision : digest === wanted.digest;
   return runs ? "applied" : "waiting";
 }
 
-/** Who follows a fleet asks for the same values again and again. */
+/** Cache of parsed statuses. Watchers read the same values repeatedly. */
 const statuses = new WeakMap<KeyValue, ReturnType<typeof readStatus>>();
 
-/** The status in a key, or why there is none in it. A status is untrusted input, and this is the one place that validates it. */
+/** Parses a status key. A status is untrusted input, and this is the only place that validates it. */
 export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: string } {
   const known = statuses.get(kv);
   if (known !== undefined) return known;
@@ -113,12 +113,12 @@ export function readStatus(kv: KeyValue): AgentStatus | { readonly unreadable: s
   return status;
 }
 
-/** Does now what {@link readStatus} would do later for the statuses among these keys. */
+/** Warms the cache of {@link readStatus} for the statuses among these keys. */
 export function readStatusesAhead(kvs: readonly KeyValue[]): void {
   for (const kv of kvs) if (kv.key.toString("latin1").endsWith(`/${STATUS_KEY}`)) readStatus(kv);
 }
 
-/** A compiled schema gives the same results. It pays for a fleet, and not for a few hosts. */
+/** Compiling the schema pays off for a fleet, but not for a few hosts. */
 const COMPILE_AFTER_STATUSES = 100;
 let statusSchema = agentStatusSchema;
 let statusesParsed = 0;
@@ -134,7 +134,7 @@ function parseStatus(value: Buffer): ReturnType<typeof readStatus> {
 
 let lastFields: string[] = [];
 
-/** Agents of one version know the same fields, and that list is the largest part of a status. */
+/** Interns `knownFields` to save memory. It's the largest part of a status, and equal among agents of one version. */
 function withSharedFields(status: AgentStatus): AgentStatus {
   const { knownFields } = status;
   if (knownFields.length === lastFields.length && knownFields.every((name, i) => name === lastFields[i]))
@@ -143,17 +143,17 @@ function withSharedFields(status: AgentStatus): AgentStatus {
   return status;
 }
 
-/** Why an agent whose status has no `groups` does not run the lists of these groups. */
+/** Explains why an agent whose status has no `groups` doesn't run the lists of these groups. */
 export function unfollowedGroups(status: AgentStatus, groups: readonly string[]): string {
   return status.flags.includes("groups-not-readable")
     ? `it does not follow ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}: its login may not read groups`
     : unfollowedProblem(status, groups).message;
 }
 
-/** The same for an agent that does not have the flag `groups-not-readable`. */
+/** Like {@link unfollowedGroups}, for an agent without the flag `groups-not-readable`. */
 export function unfollowedProblem({ knownFields, version }: AgentStatus, names: readonly string[]): Problem {
   const groups = names.join(", ");
-  // The field came with groups.
+  // `off` was introduced together with groups.
   return knownFields.includes("off")
     ? problem("groups-key-layout", { groups })
     : problem("groups-unsupported", { groups, version });

@@ -1,4 +1,4 @@
-/** The names of a fleet, for who has typed one that is not among them. */
+/** The host and group names in a fleet, for "did you mean" hints. */
 import { isIPv6, SocketAddress } from "node:net";
 import { ALL, settingOfKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
@@ -6,7 +6,7 @@ import { fleetHosts, listsMeantFor } from "./hosts.ts";
 
 export interface KnownNames {
   readonly hosts: readonly string[];
-  /** Those with a list or a member. */
+  /** Groups that have a list or a member. */
   readonly groups: readonly string[];
 }
 
@@ -20,14 +20,14 @@ export function namesOf(fleet: Omit<FleetKeys, "revision">): KnownNames {
   return { hosts: hosts.map(({ ip }) => ip), groups: [...new Set([...listed, ...joined, ALL])] };
 }
 
-/** The end of a sentence about a host that is not there, or nothing. Neighbours differ by a digit, so no near name is offered. */
+/** A suffix for an "unknown host" message, or "". No fuzzy matching, because neighbouring hosts differ by one digit. */
 export function hostHint(ip: string, { hosts, groups }: KnownNames): string {
   if (groups.includes(ip)) return `. ${ip} is a group: logctl agents --group ${ip} lists its hosts`;
   const known = otherSpellings(hosts)(ip);
   return known === undefined ? "" : `, did you mean ${known}?`;
 }
 
-/** Finds the host with the same name in another case, or with the same IPv6 address. */
+/** Finds a host whose name differs only in case or in IPv6 notation. */
 export function otherSpellings(hosts: readonly string[]): (ip: string) => string | undefined {
   const known = new Map(hosts.map((ip) => [plainSpelling(ip), ip]));
   return (ip) => known.get(plainSpelling(ip));

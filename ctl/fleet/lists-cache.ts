@@ -3,18 +3,18 @@ import { switchKey } from "../../conf/fleet/keys.ts";
 import type { KnownKeys } from "./fleet-keys.ts";
 import { type FleetHost, followsGroups, listsMeantFor, listsOf } from "./hosts.ts";
 
-/** What {@link listsOf} and {@link listsMeantFor} say of a host. */
+/** The results of {@link listsOf} and {@link assignedLists} for a host. */
 export interface ListsOfHost {
   readonly wanted: HostLists;
   readonly meant: HostLists;
 }
 
-/** `hasSettings`: the host has a list or a key `groups` of its own. */
+/** `hasSettings`: the host has its own list or `groups` key. */
 export type SharedLists = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
 
 /**
- * For one look at keys that do not change meanwhile. Outside a rollout, hosts without settings differ only by the groups of their files.
- * So their lists are worked out once for each choice of groups.
+ * Memoizes hosts' lists for one snapshot of the keys. Outside a rollout, hosts without their own settings differ only
+ * by the groups in their agent.yaml, so the lists are computed once per combination of groups.
  */
 export function sharedLists(fleet: KnownKeys): SharedLists {
   const isInRollout = fleet.keys.has(switchKey(fleet.prefix));

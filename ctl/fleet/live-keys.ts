@@ -6,15 +6,15 @@ import type { KeyValue, WatchEvent } from "../../store/client/types.ts";
 import { byKey, type FleetKeys, type FleetStore, readFolder } from "./fleet-keys.ts";
 import { readStatusesAhead } from "./hosts.ts";
 
-/** Told which keys have changed. Undefined: any may have, or the watch has ended. */
+/** Receives the changed keys. Undefined means that any key may have changed, or that the watch has failed. */
 export type KeysListener = (keys: readonly string[] | undefined) => void;
 
-/** Can a change that a listener is told of concern one of its keys? */
+/** Whether a notification may concern one of the listener's keys. */
 export function mayTouch(keys: readonly string[] | undefined, isOwn: (key: string) => boolean): boolean {
   return keys === undefined || keys.some(isOwn);
 }
 
-/** The keys of a fleet, kept current by one watch. The store sends only what changes. */
+/** A cache of a fleet's keys, kept up to date by one watch. */
 export class LiveKeys implements AsyncDisposable {
   readonly #store: FleetStore & { readonly client: Pick<StoreClient, "watch"> };
   readonly #closing = new AbortController();
@@ -28,7 +28,7 @@ export class LiveKeys implements AsyncDisposable {
     this.#store = { ...store, signal: AbortSignal.any([store.signal, this.#closing.signal]) };
   }
 
-  /** Resolves when the keys are read. With `known` it reads nothing, and goes on from those. Throws what the client throws. */
+  /** Reads the keys and starts the watch. With `known` it skips the read and resumes from there. Throws client errors. */
   static async open(
     store: FleetStore & { readonly client: Pick<StoreClient, "watch"> },
     known?: FleetKeys,
@@ -43,18 +43,18 @@ export class LiveKeys implements AsyncDisposable {
     return live;
   }
 
-  /** The map changes with the next event: use it before you wait. Throws why the watch has ended, if it has. */
+  /** The map is mutated by the next event, so don't hold it across an await. Throws if the watch has failed. */
   get current(): FleetKeys {
     if (this.#failure !== undefined) throw this.#failure.error;
     return { prefix: this.#store.prefix, revision: this.#revision, keys: this.#keys };
   }
 
-  /** {@link current} throws from now on. */
+  /** If true, {@link current} throws. */
   get hasEnded(): boolean {
     return this.#failure !== undefined;
   }
 
-  /** Tells the listener after each change of {@link current}, until the result is disposed of. */
+  /** Calls the listener after each change of {@link current}, until the result is disposed. */
   listen(listener: KeysListener): Disposable {
     this.#listeners.add(listener);
     return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
@@ -71,7 +71,7 @@ export class LiveKeys implements AsyncDisposable {
     this.#revision = revision;
   }
 
-  /** A watch ends by itself only where its history is gone. */
+  /** A watch ends without an error only if its revision is no longer available. Then all keys are read again. */
   async #follow(): Promise<never> {
     const { client, prefix, signal } = this.#store;
     for (;;) {
@@ -101,7 +101,7 @@ export class LiveKeys implements AsyncDisposable {
   }
 }
 
-/** Which hosts need another look. One status in ten thousand then costs as much as one. */
+/** Tracks which hosts' keys have changed, so that one status update doesn't re-evaluate the whole fleet. */
 export class HostChanges implements Disposable {
   readonly #wakeable: Wakeable;
   readonly #listening: Disposable;
@@ -127,7 +127,7 @@ export class HostChanges implements Disposable {
     });
   }
 
-  /** The identities whose keys have changed since the last call. "all": the first time, and after a change of a group. */
+  /** Returns the identities changed since the last call. "all" on the first call, and after a group changes or a reload. */
   take(): ReadonlySet<string> | "all" {
     const changed = this.#changed;
     this.#changed = new Set();

@@ -1,4 +1,4 @@
-/** Which lists does an agent really run? Its status names their revisions, and the store may still have those. */
+/** Finds the lists that an agent actually runs, by reading them at the revisions in its status. */
 
 import { readEntries } from "../../conf/collect/parse-config.ts";
 import type { AgentStatus, StatusSource } from "../../conf/diagnostics/agent-status.ts";
@@ -11,12 +11,12 @@ import { ClientError, isDenied } from "../../store/client/client-error.ts";
 import type { KnownKeys } from "./fleet-keys.ts";
 import { type FleetHost, listsOf, shownVariables } from "./hosts.ts";
 
-/** Where a list lies, or lay. */
+/** The key and revision of a list. */
 export type ListPlace = Omit<ListSource, "value">;
 
 export type RunningLists =
   | { readonly kind: "known"; readonly lists: readonly ListSource[] }
-  /** "gone": compacted, or the store has another history. "hidden": this login may not read them. */
+  /** "gone": compacted, or the store has another history. "hidden": permission denied. */
   | { readonly kind: "gone" | "hidden"; readonly places: readonly ListPlace[] };
 
 interface Store {
@@ -24,7 +24,7 @@ interface Store {
   readonly signal: AbortSignal;
 }
 
-/** Those of a living agent. They are not the newest ones while it waits, or when it has refused these. */
+/** For an online agent. These lists are outdated if it hasn't applied the newest ones yet, or has refused them. */
 export async function readRunningLists(
   store: Store,
   { host, fleet }: { readonly host: FleetHost & { readonly status: AgentStatus }; readonly fleet: KnownKeys },
@@ -34,14 +34,14 @@ export async function readRunningLists(
   const places = (sources ?? [{ revision: applied }]).map((source) => placeOf(source, { ...fleet, ...host }));
   const wanted: HostLists = listsOf(host, fleet);
   const valueAt = (place: ListPlace) =>
-    // Values that were put again, or were moved at the end of a rollout, need no history.
+    // If the digests match, use the current values. That works even if the reported revisions are compacted.
     digest === wanted.digest
       ? wanted.lists.find(({ key }) => key === place.key)?.value
       : readValue(store, { place, fleet });
   try {
     const values = await Promise.all(places.map(valueAt));
     const lists = places.flatMap((place, index) => (values[index] ? { ...place, value: values[index] } : []));
-    // A store with another history has other values at these revisions.
+    // A store with another history, such as after a restore, has other values at these revisions.
     const isSame = digest === undefined || digest === digestOfLists(lists);
     return isSame ? { kind: "known", lists } : { kind: "gone", places };
   } catch (error) {
@@ -52,7 +52,7 @@ export async function readRunningLists(
   }
 }
 
-/** One list of them, as the agent with this status makes it. Throws CodedError "EBADCONFIG" for a value that is no list. */
+/** Merges the lists as the agent with this status would. Throws CodedError "EBADCONFIG" if a value isn't a list. */
 export function mergedFor(status: AgentStatus | undefined, lists: readonly ListSource[]): MergedList {
   return mergeLists(
     lists.map(({ group, value }) => ({ group, entries: readEntries(value, group) })),
@@ -68,7 +68,7 @@ function placeOf(
   return { group, key, revision, isStaged: staged === true };
 }
 
-/** Undefined: the key was not there. */
+/** Undefined if the key didn't exist at that revision. */
 async function readValue(
   { client, signal }: Store,
   { place, fleet }: { readonly place: ListPlace; readonly fleet: KnownKeys },

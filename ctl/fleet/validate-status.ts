@@ -6,7 +6,7 @@ import {
 } from "../../conf/diagnostics/agent-status.ts";
 import { GROUPS_MAX, isGroupName } from "../../conf/fleet/group-names.ts";
 
-/** The host's own list, the groups of its file and of its key, and `all`. Each may cost a read of the store. */
+/** The host's own list, the groups from agent.yaml and from its key, and `all`. Each may cost a read of the store. */
 const SOURCES_MAX = 2 * GROUPS_MAX + 2;
 /** Linux's NAME_MAX. Matching a path takes time proportional to the pattern times the value. */
 const VARIABLE_CHARACTERS_MAX = 255;

@@ -13,10 +13,7 @@ import type { AgentReport } from "./report.ts";
 
 type AgentsWriter = (list: readonly AgentReport[]) => void;
 
-/**
- * How the agents are written in each format. It stands apart from what etcdctl has too: the schema of their status comes with
- * it, and a `put` has no use for that.
- */
+/** Returns the writer for `logctl agents`. It's not part of `Format`, so that other verbs don't load the status schema. */
 export function agentsWriter(name: FormatName, options: FormatOptions): AgentsWriter {
   switch (name) {
     case "simple":
@@ -46,7 +43,7 @@ function writeFields(options: FormatOptions): AgentsWriter {
   };
 }
 
-/** How much of an agent's trouble fits into its row on a screen; `logctl agents IP` has all of it. */
+/** Width of the problems column on a terminal. `logctl agents IP` shows the full text. */
 const PROBLEM_CHARACTERS_MAX = 100;
 
 export function agentRows(list: readonly AgentReport[], options: { readonly isTerminal: boolean }): Rows {
@@ -144,13 +141,13 @@ export function agentFields(agent: AgentReport): [name: string, value: string | 
 }
 
 /**
- * "12 applied"; "13 refused, 12 runs"; "14 waiting, 12 runs"; "none". An agent that takes less than before it was restarted refuses the
- * revision that it runs: "12 refused, the last good config runs".
+ * "12 applied", "13 refused, 12 runs", "14 waiting, 12 runs" or "none". An agent that restarts with stricter rules can
+ * refuse the revision that it was running: "12 refused, the last good config runs".
  */
 export function configText(agent: AgentReport): string {
   const { configRevision, configState, status } = agent;
   const applied = status?.config.applied ?? 0;
-  // Where a list has gone, the newest of the others may be the one that runs.
+  // After a list is deleted, the newest remaining revision can equal the applied one.
   const same = configState === "waiting" ? "an earlier config" : "the last good config";
   const running = applied === configRevision ? same : applied;
   const runs = applied > 0 ? `, ${running} runs` : "";
@@ -169,13 +166,13 @@ export function configText(agent: AgentReport): string {
   }
 }
 
-/** "0 B"; "1.2 kB"; "1.2 kB + 3 unknown": of those nobody can say how much it was. */
+/** "0 B", "1.2 kB" or "1.2 kB + 3 unknown", where 3 counts the losses of unknown size. */
 function lostCell({ bytesLost, lossesUnknown = 0 }: AgentStatus["totals"]): string {
   const unknown = lossesUnknown > 0 ? ` + ${lossesUnknown} unknown` : "";
   return `${formatBytes(bytesLost)}${unknown}`;
 }
 
-/** What a person has to act on, the worst first. */
+/** The actionable findings, most severe first. */
 export function problemsText({ findings }: AgentReport): string {
   return findings
     .filter(isToActOn)

@@ -9,10 +9,10 @@ import type { AgentTask } from "./agent-tasks.ts";
 import { type Finding, isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
-/** Tasks in a table: those in trouble come first, and are never more than the status names. */
+/** Limit on rows in the task table. Unhealthy tasks come first, and a status lists fewer of them than this. */
 const TASKS_SHOWN_MAX = 100;
 
-/** What a person reads of one agent: who it is, what to do, its tasks, and what the store does not know of it. */
+/** The text of `logctl agents IP`: identity, findings, losses and tasks. */
 export function agentPage(agent: AgentReport, options: { readonly configKey: string }): string {
   const { status, tasks = [], findings } = agent;
   const toDo = findings.filter(isToActOn);
@@ -51,7 +51,7 @@ function findingText({ code, problem, next }: Finding): string {
 
 function lossLines({ status }: AgentReport): string[] {
   return (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
-    // Messages have no place in bytes that a person could look up.
+    // Byte offsets mean nothing to the user for a journal or syslog input.
     const size = to === "unknown" ? "" : `, ${to - from} bytes`;
     return oneLine(`${at} ${path}${isDerivedPath(path) ? size : `, byte ${from} to ${to}`}: ${reason}`);
   });
@@ -94,7 +94,7 @@ function tasksTable(tasks: readonly AgentTask[]): string {
   return drawTable({ header, rows }) + rest;
 }
 
-/** The store has a small status of each agent, and an old config only until it is compacted. */
+/** Explains what's missing: a status is small, and the store keeps an old config only until compaction. */
 function notShown({ status, tasks = [], list }: AgentReport): string {
   const unknown = tasks.filter(({ state }) => state === "unknown").length;
   return [

@@ -9,26 +9,26 @@ import type { ReportedProblems } from "../../../conf/diagnostics/reported-proble
 import type { ListSource } from "../../../conf/fleet/host-lists.ts";
 import { mergedFor } from "../running-lists.ts";
 
-/** One entry of the config that runs, with what the agent's status says of its task. */
+/** An entry of the running config, joined with its task's status. */
 export interface AgentTask extends Readonly<ReportedProblems> {
-  /** Number of the entry, from 1; undefined: it is in the config no more, and its task is on its way out. */
+  /** 1-based. Undefined if the entry was removed and its task is still stopping. */
   readonly entry: number | undefined;
   readonly path: string;
   readonly topic: string;
-  /** Whose list has the entry. Absent: the agent's own, or nobody knows. */
+  /** The group whose list has the entry. Absent for the host's own list, or if unknown. */
   readonly group?: string;
-  /** As the status has it. "well": it is not among the worst. "unknown": neither are others in trouble, for lack of room. */
+  /** The reported state. A task that the status omits is "well", or "unknown" if the status was truncated. */
   readonly state: string;
-  /** Undefined: nobody tells. */
+  /** Undefined if not reported. */
   readonly bytesBehind: number | undefined;
   readonly oldestUnackedAgeMs: number | undefined;
 }
 
-/** What the page needs of an entry; the rest of it is the agent's business. */
+/** Only the fields that are displayed. The agent validates the rest. */
 const entrySchema = z.object({ topic: z.string() });
 export type ListedEntry = Pick<AgentTask, "path" | "topic" | "group">;
 
-/** The entries that run, of these lists together; undefined for what no agent can run. */
+/** The active entries after merging these lists. Undefined if the lists are invalid. */
 export function listedEntries(
   status: AgentStatus | undefined,
   lists: readonly ListSource[],
@@ -40,15 +40,15 @@ export function listedEntries(
       ...(group !== undefined && { group }),
     }));
   } catch (error) {
-    // Why is said by the agent that refused it.
+    // The agent's status reports the reason.
     if (error instanceof z.ZodError || errorCode(error) === "EBADCONFIG") return undefined;
     throw error;
   }
 }
 
 /**
- * The tasks of an agent: those in trouble first, as its status has them, then the others by their number. `entries` is the list
- * that runs; undefined: nobody has it any more, and only the worst tasks are known.
+ * Lists an agent's tasks: the unhealthy ones in status order, then the others by entry number. `entries` is the running
+ * list. If it's no longer available, only the tasks in the status are returned.
  */
 export function agentTasks(
   status: AgentStatus | undefined,
@@ -87,7 +87,7 @@ function fromStatus(task: StatusTask, entry: number | undefined): AgentTask {
   };
 }
 
-/** Whether there may be more tasks in trouble than the status names. */
+/** Whether the status may omit some unhealthy tasks. */
 function isCut({ worst, flags }: AgentStatus): boolean {
   return worst.length >= STATUS_WORST_TASKS_MAX || flags.includes("worst-truncated");
 }

@@ -4,18 +4,18 @@ import { oneLine } from "../../format/text.ts";
 import type { Finding } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
-/** Those that are dead or refused their config, and of each what says so. */
+/** The agents that are offline or refused their config. */
 export function failingAgents(agents: readonly AgentReport[]): readonly AgentReport[] {
   return agents.filter((agent) => reasonsOf(agent).length > 0);
 }
 
 /**
- * What `agents --check` prints. As monitoring plugins do it: on stdout, the summary first, for many show one line only, and one
- * line also when all is well.
+ * The output of `agents --check`, in the style of a monitoring plugin: the summary comes first, because many systems
+ * show only one line, and success prints a line too.
  */
 export function checkText(agents: readonly AgentReport[]): string {
   const failing = failingAgents(agents);
-  // A machine that still goes by its old address has a second row.
+  // A machine that still uses its old address as its identity has a second row.
   const isSecondRow = ({ status, configState }: AgentReport) =>
     status === undefined && configState === "none";
   const all = counted(Math.max(1, agents.filter((agent) => !isSecondRow(agent)).length), "agent");

@@ -7,7 +7,7 @@ import { hasProblem, STATES } from "./selection.ts";
 
 const COLUMNS = ["agents", ...STATES, "problems"] as const;
 
-/** How many agents there are, how many are in each state, and how many have a problem. */
+/** Numbers of agents: in total, in each state, and with a problem. */
 export type Counts = Record<(typeof COLUMNS)[number], number>;
 
 export function countAgents(agents: readonly AgentReport[]): Counts {
@@ -21,7 +21,7 @@ export function countAgents(agents: readonly AgentReport[]): Counts {
   return { agents: agents.length, ...states, problems };
 }
 
-/** By the names of the groups, and `all` last. An agent counts in each of its groups. */
+/** Sorted by group name, with `all` last. An agent counts in each of its groups. */
 export function countGroups(agents: readonly AgentReport[]): ({ readonly group: string } & Counts)[] {
   const places = agents.flatMap((agent) => agent.groups.map((group) => ({ group, agent })));
   const named = [...Map.groupBy(places, ({ group }) => group)]

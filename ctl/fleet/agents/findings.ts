@@ -33,15 +33,15 @@ export interface Finding {
   /** The advice. */
   readonly next: string;
   readonly isInputDown: boolean;
-  /** The entries that it is about. */
+  /** Paths of the affected entries. */
   readonly paths?: readonly string[];
   /** The message in the console, where it differs. */
   readonly consoleText?: string;
 }
 
-/** After this time a loss is only a note. `logagent audit` still lists it. */
+/** An older loss is downgraded to a note. `logagent audit` still lists it. */
 const LOSS_IS_NEWS_MS = 24 * 3_600_000;
-/** Paths named of those that have the same problem. */
+/** Limit on the paths listed for one shared problem. */
 const PATHS_SHOWN_MAX = 3;
 /** Loss reasons are stored names. These are expected with logrotate's copytruncate. */
 const TRUNCATION_REASONS = [
@@ -70,12 +70,12 @@ export function taskFindings({ problems, problemDetails }: ReportedProblems): Fi
   );
 }
 
-/** The table's row for a finding. */
+/** The finding's row in conf/problems.ts. */
 export function definitionFor({ code }: Pick<Finding, "code">): ProblemDefinition {
   return definitionOf(isProblemCode(code) ? code : "unclassified");
 }
 
-/** Whether the agent is there at all, from its keys alone. */
+/** Findings for an agent that is offline or whose status is stale. */
 export function lifeFindings(agent: {
   readonly state: "alive" | "absent" | "duplicate";
   readonly ageMs: number | undefined;
@@ -117,7 +117,6 @@ export function worstFirst(findings: readonly Finding[]): Finding[] {
   return findings.toSorted((a, b) => severityRank(a.severity) - severityRank(b.severity));
 }
 
-/** What a person has to act on. */
 export function isToActOn({ severity }: { readonly severity: Severity }): boolean {
   return severity !== "note";
 }
@@ -144,7 +143,7 @@ export function lossProblem({
   return problem(code, { path, from, bytes, isFile: !isDerivedPath(path), reason, at });
 }
 
-/** The agent's own classification counts only for a code that this version has no row for. `critical` is never the agent's to say. */
+/** Trusts the agent's classification only for unknown codes, and never lets it claim `critical`. */
 function reportedFinding(
   {
     code,

@@ -7,10 +7,10 @@ import { nearestName } from "../../../conf/schema/suggestions.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { unfollowedProblem } from "../hosts.ts";
 
-/** The problem of a group without a list. Undefined: it has one, or a rollout brings one. */
+/** Returns a problem if the group has no list, either stored or staged. */
 export type ListlessGroups = (group: string) => Problem | undefined;
 
-/** The problems with the groups of one host. `meant`: what the keys give to it. */
+/** The problems with a host's groups. `assigned` comes from {@link assignedLists}. */
 export function groupProblems(
   { status, meant }: { readonly status: AgentStatus | undefined; readonly meant: HostLists },
   listless: ListlessGroups,
@@ -18,7 +18,7 @@ export function groupProblems(
   const named = meant.groups.filter((group) => group !== ALL);
   const conflicts = (status?.config.conflicts ?? []).map(conflictProblem);
   const problems = [...conflicts, ...named.flatMap((group) => listless(group) ?? [])];
-  // The flag says the same.
+  // An agent with the flag `groups-not-readable` already reports this.
   if (status === undefined || status.groups !== undefined || status.flags.includes("groups-not-readable"))
     return problems;
   const missed = meant.lists.some(({ group }) => group === ALL) ? meant.groups : named;
@@ -29,7 +29,7 @@ export function conflictProblem({ path, groups: [first, second] }: Conflict): Pr
   return problem("group-conflict", { path, first, second });
 }
 
-/** Thousands of hosts may have the same typo, so the nearest name is looked for once. */
+/** Caches by group, because thousands of hosts may share a typo and the search for a similar name is slow. */
 export function listlessGroups({ prefix, keys }: Omit<FleetKeys, "revision">): ListlessGroups {
   const problems = new Map<string, Problem>();
   let known: readonly string[] | undefined;

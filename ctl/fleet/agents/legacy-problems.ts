@@ -6,7 +6,7 @@
 import { definitionOf, type ProblemCode } from "../../../conf/diagnostics/problems.ts";
 import type { ProblemDetail } from "../../../conf/diagnostics/reported-problems.ts";
 
-/** The first match counts, so causes come before the messages that contain them. */
+/** The first match wins, so causes come before the messages that contain them. */
 const PATTERNS: readonly (readonly [RegExp, ProblemCode])[] = [
   [/^Cannot start the task/, "task-start-failed"],
   [/^Cannot ship (?:a message|any more)/, "message-shipping-failed"],
@@ -78,7 +78,7 @@ export function legacyDetail(message: string): ProblemDetail {
   return { code: "unclassified", severity: text.startsWith("Cannot ") ? "error" : "warning", params };
 }
 
-/** These agents send no `mistakesDigest`. Without entry numbers, the reason stays the same when other entries come or go. */
+/** These agents send no `mistakesDigest`. Strips entry numbers, which shift when other entries are added or removed. */
 export function legacyMistakes(reason: string): string {
   return reason.replace(/\bentry \d+/g, "entry");
 }

@@ -12,7 +12,7 @@ export interface AgentsOptions extends Filters {
   readonly watch?: true;
 }
 
-/** Those that choose among agents, or stand for many. */
+/** Options that filter, sort or aggregate, and so don't apply to a single agent. */
 export const FLEET_OPTIONS = ["group", "state", "problem", "behind", "sort", "count", "summary"] as const;
 
 export function addAgentsOptions(command: Command): Command {
@@ -37,7 +37,7 @@ export function addAgentsOptions(command: Command): Command {
     .option("--watch", "keep it current until Ctrl-C");
 }
 
-/** The option may be given again, or have commas. */
+/** Accepts both a repeated option and a comma-separated list. */
 function moreNames(text: string, earlier: readonly string[] = []): readonly string[] {
   const names = text.split(",").map((name) => name.trim());
   if (names.includes("")) throw new InvalidArgumentError("A name is empty.");

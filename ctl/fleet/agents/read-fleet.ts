@@ -14,19 +14,18 @@ import { type AgentReport, fleetReport, identityReports } from "./report.ts";
 
 export interface FleetSource {
   readonly client: Pick<StoreClient, "range" | "get">;
-  /** Under which the agents' keys are, without a slash at its end. */
+  /** The fleet's key prefix, without a trailing slash. */
   readonly prefix: string;
   readonly nowMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Every agent of the fleet. */
 export async function readFleet(source: FleetSource): Promise<readonly AgentReport[]> {
   const { kvs } = await readFolder(source, `${source.prefix}/`, readStatusesAhead);
   return fleetReport(source.prefix, kvs, source.nowMs);
 }
 
-/** The agent of that identity with its tasks, and those that claim to be it; none: there is no key of it. */
+/** Reads the agent with this identity and any duplicates, with their tasks. Empty if the identity has no keys. */
 export async function readAgent(source: FleetSource, id: string): Promise<readonly AgentReport[]> {
   const { fleet, reports } = await readIdentity(source, id);
   return await Promise.all(
@@ -47,24 +46,24 @@ export async function readAgent(source: FleetSource, id: string): Promise<readon
   );
 }
 
-/** The same without tasks, and the keys that count for that identity. */
+/** Like {@link readAgent} without the tasks. Also returns the keys that apply to the identity. */
 export async function readIdentity(
   source: FleetSource,
   id: string,
 ): Promise<{ readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] }> {
   const fleet = await readHostKeys(source, id);
   const own = identityReports(fleet, { nowMs: source.nowMs, ids: new Set([id]) }).get(id) ?? [];
-  // The machine with this address may go by another identity.
+  // The machine with this address may use another identity.
   const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
   const all = isSettled ? undefined : await unlessDenied(readFleet(source));
   return { fleet, reports: all?.filter((report) => report.id === id) ?? own };
 }
 
-/** The folder of one host, and that of the groups if this login may read it. */
+/** Reads one host's keys, and the groups' keys if the user has permission. */
 export async function readHostKeys(store: FleetStore, id: string): Promise<KnownKeys> {
   const { prefix } = store;
   const own = await readFolder(store, `${prefix}/${id}/`);
-  // After the status: it never tells of keys that are newer than these.
+  // Read after the status, so that the status never refers to newer group keys than these.
   const groups = await unlessDenied(readFolder(store, groupsFolder(prefix)));
   return { prefix, keys: byKey([...own.kvs, ...(groups?.kvs ?? [])]), areGroupsHidden: groups === undefined };
 }
@@ -83,7 +82,7 @@ export function noSuchAgent({
   );
 }
 
-/** The same, with what the rest of the fleet tells of that name. */
+/** Like {@link noSuchAgent}, with a hint from the names in the fleet. */
 export async function unknownAgent(store: FleetStore, ip: string): Promise<CommandFailed> {
   const fleet = await unlessDenied(readFleetKeys(store));
   return noSuchAgent({ prefix: store.prefix, ip, hint: fleet && hostHint(ip, namesOf(fleet)) });

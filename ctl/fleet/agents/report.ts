@@ -21,46 +21,46 @@ import {
 } from "./findings.ts";
 import { groupProblems, type ListlessGroups, listlessGroups } from "./group-findings.ts";
 
-/** One agent of the fleet, put together from its keys and those of its groups. */
+/** One agent's state, derived from its own keys and those of its groups. */
 export interface AgentReport {
   readonly id: string;
   /**
-   * "alive": it holds its status key by a lease, or the machine with this address holds another one.
-   * "absent": there is a config for it, and no status. "duplicate": it is
-   * alive under an identity whose status key another agent holds.
+   * - "alive": it holds its status key, or the machine with this address holds another identity's.
+   * - "absent": it has a config but no status.
+   * - "duplicate": it's running, but another agent holds the status key of its identity.
    */
   readonly state: "alive" | "absent" | "duplicate";
-  /** Those that its file and its key name, without `all`. Of an absent agent only the latter are known. */
+  /** From its agent.yaml and its `groups` key, without `all`. For an offline agent only the key is known. */
   readonly groups: readonly string[];
-  /** Of the newest key that counts for it; undefined: there is none. */
+  /** The newest revision among the keys that apply to it. Undefined if there are none. */
   readonly configRevision: number | undefined;
   readonly configState: ConfigOutcome;
-  /** Undefined when absent, or when it can't be read. */
+  /** Undefined if the agent is offline or its status is invalid. */
   readonly status: AgentStatus | undefined;
-  /** How old the figures in the status are, by this machine's clock and the agent's; undefined: it does not say. */
+  /** Age of the status, subject to clock skew between this machine and the agent. Undefined if it has no timestamp. */
   readonly ageMs: number | undefined;
-  /** Sentences: why a config was refused, what tasks complain of, flags. All of them, in an order that scripts know. */
+  /** All messages: a config refusal, flags, losses and task problems. Scripts depend on the order. */
   readonly problems: readonly string[];
-  /** The same for people, and whether anybody is there: the worst first, each with what to do about it. */
+  /** The classified problems, including liveness, most severe first. */
   readonly findings: readonly Finding[];
-  /** Of an agent that was asked for by its name. */
+  /** Set only if the agent was requested by name. */
   readonly tasks?: readonly AgentTask[];
-  /** The store no longer has the list that runs, or hides it from this login: `tasks` are only those that the status names. */
+  /** Set if the running list is compacted or not permitted. `tasks` then has only those in the status. */
   readonly list?: "gone" | "hidden";
 }
 
-/** Duplicates that are shown for one identity. Its login may write any number of such keys. */
+/** Limit per identity, because an agent's login can write any number of such keys. */
 const RIVALS_MAX = 100;
 
 /** The keys of one identity. */
 interface Folder {
   hasSettings: boolean;
   status: KeyValue | undefined;
-  /** `status/<instance id>`: of agents that found the status key taken. */
+  /** The `status/<instance id>` keys, written by agents that found the status key taken. */
   readonly rivals: KeyValue[];
 }
 
-/** One agent of an identity. `kv`: its status key. */
+/** One agent of an identity. `kv` is its status key. */
 interface Subject extends Pick<AgentReport, "id" | "state">, Readonly<Pick<Folder, "hasSettings">> {
   readonly kv: KeyValue | undefined;
 }
@@ -73,14 +73,14 @@ interface Context {
 }
 
 /**
- * The agents under `prefix` ("/logagent"), by name, from all the keys under it; those that share an identity follow one
- * another. Keys of anything else are left out. `nowMs` is the wall clock's.
+ * Builds the reports from all keys under `prefix` ("/logagent"), sorted by identity. Ignores unrelated keys. `nowMs` is
+ * wall clock time.
  */
 export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: number): AgentReport[] {
   return joinedReports(identityReports({ prefix: prefix.replace(/\/+$/, ""), keys: byKey(kvs) }, { nowMs }));
 }
 
-/** The agents of each identity that has a key, or of those among `ids`. */
+/** The reports for each identity that has a key, optionally limited to `ids`. */
 export function identityReports(
   fleet: KnownKeys,
   { nowMs, ids }: { readonly nowMs: number; readonly ids?: ReadonlySet<string> },
@@ -104,14 +104,14 @@ export function identityReports(
   return reports;
 }
 
-/** As {@link fleetReport} has them. */
+/** Flattens the result of {@link identityReports} into the order of {@link fleetReport}. */
 export function joinedReports(reports: ReadonlyMap<string, readonly AgentReport[]>): AgentReport[] {
   return withNewAddresses([...reports.values()].flat()).sort(
     (a, b) => Number(a.id > b.id) - Number(a.id < b.id),
   );
 }
 
-/** A machine that goes by another identity than its address is also shown under that address. */
+/** A machine whose identity differs from its address is also listed under that address. */
 function withNewAddresses(reports: AgentReport[]): AgentReport[] {
   if (!reports.some(({ status }) => status?.flags.some(isOfNewAddress))) return reports;
   const byId = Map.groupBy(reports, ({ id }) => id);
@@ -132,7 +132,7 @@ function withNewAddresses(reports: AgentReport[]): AgentReport[] {
       findings: [],
     };
     const found = flagFinding(flag, status);
-    // Nobody runs the config of this address, and starting an agent would not help.
+    // Critical: no agent runs this address's config, and starting one wouldn't help.
     const findings =
       there.state === "absent"
         ? [{ ...found, severity: "critical" as const }]
@@ -161,12 +161,12 @@ function folderReports(id: string, { hasSettings, status, rivals }: Folder, cont
   const isContested = own.status?.flags.includes("identity-contested") === true;
   if (rivals.length === 0 && !isContested) return [own];
   const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
-  // A holder that has not noticed its rival may be that rival's dead former self.
+  // If the holder hasn't noticed the duplicate, it may be that agent's dead predecessor, whose lease hasn't expired.
   const shared = duplicates
     .filter(({ status: other }) => isContested || other?.flags.includes("identity-awaited") !== true)
     .map(({ status: other }) => sharedIdentity(other));
   const problems = [...messagesOf(shared), ...own.problems];
-  // The rival keys say more than the holder's own flag, and are newer.
+  // The duplicates' keys are newer and more detailed than the holder's flag.
   const others = own.findings.filter(({ code }) => code !== "identity-contested");
   const findings = worstFirst([...shared.map(finding), ...others]);
   return [{ ...own, problems, findings }, ...duplicates];
@@ -205,7 +205,7 @@ function agentReport(
   return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 
-/** Without the lists of the groups no digest can be compared. The agent is believed, unless one of its `own` keys is newer. */
+/** Without access to the group lists there's no digest to compare. Trusts the status unless an `own` key is newer. */
 function configAsTold(
   { config: { applied, failed, sources } }: AgentStatus,
   own: HostLists,
@@ -217,7 +217,7 @@ function configAsTold(
   return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
 }
 
-/** Nothing in it can make a problem or a finding. Most statuses of a fleet are like that. */
+/** Fast path: most statuses contain nothing that could produce a finding. */
 function isQuiet({ config, flags, losses, worst }: AgentStatus): boolean {
   return !(config.failed || config.warnings?.length || flags.length || losses?.length || worst.length);
 }

@@ -1,4 +1,4 @@
-/** Which agents does `logctl agents` show, and in which order? */
+/** Filtering and sorting for `logctl agents`. */
 
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
@@ -8,15 +8,15 @@ import { byName } from "../../format/text.ts";
 import { isToActOn } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
-/** An agent is shown if it passes all of them. */
+/** An agent must pass every filter. */
 export interface Filters {
-  /** It is in one of these. */
+  /** Matches a member of any of these groups. */
   readonly group?: readonly string[];
-  /** Its state, or that of its config, is one of these. */
+  /** Matches the agent's state or its config's state. */
   readonly state?: readonly string[];
-  /** True: a person has to act. A text: it is the code of one of its problems or notes, or in a message. */
+  /** `true` matches any actionable finding. A string matches a finding's code or part of a message. */
   readonly problem?: string | true;
-  /** True: in bytes, or with its config. */
+  /** `true` matches any backlog, or a config that isn't applied. */
   readonly behind?: Lag | true;
 }
 
@@ -26,7 +26,7 @@ export const STATES = ["alive", "absent", "duplicate", "applied", "waiting", "re
 
 type Order = (a: AgentReport, b: AgentReport) => number;
 
-/** By the names of the columns. The worst and the largest come first. */
+/** Comparators by column name. The worst or largest value comes first. */
 const ORDERS = {
   agent: byText(({ id }) => id),
   state: byRank(["absent", "duplicate", "alive"], ({ state }) => state),
@@ -47,7 +47,7 @@ const ORDERS = {
 export type SortColumn = keyof typeof ORDERS;
 export const SORT_COLUMNS: readonly string[] = Object.keys(ORDERS);
 
-/** Agents that are equal in the column keep their order. */
+/** The sort is stable. */
 export function selectAgents(
   agents: readonly AgentReport[],
   wanted: Filters & { readonly sort?: SortColumn },
@@ -64,10 +64,10 @@ export function isInGroup({ groups }: AgentReport, group: string): boolean {
   return group === ALL || groups.includes(group);
 }
 
-/** "config", a size such as "10MB" or "1GiB", or a time such as "30s". Undefined: it is none of them. */
+/** Parses "config", a size such as "10MB" or "1GiB", or a duration such as "30s". Undefined if invalid. */
 export function readLag(text: string): Lag | undefined {
   if (text === "config") return { kind: "config" };
-  // As the column shows them. "5m" is five minutes.
+  // Decimal units, as in the table. "5m" is five minutes.
   const [, amount, letter = ""] = /^(\d+(?:\.\d+)?) ?([kKMGT]|[mgt](?=[bB]))[bB]?$/.exec(text) ?? [];
   const decimal = amount && Number(amount) * 1000 ** ("kmgt".indexOf(letter.toLowerCase()) + 1);
   const bytes = decimal || readNumber(text, "bytes");

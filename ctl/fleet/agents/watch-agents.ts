@@ -8,7 +8,7 @@ export interface Sight {
   readonly agents: readonly AgentReport[];
   /** Wall clock. */
   readonly nowMs: number;
-  /** Why the store does not answer. The agents are then as it told last. */
+  /** Set while the store is unavailable. `agents` is then the last known state. */
   readonly storeAway: string | undefined;
 }
 
@@ -19,12 +19,12 @@ export interface WatchedFleet {
   readonly signal: AbortSignal;
 }
 
-/** Changes that come faster are shown together. */
+/** Faster changes are coalesced. */
 const SHOW_EVERY_MS = 500;
-/** Figures get too old without any event. */
+/** A status can become stale without any event, so all reports are rebuilt periodically. */
 const RENEW_ALL_EVERY_MS = 30_000;
 
-/** The agents, again and again. Throws the signal's reason, and why `live` has ended. */
+/** Yields the fleet's state periodically. Throws the signal's reason, or the error that ended `live`. */
 export async function* watchAgents({
   live,
   storeAway,
@@ -38,7 +38,7 @@ export async function* watchAgents({
   }
 }
 
-/** The agents of a fleet that is followed. Only those whose keys have changed are judged again. */
+/** Keeps the reports of a watched fleet up to date, rebuilding only those whose keys changed. */
 export class JudgedAgents implements Disposable {
   readonly #live: LiveKeys;
   readonly #clock: Clock;
@@ -53,7 +53,7 @@ export class JudgedAgents implements Disposable {
     this.#changes = new HostChanges(live, clock);
   }
 
-  /** While nothing changes, `agents` is the same array. Throws why the keys are no longer followed. */
+  /** Returns the same `agents` array while nothing changes. Throws if the watch has failed. */
   look(storeAway: string | undefined): Sight {
     const clock = this.#clock;
     const [fleet, nowMs, changed] = [this.#live.current, clock.wallMs(), this.#changes.take()];

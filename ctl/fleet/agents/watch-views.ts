@@ -1,4 +1,4 @@
-/** How `logctl agents --watch` shows the fleet. */
+/** The renderers of `logctl agents --watch`. */
 
 import type { Io } from "../../cli/io.ts";
 import { Screen, type ScreenIo } from "../../cli/screen.ts";
@@ -10,16 +10,16 @@ import { countsLine } from "./counts.ts";
 import type { AgentReport } from "./report.ts";
 import type { Sight } from "./watch-agents.ts";
 
-/** `shown`: those that pass the filters, in their order. */
+/** `shown` is the filtered and sorted subset of the agents. */
 export type View = (sight: Sight, shown: readonly AgentReport[]) => void;
 
-/** A text that stands for all agents that are shown, such as their number. */
+/** Renders an aggregate of the selected agents, such as their count. */
 export type Overview = (shown: readonly AgentReport[]) => string;
 
-/** Lines of the screen that are no agent's: the state of the store, the counts, the heading, and how many more there are. */
+/** Rows reserved for the store warning, the counts, the heading and "and N more". */
 const FRAME_LINES = 4;
 
-/** Draws a terminal again in place. Without an overview it shows as many agents as fit. */
+/** Redraws the terminal in place. Without an overview it shows as many agents as fit. */
 export function screenView(io: ScreenIo, overview: Overview | undefined): View {
   const screen = new Screen(io);
   return ({ agents, storeAway }, shown) => {
@@ -31,7 +31,7 @@ export function screenView(io: ScreenIo, overview: Overview | undefined): View {
   };
 }
 
-/** Prints the overview each time that it differs. */
+/** Prints the overview whenever it changes. */
 export function overviewView(io: Pick<Io, "out" | "err">, overview: Overview): View {
   let last: string | undefined;
   return withStoreNotes(io, (_sight, shown) => {
@@ -92,13 +92,13 @@ function stateText(agent: AgentReport): string {
   return oneLine([agent.state, ...parts].join("; "));
 }
 
-/** A problem that counts seconds or bytes is the same problem a moment later. */
+/** Ignores digits, so that a changing duration or byte count doesn't make a problem look new. */
 function signatureOf(agent: AgentReport): string {
   const problems = problemsText(agent).replace(/\d+/g, "");
   return [agent.state, agent.status?.version, configText(agent), agent.groups, problems].join("\n");
 }
 
-/** Fewer columns than the table has, and to the left: the problems begin on the screen. */
+/** Uses fewer columns than the table, left-aligned, so that the problems start within the screen. */
 function agentLines(agents: readonly AgentReport[], rowsMax: number): string[] {
   const rows = agents.slice(0, rowsMax).map((agent) => {
     const behind = agent.status === undefined ? "" : formatBytes(agent.status.totals.bytesBehind);

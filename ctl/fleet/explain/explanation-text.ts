@@ -25,7 +25,7 @@ const NEXT_TITLES = {
   unknown: "the keys say",
 };
 
-/** What a person reads. Each part is a list of lines, and one without any is left out. */
+/** Renders an explanation as paragraphs, omitting empty ones. */
 export function explanationText(explanation: Explanation): string {
   const { agent, state, configState, groups, running, refusal, rollout, next, afterRollout, notes } =
     explanation;
@@ -94,7 +94,7 @@ function listParts(title: string, list: ExplainedList): string[][] {
   ];
 }
 
-/** Only what differs, where both lists are known. */
+/** Shows a diff if both lists are known, and otherwise the whole new list. */
 function changeParts(
   title: string,
   { from, to }: { readonly from: ExplainedList | undefined; readonly to: ExplainedList },

@@ -1,4 +1,4 @@
-/** Why does a host run what it runs? `logctl explain -w json` prints these fields as they are. */
+/** Explains why a host runs its entries. `logctl explain -w json` prints these fields unchanged. */
 
 import { invariant } from "../../../base/invariant.ts";
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
@@ -20,24 +20,24 @@ import {
 import { orProblem } from "../lists/entries.ts";
 import { type ListPlace, mergedFor, type RunningLists } from "../running-lists.ts";
 
-/** Where a value lies. `key` is the staged one for the value of a rollout. */
+/** Where a value is stored. For a rollout's value, `key` is the staged key. */
 export interface Origin {
-  /** Absent: a key of the host. */
+  /** Absent for the host's own keys. */
   readonly group?: string;
   readonly key: string;
   readonly revision: number;
 }
 
 export interface ExplainedEntry extends Origin {
-  /** In its list, from 1. */
+  /** 1-based position in its list. */
   readonly number: number;
   readonly path: string;
-  /** As it is written, without `off`. */
+  /** The entry as written, without `off`. */
   readonly entry: unknown;
   readonly off?: true;
 }
 
-/** The lists of a host, and the one list that comes out of them. */
+/** A host's lists and the result of merging them. */
 export type ExplainedList = { readonly lists: readonly Origin[] } & (
   | {
       readonly entries: readonly ExplainedEntry[];
@@ -45,26 +45,26 @@ export type ExplainedList = { readonly lists: readonly Origin[] } & (
       readonly hidden: readonly (ExplainedEntry & { readonly by: ExplainedEntry })[];
       readonly conflicts: readonly Conflict[];
     }
-  /** Why there are no entries to show. */
+  /** Why the entries can't be shown. */
   | { readonly problem: string }
 );
 
 export interface ExplainedGroup {
   readonly name: string;
   readonly inFile: boolean;
-  /** The key that names it, if one does. */
+  /** The `groups` key that lists it, if any. */
   readonly namedBy?: Origin;
-  /** Absent: this login may not look. */
+  /** Absent if the user may not read the groups. */
   readonly hasList?: boolean;
 }
 
 export interface ExplainedRollout {
   readonly id: string;
   readonly percent: number;
-  /** It reaches the host when `percent` is above this. 100: at its end, because the agent follows no rollouts. */
+  /** The host is reached once `percent` exceeds this. 100 means at the end, because its agent can't follow rollouts. */
   readonly place: number;
   readonly isReached: boolean;
-  /** Whether it changes the lists of this host at all. */
+  /** Whether the rollout changes this host's lists at all. */
   readonly changesHost: boolean;
 }
 
@@ -72,17 +72,17 @@ export interface Explanation {
   readonly agent: string;
   readonly state: AgentReport["state"];
   readonly configState: ConfigOutcome;
-  /** In the order in which they count. */
+  /** In order of precedence. */
   readonly groups: readonly ExplainedGroup[];
-  /** Absent: no status tells. */
+  /** Undefined if there's no status. */
   readonly running: ExplainedList | undefined;
   readonly refusal: AgentStatus["config"]["failed"];
   readonly rollout: ExplainedRollout | undefined;
-  /** What the keys say, unless it is known to run that. */
+  /** What the keys specify, unless the agent is known to run that already. */
   readonly next: ExplainedList | undefined;
-  /** What it will run when the rollout has come to it, if that is something else. */
+  /** What it will run once the rollout reaches it, if that differs. */
   readonly afterRollout: ExplainedList | undefined;
-  /** Sentences on what is not known, or does not count. */
+  /** Notes on what is unknown or ignored. */
   readonly notes: readonly string[];
 }
 
@@ -123,7 +123,7 @@ function rolloutOf(
   const key = switchKey(prefix);
   const now = readSwitch(keys.get(key)?.value);
   if (now === undefined) return {};
-  // An agent that follows no groups gets a staged list of its own at the end, when that is moved into the plain key.
+  // An agent without group support gets its staged own list at the end, when that moves into the plain key.
   const isOld = !followsGroups(host);
   const listsAt = (percent: number) => {
     const moved = { value: Buffer.from(JSON.stringify({ ...now, percent })), modRevision: 0 };

@@ -6,12 +6,12 @@ import { isConfigKey } from "../key-names.ts";
 import type { Guarded, Put } from "./guard-setting.ts";
 import { type NearMiss, nearMiss, nearMissOfConfig, USUAL_PREFIX } from "./near-miss.ts";
 
-/** Keys looked at to see whether a fleet gave its keys names of its own. */
+/** Keys sampled to detect a fleet with a custom key layout. */
 const SAMPLE_KEYS = 200;
-/** A fleet.yaml has the members under their group, and the store has the groups under their member. */
+/** A likely mistake: fleet.yaml lists members under their group, but the store lists groups under their member. */
 const MEMBERS_KEY = new RegExp(`^${groupsFolder(USUAL_PREFIX)}[^/]+/(?:members|hosts)$`);
 
-/** Throws CommandFailed for a key that is nearly an agent's, unless the store holds others of its form: `store.key` may say so. */
+/** Throws CommandFailed for a near miss of an agent's key. Only warns if similar keys exist: `store.key` may use them. */
 export async function guardKey(guarded: Guarded, key: string): Promise<void> {
   await guardMissed(guarded, key, nearMiss(key));
   if (MEMBERS_KEY.test(key))
@@ -20,7 +20,7 @@ export async function guardKey(guarded: Guarded, key: string): Promise<void> {
     );
 }
 
-/** As {@link guardKey}, for a key that is one only where the value is a collect config. */
+/** Like {@link guardKey}, for a key that is a near miss only if its value is a collect config. */
 export async function guardPlace(
   guarded: Guarded,
   { key, value }: { readonly key: string; readonly value: Uint8Array },
@@ -39,7 +39,7 @@ async function guardMissed(
   session.io.err(`Warning: ${key}: ${told}\n`);
 }
 
-/** A setting is put where an agent reads it, and checked where a person can still mend it, and against what its agents know. Throws CommandFailed. */
+/** Checks that a setting goes to a key that agents read, and that they would accept it. Throws CommandFailed. */
 export async function guardConfig(guarded: Guarded, put: Put): Promise<void> {
   if (!isConfigKey(put.key)) await guardPlace(guarded, put);
   try {
@@ -52,7 +52,7 @@ export async function guardConfig(guarded: Guarded, put: Put): Promise<void> {
   }
 }
 
-/** Other programs have keys named `groups` too. Under another prefix it is an agent's only where the host or a group has a list. */
+/** Other applications have `groups` keys too. Under a custom prefix it counts only if the host or a group has a list. */
 async function isGroupsKey({ session, client }: Guarded, key: string): Promise<boolean> {
   const prefix = key.split("/").slice(0, -2).join("/");
   const setting = settingOfKey(prefix, key);

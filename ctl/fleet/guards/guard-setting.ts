@@ -1,4 +1,4 @@
-/** The guards of `put` for the keys that agents read. Loaded for these keys alone: the schemas of all fields are large. */
+/** The checks of `put` for the keys that agents read. Imported on demand, because the config schemas are large. */
 
 import { printable } from "../../../base/text/printable.ts";
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
@@ -25,12 +25,12 @@ export interface Put {
   readonly value: Uint8Array;
 }
 
-/** Of a host's list, or a group's. Throws CommandFailed, or CodedError "EBADCONFIG". */
+/** Checks a host's or a group's list. Throws CommandFailed, or CodedError "EBADCONFIG". */
 export async function guardList(guarded: Guarded, put: Put): Promise<void> {
-  // A typo is told also while the store is away.
+  // Validate locally first, so that a typo is reported even if the store is unavailable.
   const slips = checkConfig(put.value);
   const place = placeOf(put.key);
-  // Agents whose prefix ends in /groups have their status there.
+  // Look for a status even next to a group's list: it may belong to an agent whose prefix ends in /groups.
   const isGroup = place?.setting.kind === "group list";
   const asking = readStatusBeside(guarded, put.key);
   const { isThere, status } = (await (isGroup ? unlessDenied(asking) : asking)) ?? {};
@@ -45,7 +45,7 @@ export async function guardList(guarded: Guarded, put: Put): Promise<void> {
     await judge(guarded, { ...put, ...place });
 }
 
-/** Of a host's key `groups`. Throws as {@link guardList}. */
+/** Checks a host's `groups` key. Throws like {@link guardList}. */
 export async function guardGroups(guarded: Guarded, put: Put): Promise<void> {
   parseGroupNames(put.value);
   const place = placeOf(put.key);
@@ -59,7 +59,7 @@ interface Place {
   readonly setting: Setting;
 }
 
-/** `put` is told no prefix: it is what stands before the last three names of a group's key, or the last two of a host's. */
+/** `put` has no --prefix, so infer it: strip three segments from a group's key, or two from a host's. */
 function placeOf(key: string): Place | undefined {
   for (const names of [3, 2]) {
     const prefix = key.split("/").slice(0, -names).join("/");
@@ -110,7 +110,7 @@ async function readStatusBeside(
   return { isThere: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
 }
 
-/** A wrong address is seen by nobody else; a script that sets up servers of tomorrow need not hear of it. */
+/** Nothing else would reveal a wrong address. The note is only for terminals, since scripts often configure future hosts. */
 async function tellAbsent(guarded: Guarded, key: string): Promise<void> {
   const { client, session } = guarded;
   const { prefix = "", setting } = placeOf(key) ?? {};

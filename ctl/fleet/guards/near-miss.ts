@@ -5,7 +5,7 @@ import type { Session } from "../../cli/session.ts";
 const FLEET = "logagent";
 export const USUAL_PREFIX = `/${FLEET}`;
 
-/** What people call the config key, beside slips of the finger; without `_`, `-` and `.`. */
+/** Common wrong names for the config key that aren't typos. Compared without `_`, `-` and `.`. */
 const OTHER_NAMES = [
   "config",
   "configs",
@@ -20,35 +20,36 @@ const OTHER_NAMES = [
   "configcollect",
   "logconfig",
 ];
-/** What a shell, a browser or a person leaves around a key. */
+/** Leftovers from copy and paste: quotes, separators and a URL's origin. */
 const AROUND = /^\s*["']?(?:https?:\/\/[^/]+(?=\/))?|["',;\s]+$/g;
-/** What stands in documents and scripts where an agent's identity belongs. */
+/** Placeholders for an identity, as found in docs and scripts. */
 const PLACEHOLDER = /^(?:\*|%s|<.*>|\{.*\}|\$.*)$/;
 
-/** How a list of entries begins, also one with a mistake further on; that of an agent without work is empty. */
+/** Matches the start of a list of entries, even a malformed one, or an empty list. */
 const COLLECT_CONFIG = /^\s*\[\s*(?:\]\s*$|\{[^{}]*"(?:path|topic)"\s*:)/;
 
-/** The right key for a name, or with a placeholder for it. */
+/** Builds the correct key for a name, or with a placeholder if there is none. */
 type Form = (name: string | undefined) => string;
 const HOST_LIST: Form = (ip = "<ip>") => hostKeys(USUAL_PREFIX, ip).list;
 const HOST_GROUPS: Form = (ip = "<ip>") => hostKeys(USUAL_PREFIX, ip).groups;
 const GROUP_LIST: Form = (group = "<name>") => groupListKey(USUAL_PREFIX, group);
 
-/** A key that looks like one of an agent or of a group, and that no agent reads. */
+/** A key that resembles an agent's or a group's, but that no agent reads. */
 export interface NearMiss {
   /** The key that was most likely meant. */
   readonly meant: string;
-  /** What stands before and after the agent's identity or the group's name in the key as it was given; undefined: it names none. */
+  /** The text before and after the identity or group name in the given key. Undefined if it has neither. */
   readonly around: readonly [before: string, after: string] | undefined;
 }
 
 /**
- * Finds `logagent/10.0.0.7/collect-config` and its like. Only a key that is nearly `/logagent/<ip>/collect_config`,
- * `/logagent/<ip>/groups` or `/logagent/groups/<name>/collect_config` in all its parts counts: every other one is somebody's own.
+ * Detects keys such as `logagent/10.0.0.7/collect-config`. Every segment must be close to
+ * `/logagent/<ip>/collect_config`, `/logagent/<ip>/groups` or `/logagent/groups/<name>/collect_config`. Any other key
+ * is assumed to be unrelated.
  */
 export function nearMiss(key: string): NearMiss | undefined {
   const names = namesIn(key);
-  // The name of the config alone is plain enough to do without the fleet's: `/10.0.0.7/collect_config`.
+  // `collect_config` is distinctive enough to match without the fleet's prefix: `/10.0.0.7/collect_config`.
   const hasFleet = isFleet(names[0] ?? "");
   const inner = hasFleet ? names.slice(1) : names;
   if (hasFleet && inner.some(isGroupsName)) return missOfGroups(key, names);
@@ -60,8 +61,8 @@ export function nearMiss(key: string): NearMiss | undefined {
 }
 
 /**
- * Finds what only the value tells: a collect config under `/logagent/10.0.0.7`, the agent's folder, under a group's, or under `/logagent`. Any other
- * value there is somebody's own.
+ * Detects a collect config that is put directly at `/logagent`, or at the folder of an agent (`/logagent/10.0.0.7`) or
+ * a group. Any other value there is assumed to be unrelated.
  */
 export function nearMissOfConfig(key: string, value: Uint8Array): NearMiss | undefined {
   const [fleet = "", named, ...more] = namesIn(key);
@@ -73,7 +74,7 @@ export function nearMissOfConfig(key: string, value: Uint8Array): NearMiss | und
     : missOf({ key, after: fleet, named }, HOST_LIST);
 }
 
-/** Of a key in the fleet that has something like `groups` among its names. */
+/** For a key in the fleet with a segment that resembles `groups`. */
 function missOfGroups(
   key: string,
   [fleet = "", first = "", second, third, ...more]: readonly string[],
@@ -83,7 +84,7 @@ function missOfGroups(
     return isGroupsName(first) && isConfigName(third)
       ? missOf({ key, after: first, named: second }, GROUP_LIST)
       : undefined;
-  // An empty variable of a shell leaves two slashes.
+  // An empty shell variable leaves two slashes.
   if (second === undefined)
     return key.includes("//") ? missOf({ key, after: fleet, named: undefined }, HOST_GROUPS) : undefined;
   if (first === GROUPS_NAME)
@@ -101,7 +102,7 @@ function namesIn(key: string): string[] {
     .filter((name) => name !== "");
 }
 
-/** `named` stands where the identity or the group's name belongs, somewhere behind the name `after`. */
+/** `named` is the segment in the position of the identity or group name. It comes somewhere after the segment `after`. */
 function missOf(
   { key, after, named }: { readonly key: string; readonly after: string; readonly named: string | undefined },
   form: Form,
@@ -114,7 +115,7 @@ function missOf(
   return { meant, around: [key.slice(0, at), key.slice(at + id.length)] };
 }
 
-/** After nothing was found under one key: says on stderr which one was most likely meant. */
+/** Suggests the intended key after a single-key request found nothing. */
 export function tellNearMiss(
   session: Session,
   {
@@ -130,7 +131,7 @@ function isFleet(name: string): boolean {
   return isOneSlipAway(plain(name), FLEET);
 }
 
-/** With a digit or a mark behind it, it is a name of its own: `group1`, `groups.next`. */
+/** A name with a digit or punctuation is deliberate: `group1`, `groups.next`. */
 function isGroupsName(name: string): boolean {
   return /^[a-z]+$/i.test(name) && isOneSlipAway(name.toLowerCase(), GROUPS_NAME);
 }
@@ -141,7 +142,7 @@ function isConfigName(name: string): boolean {
 
 function isOwnConfigName(written: string): boolean {
   const name = written.replace(/\.(?:json|ya?ml|txt)$/, "");
-  // A copy beside the config, `collect_config.bak` or `collect_config_old`, is a name of its own.
+  // A copy such as `collect_config.bak` or `collect_config_old` is deliberate.
   return !/^collect_config[^a-z]/.test(name) && isOneSlipAway(plain(name), plain(CONFIG_NAME));
 }
 

@@ -1,4 +1,4 @@
-/** What would the put of one setting do to the hosts that it concerns? `logctl plan` asks the same judge. */
+/** Validates the put of one setting against the hosts that it affects. `logctl plan` uses the same validator. */
 
 import { counted } from "../../../base/text/format.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
@@ -15,15 +15,15 @@ import { namesOf } from "../known-names.ts";
 import { HostJudge, type Verdict } from "../lists/host-validator.ts";
 
 export interface PutJudgement {
-  /** Sentences that name the hosts. */
+  /** Messages that name the hosts. */
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 }
 
-/** Of each kind. With variables in a path, each host may have a reason of its own. */
+/** Limit per kind. If a path has variables, every host may have a different message. */
 const SENTENCES_MAX = 10;
 
-/** `fleet`: all keys for a group's list; else those that count for the host. The value is valid by itself. */
+/** `value` must already be valid. `fleet` needs all keys for a group's list, and otherwise those that apply to the host. */
 export function judgePut(
   { setting, value }: { readonly setting: Setting; readonly value: Uint8Array },
   fleet: KnownKeys,
@@ -63,7 +63,6 @@ export function judgePut(
   };
 }
 
-/** What is true of one host. */
 interface Said {
   readonly ip: string;
   readonly text: string;
@@ -87,7 +86,7 @@ function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict):
   ];
 }
 
-/** Hosts of which the same is true share one. */
+/** Combines hosts that have the same message. */
 function sentences(said: readonly Said[], verb: string): string[] {
   const texts = [...Map.groupBy(said, ({ text }) => text)];
   const shown = texts
@@ -97,7 +96,7 @@ function sentences(said: readonly Said[], verb: string): string[] {
   return more > 0 ? [...shown, `and ${counted(more, "more finding")} of this kind`] : shown;
 }
 
-/** A list may come before its members. A new one beside a name that is nearly the same is most likely meant for that. */
+/** A list can be created before its members, so warn only if a new group's name is one typo away from an existing one. */
 function misspelled(setting: Setting, fleet: KnownKeys): string[] {
   if (setting.kind !== "group list" || fleet.keys.has(keyOfSetting(fleet.prefix, setting))) return [];
   const { group } = setting;
@@ -107,7 +106,7 @@ function misspelled(setting: Setting, fleet: KnownKeys): string[] {
   return meant === undefined ? [] : [`no host is in group ${group}, did you mean ${meant}?`];
 }
 
-/** A staged value counts only as long as the value that it replaces is there. */
+/** Warns that this put would override a rollout: a staged value applies only while the value that it replaces is stored. */
 function overtaken(key: string, { prefix, keys }: KnownKeys): string[] {
   const rollout = readSwitch(keys.get(switchKey(prefix))?.value)?.id;
   const isStaged = sourceOf(key, { snapshot: keys, rollout })?.isStaged === true;

@@ -7,14 +7,14 @@ import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { CommandFailed } from "../../errors.ts";
 
 /**
- * Throws CodedError "EBADCONFIG" unless `value` is a collect config, so that a typo is seen where it is made, and one that the agent
- * with these rules runs. Returns what is allowed and most likely not meant, in sentences.
+ * Validates a collect config, also against an agent's rules if `accepts` is given. Returns warnings about likely
+ * mistakes. Throws CodedError "EBADCONFIG".
  */
 export function checkConfig(value: Uint8Array, accepts?: StatusAccepts): readonly string[] {
   return parseCollectConfig(value, { checks: accepts === undefined ? [] : checksOfAgent(accepts) }).warnings;
 }
 
-/** Those of the agent itself. It alone can judge an entry with a variable whose value its status does not show. */
+/** The agent's own checks. Skips entries that use a redacted variable, which only the agent can validate. */
 function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCheck[] {
   const all = Object.entries(variables);
   const hidden = new Set(all.flatMap(([name, value]) => (value === null ? [name] : [])));
@@ -25,7 +25,7 @@ function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCh
   );
 }
 
-/** Throws CommandFailed when the config has a field that the agent it is for does not know. */
+/** Throws CommandFailed if the config has a field that this agent doesn't know. */
 export function checkKnownFields(
   value: Uint8Array,
   agent: { readonly ip: string; readonly version: string; readonly knownFields: readonly string[] },

@@ -17,11 +17,11 @@ export interface EntryDiff {
 
 export interface ListDiff {
   readonly entries: readonly EntryDiff[];
-  /** Entries that stay have changed places. Of two that match a file, the first one ships it. */
+  /** The retained entries changed order. That matters, because the first entry that matches a file ships it. */
   readonly isReordered: boolean;
 }
 
-/** Entries are known by their paths, as an agent knows its tasks. */
+/** Entries are identified by path, like an agent's tasks. */
 export function diffEntries(lists: {
   readonly before: readonly unknown[];
   readonly after: readonly unknown[];
@@ -40,7 +40,7 @@ export function diffEntries(lists: {
   return { entries, isReordered: !isDeepStrictEqual(orderBefore, orderAfter) };
 }
 
-/** A list with a mistake is shown too. */
+/** Tolerates invalid lists, which must be displayed too. */
 function byPath(entries: readonly unknown[]): ReadonlyMap<string, Record<string, unknown>> {
   const found = new Map<string, Record<string, unknown>>();
   for (const [index, entry] of entries.entries()) {

@@ -1,10 +1,10 @@
-/** Entries as JSON or YAML has them, before anybody has checked them. */
+/** Helpers for raw entries, as parsed from JSON or YAML and not yet validated. */
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { schemaOfEntry } from "../../../conf/collect/parse-entry.ts";
 import { isSection } from "../../../conf/collect/raw-entry.ts";
 import { readBoolean } from "../../../conf/schema/coerce.ts";
 
-/** The result of reading a list or the names of groups, or why they cannot be used, as a clause. */
+/** Runs a parser of lists or group names, and returns an "EBADCONFIG" error as a clause instead of throwing it. */
 export function orProblem<Value>(
   read: () => Value,
 ): { readonly value: Value } | { readonly problem: string } {
@@ -16,7 +16,7 @@ export function orProblem<Value>(
   }
 }
 
-/** An entry of a YAML file with the types that its fields want: `topic: 2024` is text, and `off: yes` is true. */
+/** Coerces a YAML entry's scalars to the types of its fields: `topic: 2024` is a string, and `off: yes` is true. */
 export function entryAsMeant(written: unknown): unknown {
   if (!isSection(written)) return written;
   const issues = schemaOfEntry(written).safeParse(written).error?.issues ?? [];

@@ -1,4 +1,4 @@
-/** What would a change do to one host? Thousands of hosts have the same lists and the same rules, and are judged once. */
+/** Predicts how a host would react to a change. Memoized, because thousands of hosts share their lists and rules. */
 
 import { TakenPorts } from "../../../conf/collect/inputs/syslog.ts";
 import { fillSource } from "../../../conf/collect/interpolate.ts";
@@ -22,37 +22,37 @@ import { orProblem } from "./entries.ts";
 import { withStandIns } from "./placeholders.ts";
 
 export interface Verdict {
-  /** Why it would refuse its lists, but for what it refuses today too. Sentences that name the list and the entry. */
+  /** New reasons to refuse its lists. Each message names the list and the entry. */
   readonly refusals: readonly string[];
-  /** What it refuses today, and would go on refusing. */
+  /** Reasons that apply both before and after the change. */
   readonly oldRefusals: readonly string[];
-  /** Those that it does not have today. */
+  /** New conflicts only. */
   readonly conflicts: readonly Conflict[];
-  /** Paths of its own entries that would newly be off, and turn nothing off. */
+  /** Paths of own entries that would newly be `off` without disabling anything. */
   readonly idleOff: readonly string[];
-  /** Paths of the entries that ship exactly once today, and would ship at least once. */
+  /** Paths of entries that would go from exactly-once to at-least-once delivery. */
   readonly noLongerOnce: readonly string[];
-  /** The entries that it would run, and does not run in this form today. */
+  /** Entries that would be new or changed on this host. */
   readonly fresh: readonly PlacedEntry[];
   readonly entriesBefore: number;
   readonly entriesAfter: number;
 }
 
-/** A list in the store. */
+/** A parsed list. */
 interface ReadList {
   readonly entries: readonly unknown[];
   readonly problem: string | undefined;
-  /** The variables whose values decide whether an agent takes it. */
+  /** The variables that affect whether an agent accepts it. */
   readonly variables: readonly string[];
 }
 
-/** What an agent holds lists against. */
+/** The rules that an agent validates lists against. */
 interface Rules {
-  /** The same for agents whose rules differ in the values of their variables at most. */
+  /** An ID shared by agents whose rules differ at most in the values of their variables. */
   readonly kind: number;
   readonly status: FleetHost["status"];
   readonly variables: Variables;
-  /** Values that many hosts share, and the entries that are taken with them, by their ids. */
+  /** The rules with placeholder values, and by entry ID whether they accept the entry. */
   readonly alike: { readonly accepts: StatusAccepts; readonly taken: Map<number, boolean> } | undefined;
 }
 
@@ -65,7 +65,7 @@ export class HostJudge {
   readonly #reasons = new Map<string, string | undefined>();
   readonly #taken = new Map<string, Map<number, boolean>>();
 
-  /** Of a host that is away, only the lists themselves are judged. */
+  /** An offline host's rules are unknown, so only the lists themselves are validated. */
   verdictOf({ status }: FleetHost, lists: Record<"before" | "after", HostLists>): Verdict {
     const { before, after } = lists;
     const rules = this.#rulesOf(status);
@@ -77,7 +77,7 @@ export class HostJudge {
   #judge(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
     const before = this.#merge(lists.before, rules);
     const after = this.#merge(lists.after, rules);
-    // An entry may move from one list to another. The reason stays the same then.
+    // Compare reasons without the group, because an entry may move to another list.
     const today = new Set(this.#problems(lists.before, before, rules).map(({ reason }) => reason));
     const problems = this.#problems(lists.after, after, rules);
     const sentences = (isOld: boolean) =>
@@ -186,7 +186,7 @@ export class HostJudge {
 
 const PATH_TWICE = "another entry of the list has the same path";
 
-/** Each host has its own `hostname` and `ip`. They tell hosts apart only for lists that use them. */
+/** A cache key. It includes only the variables in use, because `hostname` and `ip` differ on every host. */
 function inputsOf({ kind, variables }: Rules, used: readonly string[]): string {
   return used.length === 0
     ? String(kind)
@@ -197,13 +197,13 @@ function decidingVariables(written: unknown): readonly string[] {
   return decidingTexts(written).flatMap((text) => variablesIn(text.toLowerCase()));
 }
 
-/** An agent that does not know the source of an entry finds no path in it. So it neither hides the entry, nor turns it off. */
+/** An agent that doesn't know an entry's input type finds no path in it, so it can neither override nor disable the entry. */
 function unknownSource(written: unknown, status: FleetHost["status"]): string | undefined {
   const source = messageSourceOf(written);
   return source && unknownField({ [source]: true }, status);
 }
 
-/** A clause if an earlier entry has its port. An address with a variable whose value is not shown is left to the agent. */
+/** Returns a clause if an earlier entry uses the port. Addresses with a redacted variable are left to the agent. */
 function portRefusal(
   placed: PlacedEntry,
   { ports, variables }: { readonly ports: TakenPorts; readonly variables: Variables },
@@ -222,7 +222,7 @@ function unknownField(written: unknown, status: FleetHost["status"]): string | u
   return field && `an agent of version ${status.version} does not know the field "${field}"`;
 }
 
-/** As a clause without the entry's number, which changes when another entry comes or goes. */
+/** Returns a clause without the entry's number, which shifts when other entries are added or removed. */
 function refusalOf(written: unknown, accepts: StatusAccepts | undefined): string | undefined {
   const list = Buffer.from(JSON.stringify([withWordEdges(written).entry]));
   const checked = orProblem(() => checkConfig(list, accepts));

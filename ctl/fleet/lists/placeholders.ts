@@ -1,15 +1,18 @@
-/** Each host has its own `hostname` and `ip`. Mostly an entry that is taken with one such name is taken with each of its length. */
+/**
+ * Replaces per-host values such as `hostname` and `ip` with placeholders of equal length, so hosts can share a
+ * validation.
+ */
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 
 const FILLER = "Q";
-/** It is one name in a path, and no pattern. A topic takes all of it but the colon. */
+/** A single path segment without glob characters. Except for the colon, it's also valid in a topic name. */
 const PLAIN_VALUE = /^[A-Za-z0-9][A-Za-z0-9._:-]*$/;
-/** A name, the end of a name behind `*`, or `**`: none takes the filler in a place where it refuses other text. */
+/** A literal, `*suffix` or `**` without the filler. Such a segment can't match the filler where it rejects the real value. */
 const BLIND_LEVEL = new RegExp(`^(?:\\*\\*|\\*?[^*?[\\]{}\\\\${FILLER}]*)$`);
 
 /**
- * The same rules, with values that many hosts share. What they take, the host takes too; what they refuse, it may take all the same.
- * Undefined: its `allow` may tell the values apart.
+ * Returns the rules with placeholders. The host accepts whatever they accept, and may also accept what they reject.
+ * Undefined if its `allow` patterns could distinguish a placeholder from the real value.
  */
 export function withStandIns(accepts: StatusAccepts): StatusAccepts | undefined {
   const { allow, variables } = accepts;

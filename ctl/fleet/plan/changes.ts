@@ -1,4 +1,4 @@
-/** Which keys does a file change? Values are compared by what they say, not by how they are spelled. */
+/** Computes the key changes for a fleet file. Values are compared after parsing, so formatting doesn't matter. */
 import { isDeepStrictEqual } from "node:util";
 import { readEntries } from "../../../conf/collect/parse-config.ts";
 import { ALL, keyOfSetting, type Setting } from "../../../conf/fleet/keys.ts";
@@ -12,13 +12,13 @@ import { groupsIn, type StoredSettings, validEntriesIn } from "./stored-settings
 export interface Change {
   readonly key: string;
   readonly before: KeyValue | undefined;
-  /** Undefined: the key goes. */
+  /** Undefined deletes the key. */
   readonly after: string | undefined;
   readonly setting: Setting;
   readonly diff: ListDiff | GroupsDiff;
-  /** Why the stored value cannot be read. The diff takes it for an empty one. */
+  /** Why the stored value is invalid. The diff treats it as empty. */
   readonly unreadable: string | undefined;
-  /** It takes something away that the file does not name. */
+  /** The change removes something that the file doesn't mention. */
   readonly isPruned: boolean;
 }
 
@@ -33,14 +33,14 @@ export interface Comparison extends Pick<StoredSettings, "settings"> {
   readonly prune: boolean;
 }
 
-/** What the store has and the file does not name. */
+/** What is in the store but not in the file. */
 export interface Unnamed {
   readonly groups: readonly string[];
-  /** Hosts with a list of their own. */
+  /** Hosts that have their own list. */
   readonly hostLists: readonly string[];
 }
 
-/** Those of lists first. */
+/** List changes come before membership changes. */
 export function changesOf(comparison: Comparison): readonly Change[] {
   return [...listChanges(comparison), ...membershipChanges(comparison)];
 }
@@ -63,7 +63,7 @@ export function unnamedIn({ file, settings }: Comparison): Unnamed {
 
 function* listChanges(comparison: Comparison): Generator<Change> {
   const { file, settings, prune } = comparison;
-  // Aliases give thousands of hosts the same entries.
+  // With YAML aliases, thousands of hosts share the same entry objects.
   const meant = new Map<unknown, unknown>();
   const asMeant = (entry: unknown) => meant.get(entry) ?? meant.set(entry, entryAsMeant(entry)).get(entry);
   for (const [group, { collect }] of file.groups)
@@ -74,7 +74,7 @@ function* listChanges(comparison: Comparison): Generator<Change> {
     if (setting.kind === "host groups") continue;
     const named = setting.kind === "group list" ? file.groups.get(setting.group) : file.hosts.get(setting.ip);
     if (named?.collect !== undefined) continue;
-    // An export names a group whose list is not valid, and cannot say the list.
+    // Keep an invalid stored list: an export names its group but omits the list.
     const isOwned = setting.kind === "group list" && named !== undefined && "value" in validEntriesIn(value);
     if (prune || isOwned) yield* listChange(comparison, setting, undefined);
   }
@@ -130,7 +130,7 @@ function* membershipChanges({ file, fleet, settings, prune }: Comparison): Gener
   }
 }
 
-/** First those that a host names, then the others in the order of the file. */
+/** The groups listed under a host come first, then the others in file order. */
 function groupsByHost({ groups, hosts }: FleetFile): ReadonlyMap<string, ReadonlySet<string>> {
   const byHost = new Map<string, Set<string>>();
   for (const [ip, host] of hosts)
@@ -140,7 +140,10 @@ function groupsByHost({ groups, hosts }: FleetFile): ReadonlyMap<string, Readonl
   return byHost;
 }
 
-/** The groups of others keep their places. So two files that each own some groups of a host do not undo each other's order. */
+/**
+ * Unmanaged groups keep their positions, so two files that each manage some of a host's groups don't fight over the
+ * order.
+ */
 function inPlaces(
   stored: readonly string[],
   { wanted, stays }: { readonly wanted: ReadonlySet<string>; readonly stays: (name: string) => boolean },

@@ -1,4 +1,4 @@
-/** What is wrong with a change by itself, whoever runs it. */
+/** The checks of a change that don't depend on any host. */
 
 import { counted } from "../../../base/text/format.ts";
 import { readEntries } from "../../../conf/collect/parse-config.ts";
@@ -11,9 +11,9 @@ import { orProblem } from "../lists/entries.ts";
 import type { Change, Comparison } from "./changes.ts";
 import type { FleetFile } from "./fleet-file.ts";
 
-/** Of a list as a rollout stages it: as a text in JSON. A store takes requests of 1.5 MiB, unless it is told otherwise. */
+/** Limit on a staged list, measured as a JSON string. The server's default request limit is 1.5 MiB. */
 export const VALUE_BYTES_MAX = 1024 * 1024;
-/** Lists whose mistakes or slips are named; the others are counted. */
+/** Limit on lists whose errors or warnings are shown. The rest are counted. */
 const SHOWN_LISTS_MAX = 20;
 
 export interface Findings {
@@ -21,7 +21,7 @@ export interface Findings {
   readonly warnings: readonly string[];
 }
 
-/** `badKeys`: of the changes that are refused. */
+/** `badKeys` has the keys of the rejected changes. */
 export function checkChanges(
   changes: readonly Change[],
   comparison: Comparison,
@@ -51,7 +51,7 @@ export function checkChanges(
   };
 }
 
-/** Of its group or its host. */
+/** The name of the change's group or host. */
 export function nameOf({ setting }: Pick<Change, "setting">): string {
   return setting.kind === "group list" ? setting.group : setting.ip;
 }
@@ -74,7 +74,7 @@ function firstOf<List>(
   return [...lists.slice(0, SHOWN_LISTS_MAX).flatMap(sentencesOf), ...rest];
 }
 
-/** The fields of an entry have lines of their own. What concerns the list as a whole is told at its head. */
+/** Field errors point to their own lines. An error about the whole list points to its first line. */
 function mistakesOf(
   list: { readonly text: string; readonly same: readonly Change[]; readonly problem: string },
   file: FleetFile,
@@ -110,7 +110,7 @@ function ownerOf([first, ...others]: readonly Change[]): string {
   return others.length === 0 ? `${owner}` : `${owner} and ${others.length} more with the same list`;
 }
 
-/** A file that is cut short ends with a group that lacks a field. So a field that is absent empties nothing. */
+/** A truncated file ends in a group with a missing field, so a missing field must not empty anything. */
 function missingFields(changes: readonly Change[], file: FleetFile): readonly string[] {
   const lacking = new Map<
     string,

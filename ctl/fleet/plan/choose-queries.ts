@@ -1,4 +1,4 @@
-/** Which hosts are asked about which entries? */
+/** Chooses which hosts to query about which entries. */
 
 import { isAboutFiles, isSection } from "../../../conf/collect/raw-entry.ts";
 import type { PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
@@ -6,33 +6,33 @@ import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../..
 import { digestOf } from "../../../conf/fleet/staging.ts";
 import type { AffectedHost } from "./effects.ts";
 
-/** Without `--ask`. */
+/** Used without `--ask`. */
 export const DEFAULT_SAMPLE: Sample = { hostsPerEntry: 3, hostsMax: 100 };
 
 export interface Sample {
   readonly hostsPerEntry: number;
-  /** For all entries together. */
+  /** Across all entries. */
   readonly hostsMax: number;
 }
 
-/** An entry that is new to some hosts. */
+/** An entry that is new or changed on some hosts. */
 export interface Subject {
-  /** Undefined: it is in the own lists of those hosts. */
+  /** Undefined if it's in those hosts' own lists. */
   readonly group: string | undefined;
   readonly entry: AskedEntry;
-  /** The living hosts that it is new to. */
+  /** The number of online hosts on which it's new. */
   hosts: number;
-  /** Those among them that get the question. */
+  /** The hosts that are queried about it. */
   readonly asked: string[];
 }
 
 export interface Questions {
   readonly subjects: readonly Subject[];
-  /** By identity, in the order of the question. */
+  /** The entries in each host's query, in order. */
   readonly byHost: ReadonlyMap<string, readonly Subject[]>;
 }
 
-/** The same plan asks the same hosts. They are spread over the fleet, and not the first ones by name. */
+/** Deterministic. Hosts are ordered by a hash, so that the sample is spread over the fleet. */
 export function chooseQuestions(affected: readonly AffectedHost[], sample: Sample): Questions {
   const subjects = new Map<string, Subject>();
   const ofEntry = new Map<PlacedEntry, Subject>();
@@ -54,7 +54,7 @@ export function chooseQuestions(affected: readonly AffectedHost[], sample: Sampl
       .filter(({ written }) => isAboutFiles(written))
       .map((placed) => ofEntry.get(placed) ?? subjectOf(placed));
     for (const subject of fresh) subject.hosts += 1;
-    // An agent that follows no groups does not see questions either.
+    // An agent that doesn't follow groups doesn't see queries either.
     if (host.status?.groups === undefined || byHost.size >= sample.hostsMax) continue;
     const question = fitting(fresh.filter(({ asked }) => asked.length < sample.hostsPerEntry));
     for (const { asked } of question) asked.push(host.ip);
@@ -72,7 +72,7 @@ function askedEntry({ path = "", written }: PlacedEntry): AskedEntry {
   return Array.isArray(excluded) ? { path, excludePaths: excluded.map(String) } : { path };
 }
 
-/** The others are left to the next host. */
+/** The entries that fit into one query. The rest are left for the next host. */
 function fitting(subjects: readonly Subject[]): readonly Subject[] {
   let bytes = questionText([]).length;
   return subjects.slice(0, QUESTION_ENTRIES_MAX).filter(({ entry }) => {

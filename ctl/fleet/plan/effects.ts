@@ -1,4 +1,4 @@
-/** Which hosts do the changes reach, and what becomes of them? */
+/** Computes which hosts the changes affect, and how. */
 
 import type { Stored } from "../../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
@@ -7,34 +7,34 @@ import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../hosts.ts"
 import { HostJudge, type Verdict } from "../lists/host-validator.ts";
 import type { Change, Comparison } from "./changes.ts";
 
-/** Identities, each in one of the lists. */
+/** Host identities, each in exactly one list. `away` means offline. */
 export interface Reach {
   readonly alive: string[];
   readonly away: string[];
-  /** Alive, and their agents follow no groups. So the change does nothing there. */
+  /** Online, but the agent doesn't follow groups, so the change has no effect there. */
   readonly tooOld: string[];
 }
 
 /** A host whose lists would change. */
 export interface AffectedHost extends FleetHost {
   readonly verdict: Verdict;
-  /** Among its keys is one whose change is refused by itself. */
+  /** One of its keys has an invalid change. */
   readonly hasBadKey: boolean;
-  /** Among its keys is one that `--prune` changes. */
+  /** `--prune` changes one of its keys. */
   readonly isPruned: boolean;
 }
 
 export interface Effects {
-  /** By the key of each change. */
+  /** By changed key. */
   readonly reach: ReadonlyMap<string, Reach>;
-  /** Of all changes together. */
+  /** Across all changes. */
   readonly total: Reach;
   readonly affected: readonly AffectedHost[];
-  /** Hosts that the file names, and that have no key in the store. */
+  /** Hosts that are in the file but have no key in the store. */
   readonly unknown: readonly string[];
   /** Hosts with an invalid status. The change is not checked against their rules. */
   readonly unreadable: readonly FleetHost[];
-  /** Hosts that have a list today, of their own or of a group. */
+  /** Hosts that currently have a list, their own or a group's. */
   readonly hostsWithLists: number;
 }
 
@@ -64,7 +64,7 @@ export function effectsOf(
     const own = hostKeys(prefix, host.ip);
     const isOld = !followsGroups(host);
     const { groups } = isOld ? listsOf({ ip: host.ip, status: undefined }, planned) : after;
-    // A list that goes concerns those who have run it.
+    // A deleted list affects the hosts that were running it.
     const left = before.groups
       .map((group) => groupListKey(prefix, group))
       .filter((key) => !planned.keys.has(key));
@@ -94,7 +94,7 @@ function withChanges(
   changes: readonly Change[],
 ): ReadonlyMap<string, Stored> {
   const planned = new Map(settings);
-  // Hosts with the same list share its bytes, so that it is read once.
+  // Equal lists share one buffer, so that each is parsed once.
   const values = new Map<string, Stored>();
   for (const { key, after } of changes) {
     if (after === undefined) planned.delete(key);

@@ -1,4 +1,4 @@
-/** The file that says what the store has. The same keys give the same text, so that git shows only what has changed. */
+/** Exports the store's settings as a fleet file. The output is deterministic, so that git shows only real changes. */
 
 import { printable } from "../../../base/text/printable.ts";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
@@ -16,10 +16,10 @@ export interface ExportedPart {
 
 export interface Exported {
   readonly revision: number;
-  /** In the order of the file. */
+  /** In file order. */
   readonly groups: ReadonlyMap<string, ExportedPart>;
   readonly hosts: ReadonlyMap<string, ExportedPart>;
-  /** Sentences: each key that is left out, and a rollout that runs. */
+  /** Messages about omitted keys and a running rollout. */
   readonly warnings: readonly string[];
 }
 
@@ -52,7 +52,7 @@ export function exportFleet(fleet: FleetKeys): Exported {
   return { revision: fleet.revision, groups: new Map(groups), hosts, warnings };
 }
 
-/** A member or an entry has a line of its own, so that a change of it is one line in git. */
+/** Prints one member or entry per line, to keep diffs small. */
 export function exportText({ revision, groups, hosts, warnings }: Exported): string {
   const lines = [
     ...warnings.map((warning) => `# ${printable(warning)}`),
@@ -63,7 +63,7 @@ export function exportText({ revision, groups, hosts, warnings }: Exported): str
   return `${lines.join("\n")}\n`;
 }
 
-/** JSON is YAML too. An object would put names such as `10` first, and the order of the groups counts. */
+/** Built by hand, because group order matters and a JavaScript object would move names such as `10` to the front. */
 export function exportJson({ revision, groups, hosts }: Exported): string {
   const section = (parts: Exported["groups"]) =>
     [...parts].map(([name, part]) => `${JSON.stringify(name)}:${JSON.stringify(part)}`).join(",");
@@ -76,7 +76,7 @@ interface Found {
   readonly memberships: Map<string, readonly string[]>;
 }
 
-/** Returns why a file cannot say this key. */
+/** Adds the setting to `found`, or returns why it can't be exported. */
 function take({ setting, value }: StoredSetting, found: Found): string | undefined {
   const isGroup = setting.kind === "group list";
   const name = isGroup ? setting.group : setting.ip;
@@ -94,7 +94,7 @@ function take({ setting, value }: StoredSetting, found: Found): string | undefin
   return undefined;
 }
 
-/** By name, but behind the groups that hosts have before them. So only hosts that disagree with others need an order of their own. */
+/** Sorts by name, but after the groups that precede them on hosts. Only hosts that disagree then need an explicit order. */
 function groupOrder(
   listed: readonly string[],
   memberships: readonly (readonly string[])[],

@@ -1,4 +1,4 @@
-/** What a `fleet.yaml` says. docs/fleet-file.md describes it. */
+/** Parses and validates `fleet.yaml`. See docs/fleet-file.md. */
 import { z } from "zod";
 import { printable } from "../../../base/text/printable.ts";
 import { isSection } from "../../../conf/collect/raw-entry.ts";
@@ -10,19 +10,19 @@ import { readYaml, type YamlText } from "../../../conf/schema/yaml.ts";
 import { CommandFailed } from "../../errors.ts";
 
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** With those that aliases repeat. */
+/** Counted after alias expansion. */
 const VALUES_MAX = 5_000_000;
-/** Mistakes that one message names; the rest is counted. */
+/** Limit on the errors listed in one message. The rest are counted. */
 const SHOWN_ISSUES_MAX = 10;
 /** Templates end each document with `---`. */
 const EMPTY_LAST_DOCUMENT = /\n---\s*$/;
 
-/** What an agent takes as its `ip`. */
+/** The values that an agent accepts as its `ip`. */
 export const identityField = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9._:-]{0,252}$/, "an address, or a name of a-z A-Z 0-9 . _ : -");
 
-/** YAML makes a number of `10`, and a boolean of `true`. Other spellings have stayed text. */
+/** YAML parses `10` as a number and `true` as a boolean. The reader keeps other spellings as strings. */
 function namesField(name: z.ZodString) {
   const asText = (value: unknown) => (["number", "boolean"].includes(typeof value) ? String(value) : value);
   return z.array(z.preprocess(asText, name));
@@ -44,21 +44,21 @@ const fileSchema = z.strictObject({
   hosts: z.record(z.string(), hostSchema).default({}),
 });
 
-/** Nobody has checked the entries of `collect` yet. */
+/** The entries of `collect` aren't validated yet. */
 export type FileGroup = Readonly<z.output<typeof groupSchema>>;
 export type FileHost = Readonly<z.output<typeof hostSchema>>;
 
 export interface FleetFile {
-  /** The file has seen the store up to here. */
+  /** The store revision that the file is based on. */
   readonly revision: number | undefined;
-  /** In the order of the file. */
+  /** In file order. */
   readonly groups: ReadonlyMap<string, FileGroup>;
   readonly hosts: ReadonlyMap<string, FileHost>;
-  /** `fleet.yaml, line 3, column 5`. It searches the file, so it is for what is shown. */
+  /** `fleet.yaml, line 3, column 5`. It searches the file, so call it only for messages that are shown. */
   placeOf(path: readonly PropertyKey[]): string;
 }
 
-/** Throws CommandFailed, whose message names each mistake by line and field. */
+/** Throws CommandFailed with the line and field of each error. */
 export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   const decoded = decodeText(bytes);
   if ("problem" in decoded) throw badFile(name, [decoded.problem]);
@@ -77,7 +77,7 @@ export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   const hosts = new Map(Object.entries(parsed.value.hosts));
   const issues = [...nameIssues(written), ...memberIssues({ groups, hosts })];
   if (issues.length > 0) throw badFields(name, yaml, issues);
-  // A pipe that has failed gives an empty file. The export of an empty fleet says `groups: {}`.
+  // A failed pipe produces an empty file, whereas the export of an empty fleet has `groups: {}`.
   if (groups.size + hosts.size === 0 && !isSection(value.groups))
     throw badFile(name, ["it names no group and no host: it may be empty, or cut short"]);
   const placeOf = (path: readonly PropertyKey[]) => [name, yaml.placeOf(path) ?? []].flat().join(", ");
@@ -96,7 +96,7 @@ function mergeMark(text: string): string | undefined {
     : `line ${index + 1}: a conflict of a merge begins here (<<<<<<<): settle it first`;
 }
 
-/** A field `x-…` is a place for anchors. A heading with nothing below it is null in YAML. An alias of a list stands for its items. */
+/** Drops `x-…` fields, which hold anchors. Turns empty sections (null in YAML) into objects, and flattens aliased lists. */
 function asMeant(file: Record<string, unknown>): Record<string, unknown> {
   const flat = (list: unknown) => (Array.isArray(list) ? list.flat() : list);
   const fields = Object.entries(file)
@@ -130,7 +130,7 @@ function nameIssues(written: Record<string, unknown>): readonly FieldIssue[] {
   );
 }
 
-/** A host that names a group, and is not among its members, has been taken out at one place or added at one. */
+/** A host that names a group but isn't in its `members` was probably edited in only one of the two places. */
 function memberIssues({ groups, hosts }: Pick<FleetFile, "groups" | "hosts">): readonly FieldIssue[] {
   const issues: FieldIssue[] = [];
   if ((groups.get(ALL)?.members ?? []).length > 0) {

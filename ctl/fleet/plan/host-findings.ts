@@ -1,4 +1,4 @@
-/** What a person has to know of the hosts, in sentences. Hosts of which the same is true share one. */
+/** Turns the effects on hosts into refusals and warnings. Hosts with the same finding share one message. */
 
 import { counted } from "../../../base/text/format.ts";
 import { reservedIdentity } from "../../../conf/fleet/keys.ts";
@@ -7,13 +7,13 @@ import { namedHosts } from "../../format/text.ts";
 import type { Findings } from "./check-changes.ts";
 import type { AffectedHost, Effects } from "./effects.ts";
 
-/** Sentences of one kind. With variables in a path, each host may have a reason of its own. */
+/** Limit per kind. If a path has variables, every host may have a different message. */
 const SENTENCES_MAX = 20;
-/** `--prune` may leave so many hosts without entries, however small the fleet is. Beyond that it may empty half of it. */
+/** `--prune` may leave this many hosts without entries, or half of the fleet if that is more. */
 export const PRUNED_HOSTS_FREE = 10;
 
 export function hostFindings({ affected, total, unknown, unreadable, hostsWithLists }: Effects): Findings {
-  // The mistake in a list is told once, with its line.
+  // An invalid list is reported once, with its line, and not again for each host.
   const judged = affected.filter(({ hasBadKey }) => !hasBadKey);
   const emptied = judged.filter(({ verdict }) => verdict.entriesBefore > 0 && verdict.entriesAfter === 0);
   const wiped = emptied.filter(({ isPruned }) => isPruned);

@@ -15,21 +15,21 @@ export interface PlannedChange extends Change {
 
 /** What a file would do to a fleet. */
 export interface Plan {
-  /** What the file was held against. */
+  /** The snapshot that the file was compared with. */
   readonly fleet: FleetKeys;
   readonly changes: readonly PlannedChange[];
-  /** The file's own `revision:`, which export writes. */
+  /** The file's `revision:`, which export writes. */
   readonly seenRevision: number | undefined;
-  /** Sentences. With one of them, nothing may be written. */
+  /** Any refusal blocks the apply. */
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
-  /** Of all changes together. */
+  /** Across all changes. */
   readonly reach: Reach;
   /** The hosts whose lists would change. */
   readonly affected: readonly AffectedHost[];
-  /** Hosts that the file names, and that have no key in the store. */
+  /** Hosts that are in the file but have no key in the store. */
   readonly unknownHosts: readonly string[];
-  /** What stays, because the file does not name it. */
+  /** What is kept although the file doesn't mention it. */
   readonly unnamed: Unnamed;
 }
 
@@ -66,7 +66,7 @@ export function makePlan(file: FleetFile, fleet: FleetKeys, { prune }: { readonl
 const EMPTY =
   "the file names no group and no host, so --prune would delete all. Is it the export of another store?";
 
-/** An identity is text: the same address in another spelling is another host. */
+/** Identities are compared as strings, so another spelling of the same address is another host. */
 function misspelled(unknown: readonly string[], fleet: FleetKeys): readonly string[] {
   if (unknown.length === 0) return [];
   const spelled = otherSpellings(namesOf(fleet).hosts);
@@ -83,7 +83,7 @@ function groupsOfNoList(comparison: Comparison): readonly string[] {
   return [`hosts of the file name ${counted(unknown.length, "group")} without a list: ${someOf(unknown)}`];
 }
 
-/** Among the groups of a host, a typo makes a group. */
+/** Groups that hosts name but that have no list, which suggests a typo. */
 export function namedWithoutList({ file, fleet, settings, prune }: Comparison): readonly string[] {
   const named = new Set([...file.hosts.values()].flatMap(({ groups = [] }) => groups));
   const stays = (name: string) => !prune && settings.has(groupListKey(fleet.prefix, name));

@@ -3,10 +3,10 @@ import { formatBytes } from "../../format/go-text.ts";
 import { byName, namedHosts } from "../../format/text.ts";
 import type { AnsweredSubject, Answers } from "./query-hosts.ts";
 
-/** Hosts that get a line for one entry. More are summed up. */
+/** With more hosts than this, an entry gets a summary instead of one line per host. */
 const HOST_LINES_MAX = 5;
 
-/** What the agents have answered, for a person. */
+/** Renders the agents' responses about which files match. */
 export function answerLines({ subjects, silent, failure }: Answers): readonly string[] {
   if (failure !== undefined) return [`The agents cannot be asked which files match: ${failure}.`];
   const answered = subjects.filter(({ answers }) => answers.length > 0);
@@ -41,7 +41,7 @@ function hostLine({ ip, files, bytes, names, notes }: AnsweredSubject["answers"]
   return [`${ip}: ${amount({ files, bytes })}${named}`, ...notes].join("; ");
 }
 
-/** The hosts that stand out are named: the one with most, those without a file, and those with a note. */
+/** Names only notable hosts: the one with the most data, those without files, and those with a note. */
 function summedLines(answers: AnsweredSubject["answers"]): readonly string[] {
   const sum = (field: "files" | "bytes") => answers.reduce((total, answer) => total + answer[field], 0);
   const most = answers.reduce((a, b) => (b.bytes > a.bytes || (a.files === 0 && b.files > 0) ? b : a));

@@ -3,7 +3,7 @@ import type { Plan, PlannedChange } from "./make-plan.ts";
 import { actionOf } from "./plan-text.ts";
 import type { Answers } from "./query-hosts.ts";
 
-/** A plan for programs. docs/fleet-file.md lists the fields. */
+/** The plan for `-w json`. docs/fleet-file.md lists the fields. */
 export function planJson(plan: Plan, answers?: Answers): object {
   const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
   return {
@@ -35,7 +35,7 @@ function changeJson(change: PlannedChange): object {
   return { key, action: actionOf(change), ...setting, ...diff, unreadable, hosts: counts(reach) };
 }
 
-/** Names for each key would be hosts times groups. */
+/** Counts only: listing the names for each key would take O(hosts × groups) space. */
 function counts({ alive, away, tooOld }: Reach): Record<keyof Reach, number> {
   return { alive: alive.length, away: away.length, tooOld: tooOld.length };
 }

@@ -1,4 +1,4 @@
-/** The plan for one key, of which an editor says everything. It has the rules of {@link makePlan}. */
+/** Plans the replacement of one key, for the console's editor. Uses the same rules as {@link makePlan}. */
 import { keyOfSetting, type Setting, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { type Change, changesOf } from "./changes.ts";
@@ -11,18 +11,18 @@ import { storedSettings } from "./stored-settings.ts";
 
 export interface SettingWish {
   readonly setting: Setting;
-  /** Its entries as they are written, or the names of groups. */
+  /** Raw entries, or group names. */
   readonly items: readonly unknown[];
-  /** Where a part of the items stands, for a sentence about it. */
+  /** Describes the location of a path within `items`, for messages. */
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
 export interface CheckedSetting extends Findings {
-  /** Undefined: the key says this already. */
+  /** Undefined if the key already has this value. */
   readonly change: Change | undefined;
 }
 
-/** What is wrong with the wish by itself. Its cost does not grow with the fleet. */
+/** Runs the checks that don't depend on any host. Its cost doesn't grow with the fleet. */
 export function checkSetting(wish: SettingWish, fleet: FleetKeys): CheckedSetting {
   const key = keyOfSetting(fleet.prefix, wish.setting);
   const own = [key, stagedKey(key), switchKey(fleet.prefix)].flatMap((name) => {
@@ -30,16 +30,16 @@ export function checkSetting(wish: SettingWish, fleet: FleetKeys): CheckedSettin
     return kv === undefined ? [] : [[name, kv] as const];
   });
   const { settings } = storedSettings({ ...fleet, keys: new Map(own) });
-  // Among these keys alone, to prune is to take away what the editor does not say.
+  // Only this key is in `settings`, so pruning removes just what the editor omits.
   const comparison = { file: fileOf(wish), fleet, settings, prune: true };
   const changes = changesOf(comparison);
-  // The store may have a list with a mistake. Who opens it is told of that too.
+  // Validate an unchanged value too, because the stored list may be invalid.
   const written = changes.length > 0 ? changes : changesOf({ ...comparison, settings: new Map() });
   const { refusals, warnings } = checkChanges(written, comparison);
   return { change: changes[0], refusals, warnings };
 }
 
-/** What a change that has passed {@link checkSetting} does to the hosts. It looks at each of them. */
+/** Evaluates a change that passed {@link checkSetting} against every host. */
 export function judgeSetting(wish: SettingWish, change: Change, fleet: FleetKeys): Findings & Effects {
   const comparison = { file: fileOf(wish), fleet, settings: storedSettings(fleet).settings, prune: false };
   const effects = effectsOf([change], { ...comparison, badKeys: new Set() });
@@ -57,7 +57,7 @@ function fileOf({ setting, items, placeOf }: SettingWish): FleetFile {
     revision: undefined,
     groups: new Map("group" in setting ? [[setting.group, part]] : []),
     hosts: new Map("ip" in setting ? [[setting.ip, part]] : []),
-    // The items lie below a section, a name and a field.
+    // Strip the section, the name and the field.
     placeOf: (path) => placeOf(path.slice(3)),
   };
 }

@@ -8,7 +8,7 @@ import type { Plan, PlannedChange } from "./make-plan.ts";
 
 const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 
-/** What a person reads of a plan, with its warnings and refusals. `more`: lines that follow the changes. */
+/** Renders a plan with its warnings and refusals. The lines of `more` follow the changes. */
 export function planText(plan: Plan, more: readonly string[] = []): string {
   const paragraphs = [
     ...changeParagraphs(plan.changes),
@@ -28,7 +28,7 @@ export function actionOf({ before, after }: PlannedChange): EntryDiff["action"] 
   return before === undefined ? "add" : "change";
 }
 
-/** Hosts at which the same happens share a paragraph: a thousand that join a group are three lines. */
+/** Hosts with the same change share a paragraph, so a thousand that join a group take only a few lines. */
 function changeParagraphs(changes: readonly PlannedChange[]): readonly (readonly string[])[] {
   const described = changes.map((change) => ({ change, lines: diffLines(change) }));
   const alike = Map.groupBy(described, ({ change, lines }) =>
@@ -90,7 +90,7 @@ function reachText({ alive, away, tooOld }: Reach): string {
   return count === 0 ? "no host" : `${counted(count, "host")}: ${states.join(", ")}`;
 }
 
-/** A typo among the members that was applied once is a host that stays away. */
+/** Names offline hosts, because a mistyped member that was applied once shows up as one. */
 function awayLines({ reach: { away } }: Plan): readonly string[] {
   return away.length === 0 ? [] : [`Away, so their own rules are not checked: ${someOf(away)}.`];
 }

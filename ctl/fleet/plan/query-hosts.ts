@@ -8,17 +8,17 @@ import { printedError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
 import { type Questions, questionText, type Subject } from "./choose-queries.ts";
 
-/** Of one transaction: a store takes 128 operations and 1.5 MiB, unless it is told otherwise. */
+/** Limits per transaction, below the server's defaults of 128 operations and 1.5 MiB. */
 const BATCH = { operationsMax: 100, bytesMax: 512 * 1024 } as const;
-/** The questions of a `logctl` that was killed outlive its timeout by this long. */
+/** If logctl is killed, its queries expire this long after the timeout. */
 const LEASE_SPARE_SECONDS = 10;
-/** The store has this long to take the questions back. */
+/** Timeout for revoking the lease, which deletes the queries. */
 const REVOKE_MS = 2_000;
 
 export interface Asker {
   readonly client: Pick<StoreClient, "txn" | "watch" | "leaseGrant" | "leaseRevoke">;
   readonly prefix: string;
-  /** For all of the asking. */
+  /** For all queries together. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -30,13 +30,13 @@ export interface AnsweredSubject extends Subject {
 
 export interface Answers {
   readonly subjects: readonly AnsweredSubject[];
-  /** Hosts that were asked, and have not answered in time. */
+  /** Hosts that didn't respond in time. */
   readonly silent: readonly string[];
-  /** Why the asking has failed, as a clause. */
+  /** Why the queries failed, as a clause. */
   readonly failure: string | undefined;
 }
 
-/** A plan is of use without answers, so a failure of the store is a part of the result. Rejects with the signal's reason. */
+/** A plan is useful without responses, so a store error is returned in the result. Rejects with the signal's reason. */
 export async function askHosts({ subjects, byHost }: Questions, asker: Asker): Promise<Answers> {
   const answers = new Map<string, Answer>();
   let failure: string | undefined;
@@ -98,7 +98,7 @@ async function collect(
     if (!over.signal.aborted) throw error;
   } finally {
     over.abort();
-    // A lease that is not taken back runs out.
+    // If the revoke fails, the lease expires.
     await Promise.allSettled([
       timer,
       ...work,

@@ -6,21 +6,21 @@ import { badFile, FILE_BYTES_MAX, parseFleetFile } from "./fleet-file.ts";
 import { makePlan, type Plan } from "./make-plan.ts";
 
 export interface PlanSource extends FleetStore {
-  /** A path, or "-" for standard input. */
+  /** A path, or "-" for stdin. */
   readonly file: string;
   readonly io: Pick<Io, "input">;
-  /** Delete what the file does not name. */
+  /** Delete what the file doesn't mention. */
   readonly prune?: boolean;
 }
 
-/** Only reads. Throws CommandFailed for a file that cannot be read, before the store is asked. */
+/** Read-only. Throws CommandFailed for an invalid file before it reads the fleet's keys. */
 export async function readPlan(source: PlanSource): Promise<Plan> {
   const name = source.file === "-" ? "standard input" : source.file;
   const file = parseFleetFile(name, await readBytes(name, source));
   return makePlan(file, await readFleetKeys(source), { prune: source.prune ?? false });
 }
 
-/** A pipe has no size to ask for, and may have no end. */
+/** Enforces the limit while reading, because a pipe has no size and may never end. */
 async function readBytes(name: string, { file, io, signal }: PlanSource): Promise<Buffer> {
   const stream = file === "-" ? undefined : createReadStream(file);
   const chunks: Uint8Array[] = [];

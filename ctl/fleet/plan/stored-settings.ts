@@ -10,17 +10,17 @@ export interface StoredSetting extends Stored {
   readonly setting: Setting;
 }
 
-/** What operators have set, without the statuses of the agents. */
+/** The operators' settings, without the agents' statuses. */
 export interface StoredSettings {
-  /** By their plain keys. */
+  /** By plain (not staged) key. */
   readonly settings: ReadonlyMap<string, StoredSetting>;
-  /** A sentence that says which values these are, while a rollout runs. */
+  /** During a rollout, a message that says whether these are the old or the new values. */
   readonly rolloutNote: string | undefined;
 }
 
 /**
- * The values of a rollout count when it has reached all hosts, and not before. From then on they move into the plain keys a few at a
- * time, so the plain keys alone would be a mix of old and new.
+ * Uses a rollout's staged values once it's at 100%, and not before. From then on they move into the plain keys in
+ * batches, so the plain keys alone would be a mix of old and new.
  */
 export function storedSettings({ prefix, keys }: FleetKeys): StoredSettings {
   const running = readSwitch(keys.get(switchKey(prefix))?.value);
@@ -37,12 +37,12 @@ export function storedSettings({ prefix, keys }: FleetKeys): StoredSettings {
   return { settings, rolloutNote: running && noteOf(running) };
 }
 
-/** As an agent takes them: each once, and without `all`. */
+/** Parses group names as an agent does: deduplicated, and without `all`. */
 export function groupsIn(value: Uint8Array) {
   return orProblem(() => [...new Set(parseGroupNames(value))].filter((name) => name !== ALL));
 }
 
-/** The entries as they are written, of a list that an agent can use. */
+/** The raw entries of a list, if it's valid. */
 export function validEntriesIn(value: Uint8Array) {
   return orProblem(() => {
     parseCollectConfig(value, { isStored: true });

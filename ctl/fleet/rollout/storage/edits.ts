@@ -11,7 +11,7 @@ import type { Edit } from "./schema.ts";
 export interface KeyChange {
   readonly key: string;
   readonly before: (Stored & { readonly version?: number }) | undefined;
-  /** Undefined: the key goes. */
+  /** Undefined deletes the key. */
   readonly after: string | undefined;
 }
 
