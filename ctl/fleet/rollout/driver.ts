@@ -1,6 +1,4 @@
-/** Takes a staged rollout from whatever phase it is in to its end. */
-
-/** Steers a rollout through its steps: look, decide, write. */
+/** Drives a staged rollout from its current phase to its end. */
 
 import { invariant } from "../../../base/invariant.ts";
 import { someOf } from "../../../base/text/format.ts";
@@ -32,10 +30,10 @@ import {
   sweepingWrites,
 } from "./storage/staging.ts";
 
-/** What only the terminal has that began the rollout. */
+/** Available only to the process that started the rollout. */
 export interface Staging {
   readonly edits: readonly Edit[];
-  /** Those that are not known to be written. */
+  /** The batches that aren't confirmed as written yet. */
   readonly batches: Writes[];
 }
 
@@ -46,7 +44,7 @@ interface Ride {
   readonly staging?: Staging;
 }
 
-/** Throws CodedError "EBUSY" when somebody else steers on. */
+/** Throws CodedError "EBUSY" if another process takes over. */
 export async function steer(ride: Ride): Promise<Ending> {
   const { ports, seat, id } = ride;
   for (;;) {
@@ -59,12 +57,12 @@ export async function steer(ride: Ride): Promise<Ending> {
       return record;
     }
     if (standing.state?.change.id !== id || standing.state.phase !== "sweeping") throw busyError(standing);
-    // Another terminal takes it back. That one ends it, or its lease runs out.
+    // Another process is rolling it back. Wait until it finishes or its lease expires.
     await ports.clock.sleep(LOCK_LOOK_MS, ports);
   }
 }
 
-/** Stops at a write that fails. The next look tells why. */
+/** Returns when the phase ends or a write fails. The caller then reads the state again. */
 function advance(ride: Ride, state: RolloutState): Promise<unknown> {
   const { ports, seat } = ride;
   switch (state.phase) {
@@ -119,7 +117,7 @@ async function sweep(ride: Ride, { change, why }: RolloutState): Promise<void> {
   await end(ride, sweepingWrites(await readFleetKeys(ride.ports)), { ...change, outcome: "taken back", why });
 }
 
-/** The last transaction ends the rollout too. So a small change has one revision, in its keys and in the history. */
+/** The last batch also ends the rollout, so a small change has the same revision in its keys and in the history. */
 async function end({ ports, seat }: Ride, writes: readonly Writes[], record: ChangeRecord): Promise<void> {
   const { prefix } = ports;
   const closing = { compare: [], success: [setSwitch(prefix, null), putRecord(prefix, record)] };
@@ -130,7 +128,7 @@ async function end({ ports, seat }: Ride, writes: readonly Writes[], record: Cha
   }
 }
 
-/** Between two looks; a large fleet takes longer to look at, and is looked at more seldom. */
+/** The poll interval. It grows with the fleet, because each evaluation takes longer. */
 const LOOK_MS_MIN = 250;
 const LOOK_MS_PER_HOST = 0.2;
 
@@ -145,7 +143,7 @@ interface Decision {
   readonly hosts: readonly Subject[];
 }
 
-/** Resolves when the rollout is in another phase, or somebody else steers. */
+/** Runs the stepping phase: observe, decide, write. Returns when the phase changes or another process takes over. */
 export async function goThroughSteps(steering: Steering, first: RolloutState): Promise<void> {
   const { ports, seat } = steering;
   const stepper = new Stepper(steering, new Lookout(first.change.id, await readEdits(ports, first.change)));
@@ -159,9 +157,9 @@ class Stepper {
   readonly #lookout: Lookout;
   #timers: Timers = {};
   #outages: number;
-  /** Of the statuses that the lookout holds hosts against. */
+  /** The revision of the statuses that the tracker uses as its baseline. */
   #baseRevision: number | undefined;
-  /** The last read. It counts while the watch is behind it. */
+  /** The last direct read. Used until the watch catches up with it. */
   #read: FleetKeys | undefined;
 
   constructor(steering: Steering, lookout: Lookout) {
@@ -177,13 +175,13 @@ class Stepper {
     const isBehind = this.#read !== undefined && watched.revision < newestIn(this.#read);
     const guess = this.#decide(state, (isBehind && this.#read) || watched);
     if (guess.move.kind === "wait" && !isBehind) return this.#wait(state, { ...guess, move: guess.move });
-    // A watch may be behind without a sign. What is written rests on a read.
+    // A watch can lag silently, so confirm with a linearizable read before writing.
     const fleet = await readFleetKeys(ports);
     this.#read = fleet;
     return this.#act(state, { ...this.#decide(state, fleet), fleet });
   }
 
-  /** The statuses before a step are in the store's own history, so they outlive a terminal. */
+  /** The baseline is read from the store's MVCC history, so it survives a change of driver. */
   async #findBaseline({ reaches }: RolloutState): Promise<void> {
     const { ports } = this.#steering;
     const revision = reaches.at(-1)?.revision;
@@ -196,7 +194,7 @@ class Stepper {
     this.#lookout.beginStep(before);
     this.#baseRevision = revision;
     this.#timers = { outageAtMs: this.#timers.outageAtMs };
-    // The next look must see the switch of this step.
+    // The next evaluation must see this step's switch.
     this.#read = await readFleetKeys(ports);
   }
 
@@ -267,7 +265,7 @@ function switchDisturbance(
   return `somebody deleted or replaced ${switchKey(prefix)}`;
 }
 
-/** A watch that has come so far has seen each put of these keys. */
+/** Once a watch reaches this revision, it has seen every put of these keys. */
 function newestIn({ keys }: FleetKeys): number {
   return keys.values().reduce((newest, { modRevision }) => Math.max(newest, modRevision), 0);
 }

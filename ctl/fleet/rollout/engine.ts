@@ -1,17 +1,20 @@
 /**
- * Changes the keys of a fleet: all or nothing, at once or in steps. docs/rollouts.md tells it for operators.
+ * The rollout engine: changes a fleet's keys atomically, at once or in steps. docs/rollouts.md is the operator's guide.
  *
- * - {@link finishLeftovers}: first, before the keys are read for a new change.
- * - {@link applyChanges}: a new change, to its end.
- * - {@link resumeRollout}, {@link pauseRollout}, {@link undoRollout}: the rollout that stands, from any terminal.
- * - `readStanding()` in seat.ts and `readHistory()` in history.ts only read.
+ * - {@link finishAbandonedRollout}: call it before reading the keys for a new change.
+ * - {@link applyChanges}: starts a change and drives it to its end.
+ * - {@link resumeRollout}, {@link pauseRollout}, {@link undoRollout}: control the active rollout from any process.
  *
- * All take {@link Ports} and nothing else of the world, and may be killed at any moment. They throw what the client throws, the signal's
- * reason, and CodedError: "ECHANGED" (somebody changed a key), "EBUSY" (another rollout, or another steerer), "ENOROLLOUT", "ETOOLATE", "EFULL".
+ * The process that holds the lock (storage/lock.ts) is the driver, and runs these phases (driver.ts).
+ * gates/step-or-roll-back.ts decides when to take the next step and when to roll back.
  *
  *     one transaction ──────────────────────────▸ applied
  *     staging ─▸ stepping (if any) ─▸ settling ─▸ applied
- *        └──────────┴───────────────▸ sweeping ─▸ taken back
+ *        └──────────┴───────────────▸ sweeping ─▸ rolled back
+ *
+ * All I/O goes through {@link RolloutContext}, and the process may be killed at any point. The functions throw the
+ * client's errors, the signal's reason, or CodedError: "ECHANGED" (a key was changed concurrently), "EBUSY" (another
+ * rollout or driver), "ENOROLLOUT", "ETOOLATE" or "EFULL".
  */
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
@@ -34,24 +37,24 @@ import {
 import { type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
 import { setSwitch, stagingWrites, sweepingBegins } from "./storage/staging.ts";
 
-/** The store may take a moment to notice that a lease has run out. */
+/** Longer than the TTL, because the store expires a lease with some delay. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
 
 export interface ChangeRequest {
-  /** The keys from which the changes were made. */
+  /** The snapshot that the changes are based on. */
   readonly fleet: FleetKeys;
   /** At least one. */
   readonly changes: readonly KeyChange[];
   readonly message: string;
-  /** Absent: all hosts at once. */
+  /** If absent, all hosts change at once. */
   readonly pace?: Pace | undefined;
-  /** What was put by hand up to this revision is known to the author. */
+  /** The author has seen all manual changes up to this revision. */
   readonly seenRevision?: number | undefined;
-  /** What was put by hand later is overwritten too. */
+  /** Also overwrite later manual changes. */
   readonly overwrite?: boolean;
 }
 
-/** Ends a rollout whose terminal died where nothing is left to decide. Undefined: there is none. */
+/** Finishes a rollout whose driver died, unless it's stepping and so needs a decision. Undefined if there is none. */
 export async function finishLeftovers(given: Ports): Promise<Ending | undefined> {
   const first = await readStanding(given);
   if (first.state === undefined || first.state.phase === "stepping") return undefined;
@@ -82,7 +85,7 @@ export async function applyChanges(given: Ports, request: ChangeRequest): Promis
   return await steer({ ports, seat, id, staging: { edits, batches } });
 }
 
-/** Ends a pause, and steers to the end. Undefined: the pause is ended, and the terminal that has steered so far goes on. */
+/** Unpauses the rollout and drives it to its end. Returns undefined if its current driver is alive and continues. */
 export async function resumeRollout(given: Ports, meant?: string): Promise<Ending | undefined> {
   const first = await readStanding(given);
   const { change, paused } = standingRollout(first, meant);
@@ -95,7 +98,7 @@ export async function resumeRollout(given: Ports, meant?: string): Promise<Endin
   return undefined;
 }
 
-/** No further step is taken until {@link resumeRollout}. Who steers still asks the gates. */
+/** Prevents further steps until {@link resumeRollout}. The driver keeps evaluating the gates. */
 export async function pauseRollout(given: Ports, meant?: string): Promise<RolloutState> {
   const { id } = standingRollout(await readStanding(given), meant).change;
   const paused = { user: given.user, at: timeNow(given) };
@@ -106,7 +109,7 @@ export async function pauseRollout(given: Ports, meant?: string): Promise<Rollou
   });
 }
 
-/** Takes the lock from whoever steers, and the rollout back. One that counts for all hosts already is finished instead. */
+/** Takes the lock from the current driver and rolls back. A rollout that is already settling is finished instead. */
 export async function undoRollout(given: Ports, message: string, meant?: string): Promise<Ending> {
   let seen = await readStanding(given);
   const { id } = standingRollout(seen, meant).change;
@@ -129,7 +132,10 @@ export async function undoRollout(given: Ports, message: string, meant?: string)
   throw busyError(seen);
 }
 
-/** A store at its quota takes no record, but it still deletes. Throws CodedError "EFULL" when that has taken the hosts back; else `error`. */
+/**
+ * A store over its quota rejects puts but allows deletes, so deleting the switch still rolls the hosts back. Throws
+ * CodedError "EFULL" if that worked, and otherwise `error`.
+ */
 async function deleteSwitchIfFull(
   { client, prefix, signal }: Ports,
   { seen, error }: { readonly seen: Standing; readonly error: unknown },
@@ -144,7 +150,7 @@ async function deleteSwitchIfFull(
   );
 }
 
-/** Resolves when the lock is free, or its holder has shown that it lives: by a write, or by outlasting its lease. */
+/** Waits until the lock is free, or its holder proves to be alive by writing or by outlasting the lease's TTL. */
 async function waitForLock(ports: Ports, first: Standing): Promise<Standing> {
   const { clock, report } = ports;
   const endsAtMs = clock.monotonicMs() + LOCK_WAIT_MS;
@@ -172,7 +178,7 @@ async function takeOver(
   return await steer({ ports, seat, id: place.id });
 }
 
-/** A write of the state by who does not steer. */
+/** Updates the state by compare-and-swap, without holding the lock. */
 async function rewriteState(
   ports: Ports,
   id: string,
@@ -201,7 +207,7 @@ async function endingOf(ports: Ports, id: string): Promise<Ending> {
   return record;
 }
 
-/** `meant`: the id that the person has seen. A page may show a rollout that another one has followed since. */
+/** `expectedId` is the rollout that the user saw. A console page may still show one that has since been replaced. */
 function standingRollout({ state }: Standing, meant: string | undefined): RolloutState {
   if (meant !== undefined && state?.change.id !== meant)
     throw new CodedError("ETOOLATE", `rollout ${meant} has ended: the history says how`);

@@ -1,4 +1,4 @@
-/** A change that fits one transaction needs no lock and no state: it is there with its record, or not at all. */
+/** The fast path: a change that fits one transaction is written atomically with its history record, without lock or state. */
 import { CodedError } from "../../../base/errors.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { readFleetKeys } from "../fleet-keys.ts";
@@ -9,7 +9,7 @@ import { busyError, readStanding, type Standing, TRIES_MAX } from "./storage/loc
 import { type Change, type Edit, rolloutKeys } from "./storage/schema.ts";
 import { changedMeanwhile, overtaken } from "./storage/staging.ts";
 
-/** Undefined: it does not fit. */
+/** Builds the transaction, or returns undefined if the change doesn't fit into one. */
 export function inOneTransaction(
   prefix: string,
   {
@@ -32,7 +32,7 @@ export function inOneTransaction(
   return batches.length === 1 ? batches[0] : undefined;
 }
 
-/** Throws if a rollout is in the way. The edits of one transaction may pass it, if they are of other keys. */
+/** Throws "EBUSY" if a rollout is active, unless `passing` is a single-transaction change of other keys. */
 export async function clearWay(ports: Ports, passing: readonly Edit[] | undefined): Promise<Standing> {
   const standing = await readStanding(ports);
   if (standing.state === undefined) return standing;

@@ -1,4 +1,4 @@
-/** Joins the engine to a command line. */
+/** Connects the rollout engine to the command line: progress messages, errors and `--wait`. */
 
 import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { CodedError } from "../../../../base/errors.ts";
@@ -17,16 +17,16 @@ import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
 
-/** After this the keys are read anew. */
+/** If the watch hasn't caught up by then, the keys are read again. */
 const CATCH_UP_MS_MAX = 5_000;
 
-/** A change, and the keys shortly before it. */
+/** A change's revision, and a snapshot from shortly before it. */
 interface Written {
   readonly before: FleetKeys;
   readonly revision: number;
 }
 
-/** Runs a call that writes, with the ports that it gets. If it is cut off after a write, the person hears how to go on. */
+/** Runs a mutating call. If it's interrupted after a write, prints how to continue. */
 export async function writing<Value>(
   { ports, io, result }: Run,
   call: (ports: Ports) => Promise<Value>,
@@ -61,21 +61,21 @@ const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it
   logctl rollout undo      takes it back
 `;
 
-/** To be called before the keys are read for a change. */
+/** Call this before reading the keys for a change. */
 export async function clearLeftovers(ports: Ports): Promise<void> {
   const ending = await finishLeftovers(ports);
   if (ending !== undefined)
     ports.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
 }
 
-/** Throws CommandFailed unless it is applied. */
+/** Throws CommandFailed unless the change is applied. */
 export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
   const warning = request.pace && bakeWarning(request.pace.bakeMs);
   if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
   return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
 }
 
-/** Tells how it has ended. Throws CommandFailed unless it is applied. */
+/** Reports the outcome. Throws CommandFailed unless the change was applied. */
 export function expectApplied(run: Run, ending: Ending): Ending {
   noteEnding(run, ending);
   if (ending.outcome === "taken back")
@@ -94,7 +94,7 @@ export function endingLine({ outcome, revision, what, why }: Ending): string {
   return `Revision ${revision} is ${outcome}: ${what}${why === undefined ? "" : `; ${why}`}`;
 }
 
-/** With `--wait`: for these hosts, or for those that the change touches. Sets the exit code. */
+/** Implements `--wait`, for the given hosts or those that the change affects. Sets the exit code. */
 export async function waitIfAsked(
   { session, ports, io, result }: Run,
   flags: WaitFlags,
@@ -110,7 +110,7 @@ export async function waitIfAsked(
   if (result.hosts.applied.length < ips.length) session.exitCode = 1;
 }
 
-/** To catch up from the keys of the plan costs far less than to read every status again. */
+/** Resuming the watch from the plan's snapshot is much cheaper than reading every status again. */
 async function keysAfter(ports: Ports, written: Written | undefined): Promise<LiveKeys> {
   if (written === undefined) return LiveKeys.open(ports);
   await using unlessKept = new AsyncDisposableStack();

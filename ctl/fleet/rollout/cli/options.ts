@@ -46,7 +46,7 @@ const GATE_FLAGS = [
   { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "die or restart" },
 ] as const satisfies readonly { gate: GateName; flag: string; attribute: string; may: string }[];
 
-/** Those of `plan` and `apply` that say what is wanted. */
+/** The options of `plan` and `apply` that specify the desired state. */
 export function addFileOptions(command: Command): Command {
   return addPrefixOption(command)
     .requiredOption("-f, --file <path>", "the fleet's file, or - for standard input", fileOption)
@@ -84,7 +84,7 @@ export function addPaceOptions(command: Command): Command {
   return duration("--lag", "a host falls behind when a line waits so long for its sink", DEFAULT_GATES.lagMs);
 }
 
-/** Undefined: all hosts at once. Throws UsageError for a gate without steps: its user would believe that it holds. */
+/** Undefined means all hosts at once. Throws UsageError for gate flags without `--steps`, since they'd have no effect. */
 export function paceOf(flags: PaceFlags): Pace | undefined {
   const { steps, bake, applyTimeout, lag } = flags;
   const limits = GATE_FLAGS.flatMap(({ gate, attribute }) =>
@@ -107,7 +107,7 @@ export function checkWaitFlags({ wait, timeout }: WaitFlags): void {
   if (timeout !== undefined && !wait) throw new UsageError("--timeout needs --wait");
 }
 
-/** kubectl takes several. If the last one counted, `--prune` would delete what the others have. */
+/** kubectl accepts several files. If the last one silently won, `--prune` would delete the contents of the others. */
 function fileOption(text: string, earlier: string | undefined): string {
   if (earlier !== undefined)
     throw new InvalidArgumentError(`expected one file, and ${earlier} is named already`);
@@ -138,7 +138,7 @@ function durationOption(text: string): number {
 }
 
 function messageOption(text: string): string {
-  // `-m $REASON --steps=1%` with an empty variable would reach all hosts at once.
+  // With an empty variable, `-m $REASON --steps=1%` would swallow the option and change all hosts at once.
   if (/^--[a-z][a-z-]*(?:=\S*)?$/.test(text))
     throw new InvalidArgumentError("expected a reason, and this is an option");
   if (text.length <= MESSAGE_CHARACTERS_MAX) return text;

@@ -1,4 +1,4 @@
-/** What the verbs of `rollout` ask about the group or the host that a person has named. */
+/** Lookups for the group or host that is named in a `rollout` command. */
 
 import { printable } from "../../../../base/text/printable.ts";
 import { CommandFailed } from "../../../errors.ts";
@@ -11,7 +11,7 @@ import type { Ports } from "../storage/context.ts";
 import { readStanding } from "../storage/lock.ts";
 import type { Change } from "../storage/schema.ts";
 
-/** The rollout that runs, if it changes the owner or none is named. One whose edits are not written yet may be anybody's. */
+/** The active rollout, if it affects the owner or no owner is given. One whose edits aren't written yet matches any owner. */
 export async function rolloutOf(ports: Ports, owner: Owner | undefined): Promise<Change | undefined> {
   const change = (await readStanding(ports)).state?.change;
   if (change === undefined || owner === undefined) return change;
@@ -21,7 +21,7 @@ export async function rolloutOf(ports: Ports, owner: Owner | undefined): Promise
     : undefined;
 }
 
-/** Throws CommandFailed if an owner is named, and no rollout changes it. */
+/** Throws CommandFailed if an owner is given and no rollout affects it. */
 export async function expectRolloutOf(ports: Ports, owner: Owner | undefined): Promise<void> {
   if (owner === undefined || (await rolloutOf(ports, owner)) !== undefined) return;
   throw new CommandFailed(
@@ -33,7 +33,7 @@ export function runningWords({ id, user, what }: Change, owner: Owner | undefine
   return `rollout ${id} of ${user} is changing ${owner === undefined ? what : ownerName(owner)}`;
 }
 
-/** Of an owner that the history does not have. Throws CommandFailed unless the fleet has it. */
+/** For an owner without history. Throws CommandFailed unless it exists in the fleet. */
 export function expectKnown(owner: Owner, fleet: FleetKeys): void {
   const names = namesOf(fleet);
   const refused = (hint: string) =>
@@ -42,7 +42,7 @@ export function expectKnown(owner: Owner, fleet: FleetKeys): void {
     if (!names.hosts.includes(owner.host)) throw refused(hostHint(owner.host, names));
   } else if (!names.groups.includes(owner.group)) {
     const { group } = owner;
-    // kubectl's way to name it: `group/web`.
+    // Accept kubectl's `group/web` for the hint.
     const hint = groupHint(group.replace(/^.*\//, ""), names.groups);
     throw refused(names.hosts.includes(group) ? `, did you mean --host ${group}?` : hint);
   }

@@ -1,4 +1,4 @@
-/** What stands in the way of a plan beyond the fleet's own keys: a rollout, a put by hand, the change of a colleague. It only reads. */
+/** Read-only checks of a plan against the rollout state and history: an active rollout, manual puts and others' changes. */
 
 import { someOf } from "../../../../base/text/format.ts";
 import { unlessDenied } from "../../agents/read-fleet.ts";
@@ -16,7 +16,7 @@ interface Wish {
   readonly overwrite: boolean;
 }
 
-/** The refusals are those of an `apply` without steps. `--force` passes none of them. */
+/** The refusals are those of an `apply` without steps. `--force` doesn't override them. */
 export async function foresee(ports: Ports, plan: Plan, wish: Wish): Promise<Findings> {
   const found = await unlessDenied(readFindings(ports, plan, wish));
   if (found !== undefined || plan.changes.length === 0) return found ?? { refusals: [], warnings: [] };
@@ -30,10 +30,10 @@ async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Prom
   const { state, steerer } = standing;
   const taken = new Set((state ? await readEdits(ports, state.change) : []).map(({ key }) => key));
   const all = plan.changes.map(editOf);
-  // `apply` first ends a rollout that nobody steers, and of which nothing is left to decide.
+  // An abandoned rollout that isn't stepping doesn't block, because `apply` finishes it first.
   const stands = state !== undefined && (state.phase === "stepping" || steerer !== undefined);
   if (stands && !passes(ports, all, taken)) return { refusals: [busyError(standing).message], warnings: [] };
-  // The history does not have the values of that one yet, so they would seem to be put by hand.
+  // The active rollout's values aren't in the history yet, so they would look like manual puts.
   const edits = all.filter(({ key }) => !taken.has(key));
   if (edits.length === 0) return { refusals: [], warnings: [] };
   const history = await readHistory(ports);
@@ -44,13 +44,16 @@ async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Prom
   };
 }
 
-/** A file without changes does not: the hosts may run something else than it says, now or at the rollout's end. */
+/**
+ * Whether the edits can bypass the active rollout. An empty plan can't, because the hosts may not end up matching the
+ * file.
+ */
 function passes(ports: Ports, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
   if (edits.length === 0 || taken.size === 0 || edits.some(({ key }) => taken.has(key))) return false;
   return inOneTransaction(ports.prefix, { ...newChange(ports, { edits, message: "" }), edits }) !== undefined;
 }
 
-/** No refusal: a file in git keeps its first `revision:`, whoever applies it. */
+/** Only a warning, because a file in git keeps its original `revision:` whoever applies it. */
 function ofColleagues(
   { changes }: History,
   {

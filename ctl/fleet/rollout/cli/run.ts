@@ -1,4 +1,4 @@
-/** What `plan`, `apply` and `rollout` do before and after their own work. */
+/** The setup, error handling and JSON result that `plan`, `apply` and `rollout` share. */
 import { hostname, userInfo } from "node:os";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
@@ -17,15 +17,15 @@ import type { WaitResult } from "./wait.ts";
 export interface Run {
   readonly session: Session;
   readonly ports: Ports & { readonly client: StoreClient };
-  /** For what people read. With `-w json` all of it goes to standard error. */
+  /** For human-readable output. With `-w json` it all goes to stderr. */
   readonly io: ScreenIo & Pick<Io, "err" | "signal">;
-  /** The verb fills it in as it goes. */
+  /** Filled in by the verb as it runs. */
   readonly result: Result;
 }
 
-/** What `-w json` prints of a verb that changes something. docs/fleet-file.md lists the fields. */
+/** The `-w json` output of a mutating verb. docs/fleet-file.md lists the fields. */
 interface Result {
-  /** "unknown": the command has written, and was cut off before the end. */
+  /** "unknown" means that the command was interrupted after a write. */
   outcome: "applied" | "taken back" | "unchanged" | "paused" | "resumed" | "unknown";
   revision: number | null;
   id: string | null;
@@ -37,7 +37,7 @@ interface Result {
 
 type Verb<Flags> = (run: Run, flags: Flags) => Promise<void>;
 
-/** Runs a verb that prints its own JSON. Throws UsageError for another format. */
+/** Runs a verb that prints its own JSON. Throws UsageError unless the format is `simple` or `json`. */
 export async function fleetVerb<Flags extends { readonly prefix: string }>(
   session: Session,
   flags: Flags,
@@ -49,7 +49,7 @@ export async function fleetVerb<Flags extends { readonly prefix: string }>(
   });
 }
 
-/** The same, and prints the result for `-w json`: also if the verb fails, but for wrong usage. */
+/** Like {@link fleetVerb}, and prints the result for `-w json`, even after a failure other than a usage error. */
 export async function changingVerb<Flags extends { readonly prefix: string }>(
   session: Session,
   flags: Flags,
@@ -91,7 +91,7 @@ async function runOf(session: Session, prefix: string): Promise<Run> {
   return { session, ports, io, result: { outcome: "unchanged", ...nothing } };
 }
 
-/** The store does not say of which key, and nobody guesses the second folder. */
+/** The server doesn't say which key was denied, and the rollout prefix is hard to guess. */
 function withRights(
   error: unknown,
   { ports: { prefix }, rights }: { readonly ports: Ports; readonly rights: string },

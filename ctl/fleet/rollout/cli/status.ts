@@ -1,4 +1,4 @@
-/** Where the rollout stands, for any terminal. It only reads. */
+/** Reads and renders the status of the active rollout. Works from any process. */
 
 import { counted, someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
@@ -14,9 +14,9 @@ import type { RolloutState, Steerer } from "../storage/schema.ts";
 export interface RolloutStatus {
   readonly state: RolloutState | undefined;
   readonly steerer: Steerer | undefined;
-  /** While it goes through its steps. */
+  /** Set in the stepping phase. */
   readonly observed: Observation | undefined;
-  /** The newest change that has ended. */
+  /** The most recent finished change. */
   readonly last: Ending | undefined;
 }
 

@@ -9,7 +9,7 @@ import { type HostStanding, standingOf } from "../../apply-state.ts";
 import { HostChanges, type LiveKeys } from "../../live-keys.ts";
 
 export interface WaitOptions {
-  /** Opened after the caller's write. Before it, each host would seem to run what the keys say. */
+  /** Must include the caller's write. Otherwise every host would appear to be up to date. */
   readonly live: LiveKeys;
   readonly ips: readonly string[];
   readonly timeoutMs: number;
@@ -17,12 +17,12 @@ export interface WaitOptions {
   readonly clock: Clock;
 }
 
-/** How often the progress is shown at most. */
+/** Minimum interval between progress updates. */
 const LOOK_EVERY_MS = 250;
 
 /**
- * Resolves as soon as each of the hosts has applied or refused what the keys say now, or is away; else after `timeoutMs`. It shows the
- * progress, and at the end names the hosts that have not applied. Throws the signal's reason, and why `live` has ended.
+ * Waits until every host has applied or refused its current config or is offline, or until `timeoutMs`. Shows progress,
+ * and finally names the hosts that haven't applied. Throws the signal's reason, or the error that ended `live`.
  */
 export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   const { live, ips, timeoutMs, io, clock } = options;
@@ -68,28 +68,28 @@ function resultOf(standings: ReadonlyMap<string, HostStanding>): WaitResult {
 export interface Refusal {
   readonly ip: string;
   readonly reason: string;
-  /** The lists are not at fault: the agent follows no groups, mostly because it is too old. */
+  /** The lists aren't at fault: the agent doesn't follow groups, usually because it's too old. */
   readonly followsNoGroups?: true;
 }
 
-/** Each host is in one of the lists. */
+/** Each host is in exactly one list. */
 export interface WaitResult {
   readonly applied: string[];
   readonly refused: Refusal[];
-  /** No status is there, or none that can be read. */
+  /** Offline, or with an invalid status. */
   readonly away: string[];
-  /** Alive, and without an answer so far. */
+  /** Online, but it has neither applied nor refused yet. */
   readonly late: string[];
 }
 
-/** A log of a pipeline gets a line so often at most. */
+/** Minimum interval between progress lines if the output isn't a terminal. */
 const LINE_EVERY_MS = 5_000;
-/** Hosts that one line names. `logctl agents` lists all. */
+/** Limit on hosts named in one line. `logctl agents` lists all. */
 const NAMES_SHOWN_MAX = 10;
-/** Different reasons that are told; the hosts of further ones are named together. */
+/** Limit on distinct reasons shown. The remaining hosts share one line. */
 const REASONS_SHOWN_MAX = 5;
 
-/** What a person sees of a wait: a table that is drawn again at a terminal, and lines elsewhere. */
+/** Shows progress as a live table on a terminal, and as plain lines elsewhere. */
 export class WaitView {
   readonly #io: ScreenIo;
   readonly #screen: Screen | undefined;
@@ -133,7 +133,7 @@ function tableLines({ applied, refused, away, late }: WaitResult, waitedMs: numb
     .split("\n");
 }
 
-/** Hosts that give the same reason share a line. */
+/** Hosts with the same reason share a line. */
 function namedHosts({ refused, away, late }: WaitResult, lateWord: string): string[] {
   const byReason = [...Map.groupBy(refused, ({ reason }) => reason)].sort(
     ([, a], [, b]) => b.length - a.length,

@@ -12,13 +12,13 @@ import type { Edit } from "../storage/schema.ts";
 /** What a change means for a host. */
 export interface Effect {
   /**
-   * - `entries`: it runs something else afterwards.
-   * - `text`: its lists change, and come to the same entries.
-   * - `at the end`: its key changes, and it reads no staged keys.
+   * - `entries`: it will run different entries.
+   * - `text`: its lists change, but merge to the same entries.
+   * - `at the end`: its key changes, but its agent doesn't read staged keys.
    */
   readonly kind: "entries" | "text" | "at the end" | "none";
   readonly place: number;
-  /** Its lists afterwards. */
+  /** Its lists after the change. */
   readonly wanted: HostLists;
 }
 
@@ -28,7 +28,7 @@ export function hostsChangedBy(edits: readonly Edit[], fleet: FleetKeys): readon
   return fleetHosts(fleet).flatMap((host) => (audience.effectOn(host).kind === "none" ? [] : host.ip));
 }
 
-/** Who is affected by a change, while no setting changes. It remembers, because a rollout asks about each host again and again. */
+/** Computes a change's effect on each host. Memoized, so it's valid only until a setting changes. */
 export class Audience {
   readonly #id: string;
   readonly #prefix: string;
@@ -74,7 +74,7 @@ export class Audience {
   }
 }
 
-/** Lists that cannot be read are like no others. */
+/** Invalid lists keep their raw digest, so they never equal other lists. */
 function digestOfEntries({ lists, refusal, digest }: HostLists): string {
   if (refusal !== undefined) return digest;
   try {

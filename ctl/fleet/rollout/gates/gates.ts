@@ -1,4 +1,7 @@
-/** Has the change harmed the hosts that it has reached? Each host is held against itself before the step, and all against the others. */
+/**
+ * The health gates. Each reached host is compared with its own status before the step, and with the hosts not yet
+ * reached.
+ */
 
 import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentStatus, ConfigFailure } from "../../../../conf/diagnostics/agent-status.ts";
@@ -7,7 +10,7 @@ import { taskFindings } from "../../agents/findings.ts";
 import { legacyMistakes } from "../../agents/legacy-problems.ts";
 import type { Gates, HostLimit } from "../storage/schema.ts";
 
-/** One host in a hundred may have trouble of its own. A refusal and a loss are never that. */
+/** Tolerates unrelated problems on 1% of the hosts, but never a refusal or a loss. */
 export const DEFAULT_GATES: Gates = {
   refused: { hosts: 0 },
   late: { percent: 1 },
@@ -19,40 +22,40 @@ export const DEFAULT_GATES: Gates = {
   lagMs: 30_000,
 };
 
-/** A broker that hands over a partition costs a few tries. */
+/** A partition leader change causes a few retries. */
 const SINK_ERRORS_MAX = 3;
-/** A backlog grows when it has risen in so many statuses in a row, and by so many bytes. */
+/** A backlog counts as growing after this many consecutive rises that add up to this many bytes. */
 const RISES_MIN = 3;
 const BACKLOG_BYTES_MIN = 1024 * 1024;
 const TOPIC_WAITING = "topic-waiting:";
 const SILENT = "silent-since-change";
-/** A line that has waited so long shows that the sink is the reason of a silence. */
+/** A line that is unacknowledged for this long shows that the sink, not the input, is why nothing is shipped. */
 const SINK_WAIT_MS_MIN = 5_000;
-/** A port is taken for a moment while the entry that had it stops, and a status may be 10 s behind. */
+/** Grace period: a port stays in use while its previous entry stops, and a status can be 10 s old. */
 const SOURCE_WAIT_MS = 20_000;
 
-/** How a host's backlog has gone since it runs its present lists. */
+/** How a host's backlog has developed since it applied its current lists. */
 export interface Trend {
   readonly status: AgentStatus;
   readonly rises: number;
-  /** The backlog after the first of these rises. That one may be a new entry that has found its files. */
+  /** The backlog after the first rise, which may just be a new entry finding its files. */
   readonly fromBytes: number;
 }
 
 /** A host as the gates see it. */
 export interface Observed {
   readonly ip: string;
-  /** The switch has reached it, and its lists change by that. */
+  /** The rollout has reached this host, and changes its lists. */
   readonly isReached: boolean;
-  /** Its status before the step; or else the first one that was seen, and then `isBeforeKnown` is false. */
+  /** Its status before the step. If `isBeforeKnown` is false, the first status seen since then. */
   readonly before: AgentStatus;
   readonly isBeforeKnown: boolean;
-  /** Undefined: it is gone. */
+  /** Undefined if it's offline. */
   readonly now: AgentStatus | undefined;
-  /** Of the new lists, on a host that is reached and lives. */
+  /** Its response to the new lists. Undefined unless it's reached and online. */
   readonly outcome: "applied" | "refused" | "waiting" | undefined;
   readonly waitedMs: number;
-  /** How long it is known to run the new lists. Absent: it does not. */
+  /** How long it has been seen running the new lists. */
   readonly ranMs?: number;
   readonly trend: Trend | undefined;
 }
@@ -61,14 +64,14 @@ export type GateName = Exclude<keyof Gates, `${string}Ms`>;
 
 export interface Failure {
   readonly gate: GateName;
-  /** A sentence that names hosts. */
+  /** A message that names the hosts. */
   readonly why: string;
 }
 
 interface Gate {
   readonly name: GateName;
   readonly says: string;
-  /** What is wrong with a host; undefined: nothing that is new. */
+  /** Describes a new problem on the host, or returns undefined. */
   readonly trouble: (host: Observed, gates: Gates) => string | undefined;
 }
 
@@ -99,14 +102,14 @@ export function failingHosts(
   return hosts.filter((host) => host.isReached && fails(host)).map(({ ip }) => ip);
 }
 
-/** Sentences about new trouble of reached hosts for which no gate fails. */
+/** Messages about new problems on reached hosts that don't fail a gate. */
 export function toleratedTrouble(hosts: readonly Observed[], gates: Gates): readonly string[] {
   return findings(hosts, gates).flatMap(({ excuse, why }) =>
     excuse === undefined ? [] : `${excuse}: ${why}`,
   );
 }
 
-/** The trend with one more status. */
+/** Updates the trend with a new status. */
 export function trendWith(trend: Trend | undefined, status: AgentStatus): Trend {
   const { bytesBehind } = status.totals;
   if (trend === undefined || trend.status.config.digest !== status.config.digest)
@@ -116,7 +119,7 @@ export function trendWith(trend: Trend | undefined, status: AgentStatus): Trend 
   return { status, rises, fromBytes: rises <= 1 ? bytesBehind : trend.fromBytes };
 }
 
-/** Trouble counts only if it is more than twice as common among the reached hosts as among the others. */
+/** A problem fails its gate only if it exceeds the limit and is more than twice as common on reached hosts as on the rest. */
 function findings(
   hosts: readonly Observed[],
   gates: Gates,
@@ -172,7 +175,7 @@ function loss({ before, isBeforeKnown, now }: Observed): string | undefined {
   if (now === undefined) return undefined;
   const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
   const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
-  // The total is a sum over the tasks, and sinks when one of them goes.
+  // Use the listed losses too: the total is a sum over tasks, so it drops when a task is removed.
   const listed = fresh.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
   const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
   const bytes = Math.max(rise, listed);
@@ -192,14 +195,14 @@ function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefin
   return waited.length === 0 && rise > SINK_ERRORS_MAX + usual ? counted(rise, "sink error") : undefined;
 }
 
-/** Only reached hosts have the flag. So an outage of the sink is left to the gates that can see it on the others too. */
+/** Only reached hosts have this flag, so a sink outage is left to the gates that can compare with the other hosts. */
 function silence({ outcome, now }: Observed): string | undefined {
   if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
   if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
   return "no line since the change; if that is meant, apply with --max-failing 100%";
 }
 
-/** Files wait on their disk until somebody mends an entry. What is sent to a closed port is gone. */
+/** Files stay on disk until an entry is fixed, but messages sent to a closed port are lost. */
 function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): string | undefined {
   if (now === undefined || ranMs < SOURCE_WAIT_MS) return undefined;
   const closed = ({ worst }: AgentStatus) =>
@@ -225,7 +228,7 @@ function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates):
   return `its backlog grew from ${formatBytes(trend.fromBytes)} to ${formatBytes(bytesBehind)}`;
 }
 
-/** How far a counter has risen, and twice what its earlier pace would explain. A pace that may be the change's own explains nothing. */
+/** A counter's increase, and as `usual` twice the increase at its earlier rate. Without a true baseline, `usual` is 0. */
 function riseOf(
   counter: (status: AgentStatus) => number,
   { before, isBeforeKnown, now }: Pick<Observed, "before" | "isBeforeKnown"> & { readonly now: AgentStatus },

@@ -11,20 +11,20 @@ import type { Subject } from "./step-or-roll-back.ts";
 
 export interface Sight {
   readonly hosts: readonly Subject[];
-  /** Why the staged values are no longer the whole change. */
+  /** Set if a concurrent write has invalidated the staged change. */
   readonly disturbance: string | undefined;
 }
 
 interface Memory {
   readonly before: AgentStatus;
   readonly isBeforeKnown: boolean;
-  /** A host that is gone is still in the groups of its file. */
+  /** Kept because an offline host still belongs to the groups in its agent.yaml. */
   last: AgentStatus;
   waitingSinceMs?: number | undefined;
   appliedSinceMs?: number | undefined;
 }
 
-/** Looks at the fleet during a rollout, and remembers what the gates need of earlier looks. It does no I/O. */
+/** Tracks each host during a rollout: the baseline, timers and trend that the gates need. Does no I/O. */
 export class Lookout {
   readonly #id: string;
   readonly #edits: readonly Edit[];
@@ -39,7 +39,7 @@ export class Lookout {
     this.#edits = edits;
   }
 
-  /** A step begins. `before`: the keys just before it; undefined: the store has compacted them. */
+  /** Resets the baseline to `before`, the keys just before the step. It's undefined if that revision is compacted. */
   beginStep(before: FleetKeys | undefined): void {
     const hosts = before === undefined ? [] : fleetHosts(before);
     this.#memories = new Map(
@@ -49,12 +49,12 @@ export class Lookout {
     );
   }
 
-  /** The time in which the store was away counts against no host. */
+  /** Called after a store outage, which must not count against any host. */
   forgetWaits(): void {
     for (const memory of this.#memories.values()) memory.waitingSinceMs = undefined;
   }
 
-  /** Of the hosts that live, or have lived since the step began. */
+  /** Returns the hosts that have been online at any time since the step began. */
   look(
     fleet: FleetKeys,
     { reaches, nowMs }: { readonly reaches: readonly Reach[]; readonly nowMs: number },
@@ -86,7 +86,7 @@ export class Lookout {
     return { hosts, disturbance };
   }
 
-  /** Returns the statuses by host. */
+  /** Records the current statuses, and returns them by host. */
   #remember(fleet: FleetKeys): ReadonlyMap<string, AgentStatus> {
     const living = new Map<string, AgentStatus>();
     for (const { ip, status } of fleetHosts(fleet)) {
@@ -100,7 +100,7 @@ export class Lookout {
     return living;
   }
 
-  /** A put raises the newest revision among the settings, and a delete lowers their number. */
+  /** Cached until a setting changes: a put raises the newest revision, and a delete lowers the count. */
   #settingsOf(fleet: FleetKeys): { readonly audience: Audience; readonly disturbance: string | undefined } {
     let [count, newest] = [0, 0];
     for (const [key, { modRevision }] of fleet.keys) {
@@ -118,7 +118,7 @@ export class Lookout {
   }
 }
 
-/** A status that is older than the step says nothing of it, even if it names the same lists. */
+/** A status from before the step doesn't count, even if it names the same lists. */
 function outcomeAfter(
   reach: Reach,
   host: {
@@ -131,7 +131,7 @@ function outcomeAfter(
   const { ip, effect, fleet } = host;
   const writtenAt = fleet.keys.get(`${fleet.prefix}/${ip}/${STATUS_KEY}`)?.modRevision ?? 0;
   if (writtenAt <= reach.revision) return "waiting";
-  // A host whose last list goes must say so too.
+  // Force a nonzero revision, so that a host whose last list is deleted must confirm that too.
   const outcome = outcomeOf(host, { ...effect.wanted, revision: Number.MAX_SAFE_INTEGER });
   return outcome === "applied" || outcome === "refused" ? outcome : "waiting";
 }

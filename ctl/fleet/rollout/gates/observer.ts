@@ -6,13 +6,13 @@ import { type Failure, failedGates, failingHosts } from "./gates.ts";
 import { Lookout } from "./host-tracker.ts";
 import type { Subject } from "./step-or-roll-back.ts";
 
-/** The living hosts whose lists change. */
+/** The online hosts whose lists change. */
 export interface HostsByState {
   readonly applied: readonly string[];
   readonly waiting: readonly string[];
   readonly refused: readonly string[];
   readonly notReached: readonly string[];
-  /** Too old for steps. */
+  /** Agents that are too old for steps. */
   readonly atTheEnd: readonly string[];
 }
 
@@ -58,14 +58,14 @@ export class Observer {
   }
 }
 
-/** For people, who should find each host in only one list. */
+/** For display: puts each host in only one list. */
 export function shownHosts({ hosts, failing }: Observation): HostsByState & Pick<Observation, "failing"> {
   const failed = new Set(failing);
   const others = (ips: readonly string[]) => ips.filter((ip) => !failed.has(ip));
   return { ...hosts, applied: others(hosts.applied), waiting: others(hosts.waiting), failing };
 }
 
-/** Undefined: the revision is compacted. */
+/** Returns undefined if the revision is compacted. */
 export async function readFleetAt(ports: Ports, revision: number): Promise<FleetKeys | undefined> {
   const range: Ports["client"]["range"] = async (key, options) => {
     const result = await ports.client.range(key, { ...options, revision });

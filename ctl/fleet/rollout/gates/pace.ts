@@ -1,17 +1,17 @@
-/** The steps and the bake as a person writes them, in a terminal or in the console. */
+/** Parses a rollout's steps and bake time, for both logctl and the console. */
 import { parseGoDuration } from "../../../../conf/schema/go-parse.ts";
 import { FLEET_TTL_SECONDS_MAX } from "../../../../store/proto/extensions.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
 
 export const BAKE_DEFAULT_MS = 120_000;
 const STEPS_MAX = 20;
-/** The key of a dead agent stays for up to the longest lease, and a busy one may write its figures only once a minute. */
+/** A dead agent's key can stay for the longest lease TTL, and a busy agent may update its status only once a minute. */
 const SHORT_BAKE_MS = FLEET_TTL_SECONDS_MAX * 1_000;
 
 export const EXPECTED_STEPS = `expected up to ${STEPS_MAX} rising percentages, such as 1%,10%,50%,100%`;
 export const EXPECTED_DURATION = "expected a duration such as 90s or 2m";
 
-/** A last step of 100% goes without saying. Undefined: see {@link EXPECTED_STEPS}. */
+/** Appends 100% if it's missing. Undefined if invalid: see {@link EXPECTED_STEPS}. */
 export function readSteps(text: string): readonly number[] | undefined {
   const steps = text.split(",").map((step) => percentOf(step.trim()) ?? Number.NaN);
   if (steps.length > STEPS_MAX || !steps.every((step, index) => step > (steps[index - 1] ?? 0)))
@@ -19,7 +19,7 @@ export function readSteps(text: string): readonly number[] | undefined {
   return steps.at(-1) === 100 ? steps : [...steps, 100];
 }
 
-/** In milliseconds. Undefined: see {@link EXPECTED_DURATION}. */
+/** In milliseconds. Undefined if invalid: see {@link EXPECTED_DURATION}. */
 export function readDuration(text: string): number | undefined {
   const ms = parseGoDuration(text);
   return ms === undefined || ms < 0 ? undefined : ms;
@@ -30,7 +30,7 @@ export function percentOf(text: string): number | undefined {
   return /^\d+(?:\.\d+)?%$/.test(text) && percent <= 100 ? percent : undefined;
 }
 
-/** A clause about a bake that is too short for some gates. */
+/** Returns a warning if the bake time is too short for some gates. */
 export function bakeWarning(bakeMs: number): string | undefined {
   if (bakeMs >= SHORT_BAKE_MS) return undefined;
   const blind = "may end before a dead agent, a loss or a growing lag shows";

@@ -1,4 +1,4 @@
-/** What a rollout in steps does next. */
+/** Decides what a stepped rollout does next: wait, step, finish or roll back. Pure. */
 
 import { counted, someOf } from "../../../../base/text/format.ts";
 import { formatSeconds } from "../../../format/go-text.ts";
@@ -6,18 +6,18 @@ import type { Pace, RolloutState } from "../storage/schema.ts";
 import type { Effect } from "./change-impact.ts";
 import { failedGates, type Observed } from "./gates.ts";
 
-/** The reached hosts write more often than the others. Those get this time, or the bake's, to tell of the same trouble. */
+/** Reached hosts report sooner. The others get this long, or the bake time if shorter, to report the same problem. */
 const CONFIRM_MS_MAX = 20_000;
-/** After the store was away, agents get this time to come back to it. */
+/** Time for agents to reconnect after a store outage. */
 export const RETURN_MS = 60_000;
 
 export type Subject = Observed & Pick<Effect, "kind" | "place">;
 
-/** Monotonic times that one look hands to the next. They begin anew with each step, and in each terminal. */
+/** Monotonic times carried from one evaluation to the next. They restart with each step and each driver. */
 export interface Timers {
   readonly bakeSinceMs?: number | undefined;
   readonly doubtSinceMs?: number | undefined;
-  /** When the store was last found away. */
+  /** When the store was last found unavailable. */
   readonly outageAtMs?: number | undefined;
 }
 
@@ -49,7 +49,7 @@ export function nextMove(situation: Situation): Move {
 
   const isOnTime = ({ waitedMs }: Subject) => waitedMs < pace.gates.applyTimeoutMs;
   const pending = hosts.filter((host) => host.outcome === "waiting" && isOnTime(host));
-  // A host that comes back in the middle of the bake holds up only its end.
+  // A host that reconnects during the bake delays only the end of the bake.
   const isBaking = timers.bakeSinceMs !== undefined && nowMs < timers.bakeSinceMs + pace.bakeMs;
   if (pending.length > 0 && !isBaking)
     return {
@@ -68,7 +68,7 @@ export function nextMove(situation: Situation): Move {
   return stepTo(reach.step + 1, situation) ?? withoutWitness;
 }
 
-/** "3 of 200 hosts: a, b, c", of the living ones whose lists change. */
+/** "3 of 200 living hosts: a, b, c". Counts online hosts whose lists change. */
 export function reachText(hosts: readonly Subject[], percent: number): string {
   const all = hosts.filter(({ now, kind }) => now !== undefined && (kind === "entries" || kind === "text"));
   const reached = all.filter(({ place }) => place < percent).map(({ ip }) => ip);
@@ -78,7 +78,7 @@ export function reachText(hosts: readonly Subject[], percent: number): string {
 const NOBODY =
   "waiting for a living host that can try the change; logctl rollout undo takes it back, and apply without --steps needs none";
 
-/** The gate excuses a host that has refused before. If all do, no waiting brings one that can try the change. */
+/** The gate ignores a host that was already refusing its config. If all canaries do, waiting is pointless. */
 function allRefusing(hosts: readonly Subject[]): Move | undefined {
   const living = witnesses(hosts);
   const [first] = living;
@@ -87,7 +87,7 @@ function allRefusing(hosts: readonly Subject[]): Move | undefined {
   return { kind: "take back", why: `${why}. ${first.ip}: ${first.now?.config.failed?.reason}` };
 }
 
-/** Undefined: all gates hold. */
+/** Rolls back if a gate has failed for long enough, and waits until then. Undefined if all gates pass. */
 function gateMove({ state, pace, hosts, timers, nowMs }: Situation): Move | undefined {
   const reach = state.reaches.at(-1);
   const failures = failedGates(hosts, pace.gates);
@@ -106,18 +106,18 @@ function gateMove({ state, pace, hosts, timers, nowMs }: Situation): Move | unde
   return { kind: "wait", note, timers: { ...timers, doubtSinceMs }, leftMs };
 }
 
-/** The step's percentage, or as much more as it takes to reach one host that can try the change. Undefined: there is none. */
+/** Steps to the configured percentage, or further if that's needed to reach a canary. Undefined if there is none. */
 function stepTo(step: number, { state, pace, hosts }: Situation): Move | undefined {
   const able = witnesses(hosts).filter(({ isReached, outcome }) => !isReached || outcome === "applied");
   if (able.length === 0) return undefined;
   const first = able.reduce((least, { place }) => Math.min(least, place), 100);
-  // Places are multiples of 100 / 2 ** 48.
+  // A host's `place` is a multiple of 100 / 2 ** 48.
   const justAbove = Math.min(100, first + 1e-13);
   const percent = Math.max(pace.steps[step] ?? 100, state.reaches.at(-1)?.percent ?? 0, justAbove);
   return { kind: "step", step, percent };
 }
 
-/** The living hosts that can show what the change does. Where it changes no host's entries, any whose lists change will do. */
+/** The online hosts that can exercise the change. If it alters no host's entries, any host whose lists change will do. */
 function witnesses(hosts: readonly Subject[]): readonly Subject[] {
   const wanted = hosts.some(({ kind }) => kind === "entries") ? "entries" : "text";
   return hosts.filter(({ kind, now }) => kind === wanted && now !== undefined);

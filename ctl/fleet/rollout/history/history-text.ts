@@ -1,4 +1,4 @@
-/** The history and its differences, for people and for programs. */
+/** Renders the history and its diffs, as text and as JSON. */
 
 import { someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
@@ -16,7 +16,7 @@ export type Difference = Pick<Edit, "key" | "before" | "after">;
 const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 const HEADER = ["REVISION", "TIME", "USER", "OUTCOME", "WHAT", "REASON"];
 
-/** A line for each change, and below it why it has ended so. */
+/** One row per change, followed by the reason for its outcome if there is one. */
 export function historyText(prefix: string, moments: readonly Moment[]): string {
   const rows = moments.map((moment) => {
     const { revision, time, user, outcome, what, reason, why } = factsOf(prefix, moment);
@@ -50,12 +50,12 @@ export function historyJson(prefix: string, moments: readonly Moment[]): string 
   return `${JSON.stringify(changes)}\n`;
 }
 
-/** For each key: the values as they are stored. Null: there is no such key. */
+/** The stored values of each key. Null means that the key doesn't exist. */
 export function differenceJson(differences: readonly Difference[]): readonly Difference[] {
   return differences.map(({ key, before, after }) => ({ key, before, after }));
 }
 
-/** Hosts at which the same happens share a paragraph. */
+/** Hosts with the same change share a paragraph. */
 export function differenceText(prefix: string, differences: readonly Difference[]): string {
   const isOfHost = (one: Difference) => Number(hostOf(prefix, one) !== undefined);
   const listsOfGroupsFirst = (a: Difference, b: Difference) =>

@@ -1,4 +1,4 @@
-/** The history lies in keys of its own, so a compaction takes nothing from it. */
+/** The history of changes. It's stored in ordinary keys, so compaction doesn't affect it. */
 import type { KeyValue, Operation } from "../../../../store/client/types.ts";
 import { readFolder } from "../../fleet-keys.ts";
 import { inBatches, setKey, unchanged } from "../storage/batches.ts";
@@ -14,30 +14,30 @@ import {
 } from "../storage/schema.ts";
 
 export const HISTORY_CHANGES_MAX = 200;
-/** Of the edits of all changes. The newest change stays, whatever its size. */
+/** Limit on the edits of all changes. The newest change is always kept. */
 export const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
-/** Of the reason that a person gives. */
+/** Limit on the user's `--message`. */
 export const MESSAGE_CHARACTERS_MAX = 500;
 const PART_BYTES = 256 * 1024;
 
-/** How a change has ended. */
+/** A change that was applied or rolled back. */
 export interface Ending extends ChangeRecord {
   readonly revision: number;
 }
 
 export interface PastChange extends Ending {
-  /** None, if its terminal died before they were written. */
+  /** Empty if the driver died before writing them. */
   readonly edits: readonly Edit[];
 }
 
 export interface History {
-  /** The oldest first. */
+  /** Oldest first. */
   readonly changes: readonly PastChange[];
   /** Older changes were dropped. */
   readonly isTrimmed: boolean;
 }
 
-/** A change that begins now, and the writes that keep its edits. */
+/** Creates a change, and the puts that store its edits. */
 export function newChange(
   ports: Ports,
   { edits, message }: { readonly edits: readonly Edit[]; readonly message: string },
@@ -61,19 +61,19 @@ export function putRecord(prefix: string, record: ChangeRecord): Operation {
   return setKey(recordKey(prefix, record.id), JSON.stringify(record));
 }
 
-/** Undefined: the change has not ended, or never began. */
+/** Undefined if the change hasn't ended or never started. */
 export async function readRecord({ client, prefix, signal }: Ports, id: string): Promise<Ending | undefined> {
   const [kv] = (await client.range(recordKey(prefix, id), { signal })).kvs;
   return kv && recordOf(kv);
 }
 
-/** The oldest first. */
+/** Oldest first. */
 export async function readRecords(ports: Ports): Promise<readonly Ending[]> {
   const { kvs } = await readFolder(ports, rolloutKeys(ports.prefix).changes);
   return kvs.map(recordOf).sort((a, b) => a.revision - b.revision);
 }
 
-/** None while they are not all written. */
+/** Empty until all parts are written. */
 export async function readEdits(ports: Ports, change: Change): Promise<readonly Edit[]> {
   return editsIn((await readFolder(ports, editsFolder(ports.prefix, change.id))).kvs, change);
 }
@@ -90,7 +90,7 @@ export async function readHistory(ports: Ports): Promise<History> {
   };
 }
 
-/** Drops the oldest changes that are beyond the limits. */
+/** Drops the oldest changes that exceed the limits. */
 export async function trimHistory(ports: Ports): Promise<void> {
   const { client, prefix, signal } = ports;
   let bytes = 0;

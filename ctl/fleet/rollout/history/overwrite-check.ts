@@ -1,4 +1,4 @@
-/** A put by hand at three in the night must not be lost to the next apply of a file that does not know of it. */
+/** Keeps `apply` from overwriting a manual put, such as an emergency fix, that the file's author hasn't seen. */
 import { CodedError } from "../../../../base/errors.ts";
 import { someOf } from "../../../../base/text/format.ts";
 import { ignoreRefusal } from "../../../../store/client/client-error.ts";
@@ -10,26 +10,26 @@ import { keyWithRevision } from "../storage/staging.ts";
 import { type History, readHistory } from "./history.ts";
 
 interface Intent {
-  /** The keys from which the edits were made. */
+  /** The snapshot that the edits are based on. */
   readonly fleet: FleetKeys;
   readonly edits: readonly Edit[];
-  /** Their author has seen the keys at this revision. */
+  /** The revision that the author has seen. */
   readonly seenRevision?: number | undefined;
 }
 
-/** Throws CodedError "ECHANGED" if the edits would overwrite what was done by hand, and their author has not seen. */
+/** Throws CodedError "ECHANGED" if the edits would overwrite an unseen manual change. */
 export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<void> {
   const unseen = await unseenByHand(ports, intent, await readHistory(ports));
   if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing is changed: ${unseen}`);
 }
 
-/** The same as a sentence. Undefined: nothing of the kind would be overwritten. */
+/** Like {@link refuseOverwriting}, but returns the message, or undefined. */
 export async function unseenByHand(
   ports: Ports,
   given: Intent,
   history: History,
 ): Promise<string | undefined> {
-  // A revision that this store has not reached is one of another store, or from before a restore. It has seen nothing of this one.
+  // A future revision comes from another store or from before a restore, so the author has seen nothing of this one.
   const intent = (given.seenRevision ?? 0) > given.fleet.revision ? { ...given, seenRevision: 0 } : given;
   const { client, signal } = ports;
   const { fleet, seenRevision: revision = 0 } = intent;
@@ -44,19 +44,19 @@ export async function unseenByHand(
   return `somebody changed ${someOf(unseen)} by hand. ${take}, or go on with --overwrite`;
 }
 
-/** A deletion has no revision. It `mayBeSeen`: that is so if the key was gone at the author's revision. */
+/** A deletion has no revision. With `mayBeSeen` the caller checks whether the key was already gone at `seenRevision`. */
 function changedByHand(
   { fleet, edits, seenRevision }: Intent,
   { changes, isTrimmed }: History,
 ): readonly { readonly key: string; readonly mayBeSeen: boolean }[] {
-  // What is later than the read is found by the compares.
+  // The transaction's compares catch anything newer than the snapshot.
   const applied = changes.filter(
     ({ outcome, revision }) => outcome === "applied" && revision <= fleet.revision,
   );
   const recorded = new Map(
     applied.flatMap(({ edits, revision }) => edits.map(({ key, after }) => [key, { after, revision }])),
   );
-  // A key that is older than the history may be of a change that was dropped, or of the time before the first one.
+  // A key older than the history may come from a trimmed change, or from before the first one.
   const knownSince = isTrimmed || seenRevision === undefined ? (changes[0]?.revision ?? fleet.revision) : 0;
   const seen = seenRevision ?? 0;
   return edits.flatMap(({ key, beforeDigest, beforeRevision }) => {

@@ -1,4 +1,4 @@
-/** The history, with what was done by hand between its changes. A put by hand leaves no record: it shows as a gap. */
+/** Merges the history with manual changes. A manual put leaves no record, so it's inferred from a gap between changes. */
 import { settingOfKey } from "../../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { digestOrNull, editOf, groupsOf, hostOf } from "../storage/edits.ts";
@@ -7,29 +7,29 @@ import type { History, PastChange } from "./history.ts";
 
 export interface HandChange {
   readonly outcome: "by hand";
-  /** Undefined: keys were deleted, and nothing says when. */
+  /** Undefined for deletions, whose revision is unknown. */
   readonly revision: number | undefined;
   readonly edits: readonly HandEdit[];
 }
 
 export interface HandEdit extends Edit {
-  /** The key had a value that no recorded change has seen. `before` then says nothing. */
+  /** The key had a value that no recorded change has seen, so `before` is meaningless. */
   readonly isBeforeUnknown?: boolean;
 }
 
 export type Moment = PastChange | HandChange;
 
-/** Whose history is asked for. */
+/** The group or host whose history is requested. */
 export type Owner = { readonly group: string } | { readonly host: string };
 
 interface Gap {
-  /** Its revision, or a place between two revisions. */
+  /** The sort key: its revision, or a fraction between two revisions. */
   readonly order: number;
   readonly revision: number | undefined;
   readonly edit: HandEdit;
 }
 
-/** The oldest first. Of several puts of a key between two changes, only the last one shows. */
+/** Oldest first. If a key was put several times between two changes, only the last put appears. */
 export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[] {
   const gaps = Map.groupBy(gapsIn(history, fleet), ({ order }) => order);
   const byHand = [...gaps].map(([order, same]): [number, Moment] => [
@@ -40,7 +40,7 @@ export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[
   return [...recorded, ...byHand].sort(([a], [b]) => a - b).map(([, moment]) => moment);
 }
 
-/** Those that touch the owner, each with only these edits. */
+/** The items that affect the owner, each reduced to the owner's edits. */
 export function momentsOf(prefix: string, timeline: readonly Moment[], owner: Owner): readonly Moment[] {
   return timeline
     .map((moment) => ({ ...moment, edits: moment.edits.filter((edit) => isOfOwner(prefix, edit, owner)) }))
@@ -57,7 +57,7 @@ export function ownerName(owner: Owner): string {
   return "group" in owner ? `group ${owner.group}` : `host ${owner.host}`;
 }
 
-/** Where a change, or a look at the keys now, finds something else than the last change has left. */
+/** Finds keys whose value, before a change or now, differs from what the previous change wrote. */
 function* gapsIn({ changes }: History, { prefix, keys, revision }: FleetKeys): Generator<Gap> {
   const applied = changes.filter(({ outcome }) => outcome === "applied");
   const settings = [...keys.keys()].filter((key) => settingOfKey(prefix, key)?.isStaged === false);

@@ -1,4 +1,4 @@
-/** What takes a group or a host back to an earlier revision. */
+/** Computes the changes that restore a group or a host to an earlier revision. */
 import { CodedError } from "../../../../base/errors.ts";
 import { someOf } from "../../../../base/text/format.ts";
 import { printable } from "../../../../base/text/printable.ts";
@@ -19,11 +19,11 @@ export interface WayBack {
 
 export interface Wish {
   readonly owner: Owner;
-  /** A revision in the owner's history. Undefined: before its last change. */
+  /** A revision in the owner's history. If undefined, undoes the last change. */
   readonly to: number | undefined;
 }
 
-/** `moments`: the owner's. A member keeps its other groups as they are now. Throws CodedError "ENOREVISION". */
+/** `items` is the owner's timeline. Members keep their other current groups. Throws CodedError "ENOREVISION". */
 export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: FleetKeys): WayBack {
   const done = moments.filter(({ outcome }) => outcome !== "taken back");
   const last = done.at(-1);
@@ -56,7 +56,7 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
   return { goal: to === undefined ? `before ${lastName}` : `revision ${to}`, changes };
 }
 
-/** The history also has what was put with `--force`. Throws CommandFailed. */
+/** The history can contain invalid values that were put with `--force`. Throws CommandFailed. */
 export function refuseUnusable(prefix: string, changes: readonly KeyChange[]): void {
   for (const { key, after } of changes) {
     if (after === undefined) continue;

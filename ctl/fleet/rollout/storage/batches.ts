@@ -1,17 +1,17 @@
 import type { Compare, Operation } from "../../../../store/client/types.ts";
 
-/** Of etcd's 128 compares and 128 operations, two of each are left for the state and the lock. */
+/** etcd allows 128 compares and 128 operations. Two of each are reserved for the state and the lock. */
 const OPERATIONS_MAX = 126;
-/** Keys and values in one request; etcd takes 1.5 MiB. */
+/** Limit on keys and values per request. etcd's default is 1.5 MiB. */
 const BYTES_MAX = 1024 * 1024;
 
-/** What must stay in one transaction. */
+/** Compares and operations that must stay in one transaction. */
 export interface Writes {
   readonly compare: readonly Compare[];
   readonly success: readonly Operation[];
 }
 
-/** As few transactions as hold them, in their order. One that is too large for any stands alone. */
+/** Packs the writes into as few transactions as possible, in order. An oversized one gets its own. */
 export function inBatches(all: readonly Writes[]): readonly Writes[] {
   const batches: { compare: Compare[]; success: Operation[]; bytes: number }[] = [];
   for (const writes of all) {
@@ -31,7 +31,7 @@ export function inBatches(all: readonly Writes[]): readonly Writes[] {
   return batches.map(({ compare, success }) => ({ compare, success }));
 }
 
-/** Holds while nobody has written the key. `revision` 0: while there is none. */
+/** True while the key's mod revision is `revision`. With 0, true while the key doesn't exist. */
 export function unchanged(key: string, revision: number): Compare {
   return { key, target: "mod", result: "=", operand: revision };
 }

@@ -10,27 +10,27 @@ export type RolloutClient = Pick<
   "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke"
 >;
 
-/** All that the engine knows of the world. */
+/** All of the engine's dependencies, injected so that it can be simulated. */
 export interface Ports {
   readonly client: RolloutClient;
-  /** Of the fleet, without a slash at its end. */
+  /** The fleet's key prefix, without a trailing slash. */
   readonly prefix: string;
-  /** Who acts, for the history and for other operators. */
+  /** The operator's name, shown in the history and the lock. */
   readonly user: string;
   readonly clock: Clock;
   readonly random: Random;
-  /** Takes sentences for a person, one line each. They may hold any text of users and agents. */
+  /** Receives progress messages, one line each. They can contain untrusted text from users and agents. */
   readonly report: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Ports whose calls wait for a store that is away. */
+/** A context whose client retries while the store is unavailable. */
 export interface PatientPorts extends Ports {
-  /** How often the store was found away. */
+  /** The number of retries so far. */
   readonly outages: () => number;
 }
 
-/** After these nobody knows whether a write was done. */
+/** After these errors it's unknown whether a write was applied. */
 const NO_ANSWER: readonly ClientErrorCode[] = [
   "Unreachable",
   "DeadlineExceeded",
@@ -46,8 +46,8 @@ const NO_ANSWER: readonly ClientErrorCode[] = [
 ];
 
 /**
- * Calls without an answer are sent again. That is safe for the engine's writes, because each one breaks its own compare. So a
- * compare that fails may mean that the first try was done: the caller reads to find out.
+ * Retries calls that got no response. That's safe for the engine's writes, because each one invalidates its own
+ * compare. A failed compare may therefore mean that an earlier attempt succeeded, and the caller must read to find out.
  */
 export function patiently(ports: Ports): PatientPorts {
   const { client, clock, signal, report } = ports;
@@ -72,7 +72,7 @@ export function patiently(ports: Ports): PatientPorts {
   };
 }
 
-/** The same client, for who wants to hear of its transactions. */
+/** Wraps a client with another `txn`, to observe its transactions. */
 export function withTxn(client: RolloutClient, txn: RolloutClient["txn"]): RolloutClient {
   return {
     txn,

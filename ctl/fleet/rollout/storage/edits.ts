@@ -1,4 +1,4 @@
-/** What a change does to keys, and to whom they belong. */
+/** Edits of single keys, and the groups and hosts that they belong to. */
 
 import { errorCode } from "../../../../base/errors.ts";
 import { counted, someOf } from "../../../../base/text/format.ts";
@@ -45,7 +45,7 @@ export function withEdits(keys: Snapshot, edits: readonly Edit[]): Snapshot {
   return { get: (key) => (next.has(key) ? next.get(key) : keys.get(key)) };
 }
 
-/** The groups whose list or members it changes. */
+/** The groups whose list or membership the edit changes. */
 export function groupsOf(prefix: string, { key, before, after }: Edit): readonly string[] {
   const setting = settingOfKey(prefix, key);
   if (setting?.kind === "group list") return [setting.group];
@@ -53,7 +53,7 @@ export function groupsOf(prefix: string, { key, before, after }: Edit): readonly
   return [...new Set(namesIn(before)).symmetricDifference(new Set(namesIn(after)))];
 }
 
-/** Of a host's key `groups`. One that cannot be read names none. */
+/** Parses a host's `groups` key. An invalid value yields no groups. */
 export function namesIn(value: string | null): readonly string[] {
   try {
     return value === null ? [] : parseGroupNames(Buffer.from(value));

@@ -6,28 +6,28 @@ import { setKey, unchanged, type Writes } from "./batches.ts";
 import { type Ports, timeNow } from "./context.ts";
 import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer } from "./schema.ts";
 
-/** So long the lock of a dead terminal stays. */
+/** How long a dead driver's lock stays. */
 export const LOCK_TTL_SECONDS = 10;
-/** Between two looks at a lock that another terminal holds. */
+/** Poll interval while another process holds the lock. */
 export const LOCK_LOOK_MS = 250;
-/** Of a write that loses against other terminals. */
+/** Limit on attempts of a write that conflicts with other processes. */
 export const TRIES_MAX = 20;
 
-/** The state and the lock at one revision. */
+/** The state and the lock, read at one revision. */
 export interface Standing {
   readonly revision: number;
-  /** Undefined: no rollout stands. */
+  /** Undefined if no rollout is active. */
   readonly state: RolloutState | undefined;
-  /** Undefined: nobody steers. */
+  /** Undefined if the lock is free. */
   readonly steerer: Steerer | undefined;
   readonly lease: bigint | undefined;
-  /** Mod revisions; 0: there is no such key. */
+  /** Mod revisions. 0 if the key doesn't exist. */
   readonly stateRevision: number;
   readonly lockRevision: number;
 }
 
 export interface SeatWrite extends Partial<Writes> {
-  /** Null ends the rollout, and frees the lock. */
+  /** Null ends the rollout and releases the lock. */
   readonly state?: RolloutState | null;
 }
 
@@ -47,8 +47,9 @@ export async function readStanding({ client, prefix, signal }: Ports): Promise<S
 }
 
 /**
- * The place of who steers. Each write compares the state and the lock with those that were seen last, and writes the lock anew.
- * So nothing is written after the lease has run out or another terminal has paused, and no request is carried out twice.
+ * The lock that lets one process at a time drive a rollout. Every write compares the revisions of the state and the
+ * lock with those last seen, and rewrites the lock. This fences a driver whose lease has expired or that has missed a
+ * pause, and keeps a retried request from being applied twice.
  */
 export class Seat implements AsyncDisposable {
   readonly #ports: Ports;
@@ -56,12 +57,12 @@ export class Seat implements AsyncDisposable {
   readonly #since: string;
   #seen: Pick<Standing, "stateRevision" | "lockRevision">;
   #lease: KeptLease | undefined;
-  /** A lease that was given up for lost may still hold the lock. */
+  /** Every lease granted so far. One that was considered lost may still hold the lock. */
   readonly #leaseIds = new Set<bigint | undefined>();
   #note = "";
   #writes = 0;
 
-  /** The first write takes the lock, from whoever has it in `seen`. */
+  /** The first write acquires the lock, even if `seen` shows another holder. */
   constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: Standing }) {
     this.#ports = ports;
     this.#id = id;
@@ -69,7 +70,7 @@ export class Seat implements AsyncDisposable {
     this.#since = timeNow(ports);
   }
 
-  /** The state as of now. A lock that has run out is taken again. Undefined: the rollout is over, or somebody else steers. */
+  /** Reads the state, and reacquires an expired lock. Undefined if the rollout has ended or has another driver. */
   async look(): Promise<RolloutState | undefined> {
     for (;;) {
       const standing = await readStanding(this.#ports);
@@ -82,7 +83,7 @@ export class Seat implements AsyncDisposable {
     }
   }
 
-  /** False: a compare has failed, and {@link look} tells why. It also tells of a last write whose answer was lost. */
+  /** Returns false if a compare failed, or if a final write's response was lost. Call {@link refresh} to find out which. */
   async write({ compare = [], success = [], state }: SeatWrite): Promise<boolean> {
     const { client, prefix, user, signal } = this.#ports;
     const keys = rolloutKeys(prefix);
@@ -103,7 +104,7 @@ export class Seat implements AsyncDisposable {
     try {
       const { succeeded, header, responses } = await client.txn(transaction, { signal });
       const lock = keyIn(responses[0]);
-      // The lock shows whether an earlier try was done.
+      // The lock's value shows whether an earlier attempt succeeded.
       const earlier = lock?.lease === lease && String(lock.value) === value ? lock.modRevision : undefined;
       const revision = succeeded ? header.revision : earlier;
       if (revision === undefined) return false;
@@ -116,7 +117,7 @@ export class Seat implements AsyncDisposable {
     }
   }
 
-  /** Tells other terminals what this one waits for. False: it has told them already. */
+  /** Publishes what this driver is waiting for. Returns false if the note is unchanged. */
   async note(note: string): Promise<boolean> {
     if (note === this.#note) return false;
     this.#note = note;
@@ -124,7 +125,7 @@ export class Seat implements AsyncDisposable {
     return true;
   }
 
-  /** Frees the lock. The rollout stays as it is. */
+  /** Releases the lock, and leaves the rollout in its current phase. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#release();
   }
@@ -144,13 +145,13 @@ export class Seat implements AsyncDisposable {
     try {
       await lease?.release();
     } catch (error) {
-      // The lease runs out by itself.
+      // The lease will expire anyway.
       if (!(error instanceof ClientError)) throw error;
     }
   }
 }
 
-/** For who must wait: who runs what since when, and how it may end. */
+/** Describes the blocking rollout, and what the user can do about it. */
 export function busyError({ state, steerer }: Standing): CodedError<"EBUSY"> {
   if (state === undefined) return new CodedError("EBUSY", "another rollout was in the way: try again");
   const { id, user, at, what, message } = state.change;

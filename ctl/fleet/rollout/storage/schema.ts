@@ -1,4 +1,4 @@
-/** What rollouts keep in the store, and where. It lies outside the fleet's prefix, so no agent hears of it. */
+/** The keys and schemas of rollouts. The keys are outside the fleet's prefix, so agents don't watch them. */
 import { z } from "zod";
 import { CodedError, errorMessage } from "../../../../base/errors.ts";
 import type { KeyValue } from "../../../../store/client/types.ts";
@@ -6,45 +6,44 @@ import type { KeyValue } from "../../../../store/client/types.ts";
 export function rolloutKeys(prefix: string) {
   const root = `/.logagent/rollouts${prefix}`;
   return {
-    /** All of them lie below it. */
     root: `${root}/`,
-    /** Of the one staged rollout: {@link RolloutState}. */
+    /** The {@link RolloutState} of the active rollout. There is at most one. */
     state: `${root}/state`,
-    /** Under the lease of who steers: {@link Steerer}. */
+    /** The {@link Driver}, attached to its lease. */
     lock: `${root}/lock`,
-    /** The history has dropped a change. */
+    /** Exists once the history has dropped a change. */
     trimmed: `${root}/trimmed`,
-    /** By id: {@link ChangeRecord}. Its mod revision is the revision of the change. */
+    /** A {@link ChangeRecord} per ID. Its mod revision is the revision of the change. */
     changes: `${root}/changes/`,
-    /** By id and part: the JSON of a list of {@link Edit}, cut into parts. */
+    /** By ID and part number: a JSON array of {@link Edit}, split into parts. */
     edits: `${root}/edits/`,
   };
 }
 
 const count = z.int().min(0);
 
-/** What a change does to one key. Null: there is no such key. */
+/** The change of one key. Null means that the key doesn't exist. */
 const editSchema = z.object({
   key: z.string(),
   before: z.string().nullable(),
-  /** Of the bytes before; their text may have lost some. */
+  /** Digest of the original bytes. `before` is lossy if they aren't valid UTF-8. */
   beforeDigest: z.string().nullable(),
-  /** 0: there was no such key. */
+  /** 0 if the key didn't exist. */
   beforeRevision: count,
-  /** The value before had itself replaced another one. */
+  /** The previous value wasn't the key's first version. */
   wasRewritten: z.boolean().optional(),
   after: z.string().nullable(),
 });
 
 const changeSchema = z.object({
   id: z.string(),
-  /** When it began, ISO 8601 in UTC. */
+  /** Start time, ISO 8601 in UTC. */
   at: z.string(),
   user: z.string(),
   message: z.string(),
-  /** The groups and hosts that it touches, in a few words. */
+  /** A short summary of the affected groups and hosts. */
   what: z.string(),
-  /** Of its edits. */
+  /** The number of keys that store its edits, and their total size. */
   parts: count,
   bytes: count,
 });
@@ -54,7 +53,7 @@ const recordSchema = changeSchema.extend({
   why: z.string().optional(),
 });
 
-/** So many of the reached hosts may be in trouble. */
+/** How many of the reached hosts may have a gate's problem. */
 const limitSchema = z.union([z.object({ hosts: count }), z.object({ percent: z.number().min(0).max(100) })]);
 
 const gatesSchema = z.object({
@@ -66,23 +65,23 @@ const gatesSchema = z.object({
   dead: limitSchema,
   /** A host that has not applied after this time is late. */
   applyTimeoutMs: z.number(),
-  /** A host lags when a line has waited so long for its acknowledgement. */
+  /** A host lags if a line has been unacknowledged for longer than this. */
   lagMs: z.number(),
 });
 
 const paceSchema = z.object({
-  /** Percentages that rise to 100. */
+  /** Increasing percentages that end with 100. */
   steps: z.array(z.number()),
   bakeMs: z.number(),
   gates: gatesSchema,
 });
 
-/** One write of the switch. */
+/** One write of the switch, which extends the rollout to `percent` of the hosts. */
 const reachSchema = z.object({
-  /** From 0. A step whose hosts have gone is written again, with a higher percentage. */
+  /** 0-based. If a step's canaries go offline, it's repeated with a higher percentage. */
   step: count,
   percent: z.number(),
-  /** The statuses at this revision are the last ones before it. */
+  /** The gates' baseline: the last revision read before this write. */
   revision: count,
   at: z.string(),
 });
@@ -90,24 +89,24 @@ const reachSchema = z.object({
 const stateSchema = z.object({
   change: changeSchema,
   /**
-   * - `staging`: new values are written beside the old ones. None counts.
-   * - `stepping`: the switch says for whom they count.
-   * - `settling`: they count for all, and move into the plain keys. There is no way back.
-   * - `sweeping`: the switch is gone, and they are deleted.
+   * - `staging`: the new values are being written next to the old ones. No host uses them.
+   * - `stepping`: the switch says which hosts use them.
+   * - `settling`: all hosts use them, and they're moving into the plain keys. A rollback is no longer possible.
+   * - `sweeping`: rolling back. The switch is deleted, and the staged values follow.
    */
   phase: z.enum(["staging", "stepping", "settling", "sweeping"]),
-  /** Absent: all at once. */
+  /** If absent, all hosts change at once. */
   pace: paceSchema.optional(),
   reaches: z.array(reachSchema),
   paused: z.object({ user: z.string(), at: z.string() }).optional(),
-  /** Why it is taken back. */
+  /** The reason for a rollback. */
   why: z.string().optional(),
 });
 
 const steererSchema = z.object({
   user: z.string(),
   since: z.string(),
-  /** What it waits for. */
+  /** What the driver is waiting for. */
   note: z.string(),
 });
 

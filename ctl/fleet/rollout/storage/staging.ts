@@ -1,6 +1,8 @@
-/** The writes of a staged change. Each list follows from the keys as they are, so any terminal can go on where another has died. */
-
-/** The writes that change what hosts run. The state and the switch change together, so they never disagree. */
+/**
+ * The writes of each phase of a staged change. New values are stored next to the old ones, and one key, the switch,
+ * says for what percentage of hosts they apply. The state and the switch change in one transaction, so they never
+ * disagree. The final writes are derived from the current keys, so any process can continue after a driver dies.
+ */
 
 import { someOf } from "../../../../base/text/format.ts";
 import type { Snapshot } from "../../../../conf/fleet/host-lists.ts";
@@ -13,20 +15,20 @@ import { digestOrNull } from "./edits.ts";
 import type { SeatWrite } from "./lock.ts";
 import type { Edit, Reach, RolloutState } from "./schema.ts";
 
-/** The change counts for more hosts. */
+/** Extends the change to more hosts. */
 export function stepBegins(prefix: string, state: RolloutState, reach: Reach): SeatWrite {
   const success = [setSwitch(prefix, { id: state.change.id, percent: reach.percent })];
   return { state: { ...state, reaches: [...state.reaches, reach] }, success };
 }
 
-/** The change counts for all hosts, and for good. */
+/** Commits the change for all hosts. This is the point of no return. */
 export function settlingBegins(prefix: string, { paused: _, ...state }: RolloutState): SeatWrite {
   const isAtAll = state.reaches.at(-1)?.percent === 100;
   const success = isAtAll ? [] : [setSwitch(prefix, { id: state.change.id, percent: 100 })];
   return { state: { ...state, phase: "settling" }, success };
 }
 
-/** The change counts for no host. */
+/** Reverts all hosts to the old values by deleting the switch. */
 export function sweepingBegins(
   prefix: string,
   { paused: _, ...state }: RolloutState,
@@ -50,7 +52,7 @@ export function setSwitch(prefix: string, value: Switch | null): Operation {
   return setKey(switchKey(prefix), value && JSON.stringify(value));
 }
 
-/** Moves each staged value into its plain key, unless somebody has put another value there. */
+/** Moves each staged value into its plain key, unless that key's value has changed since staging. */
 export function settlingWrites(id: string, fleet: FleetKeys): readonly Writes[] {
   return plainKeysWithStaged(fleet).map((key) => {
     const plain = fleet.keys.get(key);
@@ -67,16 +69,16 @@ export function sweepingWrites(fleet: FleetKeys): readonly Writes[] {
   return plainKeysWithStaged(fleet).map((key) => unguarded(setKey(stagedKey(key), null)));
 }
 
-/** Why the staged values are no longer the whole change. Undefined: they are. */
+/** Describes a concurrent write that has invalidated the staged change, or returns undefined. */
 export function disturbance(id: string, edits: readonly Edit[], keys: Snapshot): string | undefined {
-  // Who puts the old value again wants the rollout to stop.
+  // Compare revisions: putting the old value again is a way to stop the rollout.
   const changed = overtaken(edits, keys);
   if (changed.length > 0) return changedMeanwhile(changed, keys);
   const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
   return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;
 }
 
-/** The edits whose key was written since it was read. */
+/** The edits whose key was written after it was read. */
 export function overtaken(edits: readonly Edit[], keys: Snapshot): readonly Edit[] {
   return edits.filter(({ key, beforeRevision }) => (keys.get(key)?.modRevision ?? 0) !== beforeRevision);
 }
