@@ -21,7 +21,7 @@ import { allowCompilers } from "./runtime/memory/heap.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
 import { dataPath } from "./runtime/own-files/data-files.ts";
 import type { WrittenFiles } from "./runtime/own-files/written-files.ts";
-import { Pulse } from "./runtime/pulse.ts";
+import { Scheduler } from "./runtime/pulse.ts";
 import { Supervisor } from "./runtime/supervisor.ts";
 import type { TailDeps } from "./runtime/types.ts";
 import { startRuleWorker } from "./start-rule-worker.ts";
@@ -67,11 +67,11 @@ export function openSupervisor(
     clock,
     logger,
   };
-  const pulse = new Pulse(deps);
+  const scheduler = new Scheduler(deps);
   const folder = dataPath(config.dataDir, "syslogBuffers");
   const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });
   const supervisor: Supervisor = new Supervisor({
-    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, pulse),
+    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, scheduler),
     onConfig: (entries) => {
       parts.own.noteEntries(entries);
       parts.exactlyOnce.follow(entries, () => supervisor.settled());

@@ -3,7 +3,7 @@ import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Taps } from "../control/queries/taps.ts";
 import type { ExactlyOnceOnDemand } from "../exactly-once-on-demand.ts";
 import { startLoadedTask } from "../runtime/loaded-task.ts";
-import type { Pulse } from "../runtime/pulse.ts";
+import type { Scheduler } from "../runtime/pulse.ts";
 import type { Sender, StartTask, TailTask, TaskDeps } from "../runtime/types.ts";
 import { startTailTask } from "./file/tail-task.ts";
 import type { SyslogOnDemand } from "./syslog/syslog-on-demand.ts";
@@ -17,14 +17,14 @@ interface Parts {
 }
 
 /** Starts the right kind of task for an entry. The journal, syslog and exactly-once code is loaded on demand. */
-export function startTask(entry: Entry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
-  if (isFileEntry(entry) && isExactlyOnce(entry)) return startExactlyOnce(entry, deps, pulse);
-  if (isFileEntry(entry)) return startTailTask(entry, deps, pulse);
+export function startTask(entry: Entry, deps: TaskDeps & Parts, scheduler: Scheduler): TailTask {
+  if (isFileEntry(entry) && isExactlyOnce(entry)) return startExactlyOnce(entry, deps, scheduler);
+  if (isFileEntry(entry)) return startTailTask(entry, deps, scheduler);
   if (entry.journal !== undefined) return startLoadedTask(entry, deps, loadJournal);
   return startLoadedTask(entry, deps, () => deps.syslog.load());
 }
 
-function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, pulse: Pulse): TailTask {
+function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, scheduler: Scheduler): TailTask {
   return startLoadedTask(entry, deps, async (options) => {
     const { exactlyOnce, sender, taps } = deps;
     const start = await exactlyOnce.load();
@@ -32,7 +32,7 @@ function startExactlyOnce(entry: FileEntry, deps: TaskDeps & Parts, pulse: Pulse
     return () =>
       start(entry, sender, (sink) => {
         const beginning = exactlyOnce.enterBeginning(entry, deps);
-        return startTailTask(entry, { ...deps, beginning, sink: taps.before(sink) }, pulse);
+        return startTailTask(entry, { ...deps, beginning, sink: taps.before(sink) }, scheduler);
       });
   });
 }

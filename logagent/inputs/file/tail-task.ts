@@ -2,7 +2,7 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
-import { Pulse, type PulseMember } from "../../runtime/pulse.ts";
+import { type ScheduledTask, Scheduler } from "../../runtime/pulse.ts";
 import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { Hint, HintTarget } from "./disk/folder-hints.ts";
@@ -14,27 +14,27 @@ export function startTailTask(
   entry: FileEntry,
   deps: TailDeps,
   /** Shared by all file tasks of an agent. */
-  pulse: Pulse = new Pulse(deps),
+  scheduler: Scheduler = new Scheduler(deps),
 ): TailTask {
-  return new RunningTailTask(entry, deps, pulse);
+  return new RunningTailTask(entry, deps, scheduler);
 }
 
-class RunningTailTask implements TailTask, PulseMember, HintTarget {
+class RunningTailTask implements TailTask, ScheduledTask, HintTarget {
   readonly entry: FileEntry;
   readonly #context: SourceContext;
   readonly #source: TailSource;
-  readonly #pulse: Pulse;
-  #lastBeat: Promise<number> | undefined;
+  readonly #scheduler: Scheduler;
+  #lastTick: Promise<number> | undefined;
   #isStarting = true;
   #stopped: Promise<void> | undefined;
 
-  constructor(entry: FileEntry, deps: TailDeps, pulse: Pulse) {
+  constructor(entry: FileEntry, deps: TailDeps, scheduler: Scheduler) {
     this.entry = entry;
     deps.claims.add(entry);
     this.#context = new SourceContext(entry, deps);
-    this.#source = new TailSource(this.#context, pulse.hints);
-    this.#pulse = pulse;
-    pulse.join(this);
+    this.#source = new TailSource(this.#context, scheduler.hints);
+    this.#scheduler = scheduler;
+    scheduler.add(this);
   }
 
   get status(): TaskStatus {
@@ -55,17 +55,17 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
     return this.#stopped;
   }
 
-  beat(): Promise<number> {
-    this.#lastBeat = this.#poll();
-    return this.#lastBeat;
+  tick(): Promise<number> {
+    this.#lastTick = this.#poll();
+    return this.#lastTick;
   }
 
-  nudge(): void {
+  onSlowTick(): void {
     void this.#source.lookDuringScan();
   }
 
   hint(hint: Hint): void {
-    if (this.#source.hint(hint)) this.#pulse.hurry(this);
+    if (this.#source.hint(hint)) this.#scheduler.requestTick(this);
   }
 
   async #poll(): Promise<number> {
@@ -76,16 +76,16 @@ class RunningTailTask implements TailTask, PulseMember, HintTarget {
       this.#context.problems.set("task", problem("scan-failed", { reason: errorMessage(error) }));
     }
     this.#isStarting = false;
-    if (this.#stopped === undefined) this.#pulse.hints.watch(this, this.#source.folders);
+    if (this.#stopped === undefined) this.#scheduler.hints.watch(this, this.#source.folders);
     return this.#source.dueMs;
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
-    this.#pulse.leave(this);
-    this.#pulse.hints.forget(this);
+    this.#scheduler.remove(this);
+    this.#scheduler.hints.forget(this);
     const { logger, deps } = this.#context;
     await this.#source.stop();
-    await this.#lastBeat;
+    await this.#lastTick;
     try {
       if (options.drain) await this.#source.settled(options);
     } catch (error) {

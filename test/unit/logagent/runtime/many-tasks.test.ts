@@ -8,7 +8,7 @@ import { seededRandom } from "../../../../base/random.ts";
 import { type Entry, isFileEntry } from "../../../../conf/collect/entry.ts";
 import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
 import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
-import { Pulse } from "../../../../logagent/runtime/pulse.ts";
+import { Scheduler } from "../../../../logagent/runtime/pulse.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";
@@ -28,7 +28,7 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 /** The tasks of an agent, as the agent runs them. */
 function supervise(fixture: SourceFixture): Supervisor {
   const deps = { ...fixture.deps, clock: systemClock };
-  const pulse = new Pulse(deps);
+  const pulse = new Scheduler(deps);
   return new Supervisor({
     startTask: (entry) => {
       assert.ok(isFileEntry(entry));

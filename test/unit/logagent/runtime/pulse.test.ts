@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { BEAT_MIN_MS, Pulse, type PulseMember } from "../../../../logagent/runtime/pulse.ts";
+import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../logagent/runtime/pulse.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 /** A clock that counts how often somebody slept. */
@@ -16,11 +16,11 @@ class CountingClock extends SettlingClock {
 
 function setUp() {
   const clock = new CountingClock();
-  return { clock, pulse: new Pulse({ clock, logger: pino({ level: "silent" }) }) };
+  return { clock, pulse: new Scheduler({ clock, logger: pino({ level: "silent" }) }) };
 }
 
 /** Beaten every `everyMs`; notes when. */
-class Member implements PulseMember {
+class Member implements ScheduledTask {
   readonly beatsMs: number[] = [];
   readonly #clock: CountingClock;
   readonly #everyMs: number;
@@ -30,7 +30,7 @@ class Member implements PulseMember {
     this.#everyMs = everyMs;
   }
 
-  async beat(): Promise<number> {
+  async tick(): Promise<number> {
     this.beatsMs.push(this.#clock.monotonicMs());
     return this.#clock.monotonicMs() + this.#everyMs;
   }
@@ -40,11 +40,11 @@ suite("Pulse", () => {
   test("a thousand members that are due together wake the agent as often as one", async () => {
     const { clock, pulse } = setUp();
     const members = Array.from({ length: 1_000 }, () => new Member(clock, 250));
-    for (const member of members) pulse.join(member);
+    for (const member of members) pulse.add(member);
     await clock.advance(1_000);
     for (const { beatsMs } of members) assert.deepEqual(beatsMs, [0, 250, 500, 750, 1_000]);
     assert.ok(clock.sleeps <= 15, `${clock.sleeps} sleeps in a second`);
-    for (const member of members) pulse.leave(member);
+    for (const member of members) pulse.remove(member);
     await clock.advance(1_000);
     const { sleeps } = clock;
     await clock.advance(10_000);
@@ -62,7 +62,7 @@ suite("Pulse", () => {
         return Number.POSITIVE_INFINITY;
       },
     }));
-    for (const member of members) pulse.join(member);
+    for (const member of members) pulse.add(member);
     while (turns.length < members.length) {
       await new Promise((resolve) => setImmediate(resolve));
       turn += 1;
@@ -71,22 +71,22 @@ suite("Pulse", () => {
       turns.map((one) => one - (turns[0] ?? 0)),
       [0, 0, 1, 1, 2, 2, 3, 3, 4, 4],
     );
-    for (const member of members) pulse.leave(member);
+    for (const member of members) pulse.remove(member);
     await clock.advance(2_000);
   });
 
   test("hurry() brings the next beat as soon as the grid allows, also when asked for within a beat", async () => {
     const { clock, pulse } = setUp();
     const member = new Member(clock, 1_000);
-    pulse.join(member);
+    pulse.add(member);
     await clock.advance(5);
-    pulse.hurry(member);
+    pulse.requestTick(member);
     await clock.advance(500);
-    assert.deepEqual(member.beatsMs, [0, BEAT_MIN_MS]);
-    pulse.hurry(member);
+    assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS]);
+    pulse.requestTick(member);
     await clock.advance(0);
-    assert.deepEqual(member.beatsMs, [0, BEAT_MIN_MS, 505]);
-    pulse.leave(member);
+    assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS, 505]);
+    pulse.remove(member);
     await clock.advance(1_000);
   });
 
@@ -100,18 +100,18 @@ suite("Pulse", () => {
       },
     };
     const other = new Member(clock, 250);
-    pulse.join(slowMember);
-    pulse.join(other);
+    pulse.add(slowMember);
+    pulse.add(other);
     await clock.advance(0);
-    pulse.hurry(slowMember);
+    pulse.requestTick(slowMember);
     await clock.advance(1_000);
     assert.equal(slow.begun, 1);
     assert.equal(other.beatsMs.length, 5);
     slow.end.resolve(100_000);
-    await clock.advance(BEAT_MIN_MS);
+    await clock.advance(TICK_MIN_MS);
     assert.equal(slow.begun, 2);
-    pulse.leave(slowMember);
-    pulse.leave(other);
+    pulse.remove(slowMember);
+    pulse.remove(other);
     await clock.advance(1_000);
   });
 });
