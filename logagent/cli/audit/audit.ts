@@ -6,7 +6,7 @@ import {
 } from "../../state/checkpoints/account.ts";
 import type { JournaledLoss } from "../../state/checkpoints/loss-line.ts";
 import { weightOf } from "../../state/checkpoints/loss-line.ts";
-import { type CheckpointRecord, lastingKeyOf } from "../../state/checkpoints/record.ts";
+import { type Checkpoint, lastingKeyOf } from "../../state/checkpoints/record.ts";
 import type { FilePlace } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import { type PortAccount, portAccounts } from "./port-accounts.ts";
@@ -53,14 +53,14 @@ export interface Audit {
 
 /** The current state of the machine. */
 export interface Surroundings {
-  readonly places: ReadonlyMap<CheckpointRecord, FilePlace>;
+  readonly places: ReadonlyMap<Checkpoint, FilePlace>;
   /** Whether an agent owns the data folder. If so, it may have deleted files open. */
   readonly hasAgent: boolean;
 }
 
 /** Checks the accounts for consistency with each other, the loss journal and the files on disk. */
 export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundings): Audit {
-  const { records, removed } = written.checkpoints;
+  const { files: records, removed } = written.checkpoints;
   // All contents of a file share its identity, and the last one created is current.
   const current = new Map(records.map((record) => [lastingKeyOf(record), record]));
   const rows = records.map((record) => rowOf(record, places.get(record), current.get(lastingKeyOf(record))));
@@ -90,9 +90,9 @@ export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundin
 }
 
 function rowOf(
-  record: CheckpointRecord,
+  record: Checkpoint,
   place: FilePlace = { kind: "unknown" },
-  current: CheckpointRecord | undefined,
+  current: Checkpoint | undefined,
 ): AuditRow {
   const { path, id, entry, topic, seen, offset, account } = record;
   const isThere = place.kind === "there" && current === record && record.isPacked !== true;
@@ -108,11 +108,7 @@ function rowOf(
   };
 }
 
-function stateOf(
-  record: CheckpointRecord,
-  place: FilePlace,
-  current: CheckpointRecord | undefined,
-): AuditState {
+function stateOf(record: Checkpoint, place: FilePlace, current: Checkpoint | undefined): AuditState {
   if (current !== record) return "replaced";
   if (place.kind !== "there") return place.kind;
   if (record.isPacked === true) return "compressed";

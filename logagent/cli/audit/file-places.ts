@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { foldersOf } from "../../state/checkpoints/gone-records.ts";
 import type { FolderInodes, Folders } from "../../state/checkpoints/inodes-in.ts";
-import type { CheckpointRecord } from "../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../state/checkpoints/record.ts";
 
 /** Where a checkpoint's file is now. */
 export type FilePlace =
@@ -13,11 +13,11 @@ export type FilePlace =
 
 /** Finds each checkpoint's file by inode, in the folders where it was seen before. */
 export async function findPlaces(
-  records: readonly CheckpointRecord[],
+  records: readonly Checkpoint[],
   folders: Folders,
-): Promise<ReadonlyMap<CheckpointRecord, FilePlace>> {
+): Promise<ReadonlyMap<Checkpoint, FilePlace>> {
   const byFolder = new Map<string, FolderInodes>();
-  const places = new Map<CheckpointRecord, FilePlace>();
+  const places = new Map<Checkpoint, FilePlace>();
   for (const record of records) {
     let place: FilePlace = { kind: "gone" };
     for (const folder of foldersOf(record)) {
@@ -33,7 +33,7 @@ export async function findPlaces(
 }
 
 /** Returns undefined if the file has moved since the folder was listed. */
-function placeAt(path: string, { ino }: CheckpointRecord): FilePlace | undefined {
+function placeAt(path: string, { ino }: Checkpoint): FilePlace | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return stats?.ino === ino ? { kind: "there", path, size: Number(stats.size) } : undefined;
 }

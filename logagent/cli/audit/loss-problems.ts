@@ -56,7 +56,7 @@ function fileProblems(
     const bytes = weightOf({ ...loss, others: { bytes: 0, unknown: 0, records: 0 } }).bytes;
     journaled.set(loss.file, (journaled.get(loss.file) ?? 0) + bytes);
   }
-  for (const { id, path, account } of checkpoints.records) {
+  for (const { id, path, account } of checkpoints.files) {
     const bytes = journaled.get(id) ?? 0;
     journaled.delete(id);
     const fits = hasAll ? bytes === account.lost : bytes <= account.lost;

@@ -44,7 +44,7 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const places = await findPlaces(written.checkpoints.records, new FolderIndex(mounts));
+  const places = await findPlaces(written.checkpoints.files, new FolderIndex(mounts));
   const accounts = audit(written, { places, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
   if (output === "json") process.stdout.write(json(written, result));

@@ -14,7 +14,7 @@ import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
 import type { UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
 import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
-import type { CheckpointRecord } from "../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../state/checkpoints/record.ts";
 
 /** One file of a log, as `logagent explain` shows it. */
 export interface ExplainedFile {
@@ -123,7 +123,7 @@ function rowOfStep(
 /** Runs the checks that the agent makes on opening a file. Returns undefined if they don't change the plan. */
 function onOpening(
   path: string,
-  record: CheckpointRecord | undefined,
+  record: Checkpoint | undefined,
   { allow, scans }: TailDeps,
 ): Decision | undefined {
   const limits = { allow, mounts: scans.mounts };

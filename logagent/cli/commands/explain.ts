@@ -69,7 +69,7 @@ function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly Fil
   const folders = [dirname(path), dirname(dirname(path))];
   const logs = folders.flatMap((folder) => namesBefore(path).map(({ before }) => join(folder, before)));
   const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.claims.ownerOf(one)));
-  for (const record of deps.checkpoints.records())
+  for (const record of deps.checkpoints.all())
     if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);
   return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
 }

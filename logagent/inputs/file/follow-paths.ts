@@ -22,7 +22,7 @@ export async function followPaths(
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
     const slice = new Slice(clock);
-    for (const record of [...checkpoints.records()]) {
+    for (const record of [...checkpoints.all()]) {
       const entry = claims.heirOf(record);
       const wasLeftOut = record.entry === LEFT_OUT;
       const heir = byPath.get(entry ?? "");

@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
-import { RECORD_KEEP_MS } from "../../state/checkpoints/long-gone.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../state/checkpoints/long-gone.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { msOf } from "./disk/kernel-tick.ts";
@@ -88,5 +88,5 @@ function recordsKeptSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
     ({ sighting: { place } }) => place.kind === "gone" || place.kind === "compressed",
   );
-  return deleted.length >= FINISHED_KEPT_MAX ? Number.POSITIVE_INFINITY : nowMs - RECORD_KEEP_MS / 2;
+  return deleted.length >= FINISHED_KEPT_MAX ? Number.POSITIVE_INFINITY : nowMs - CHECKPOINT_RETENTION_MS / 2;
 }

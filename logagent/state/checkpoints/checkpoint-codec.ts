@@ -2,11 +2,11 @@ import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { accountOfOld, fullAccount, newRemovedSums, type RemovedSums, shortAccount } from "./account.ts";
 import type { Grave } from "./graves.ts";
-import type { CheckpointRecord } from "./record.ts";
+import type { Checkpoint } from "./record.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
 export interface CheckpointContent {
-  readonly records: readonly CheckpointRecord[];
+  readonly files: readonly Checkpoint[];
   /** Entry `path` → when it was last applied, in milliseconds since the Unix epoch. */
   readonly entries: ReadonlyMap<string, number>;
   readonly removed: RemovedSums;
@@ -33,12 +33,12 @@ const LINES_PER_STEP = 250;
 
 /** Encoding spans many event loop turns, so it needs a copy in which totals and checkpoints are consistent. */
 export function snapshotOf(
-  content: Omit<CheckpointContent, "records"> & { readonly records: Iterable<CheckpointRecord> },
+  content: Omit<CheckpointContent, "records"> & { readonly files: Iterable<Checkpoint> },
 ): CheckpointContent {
-  const records: CheckpointRecord[] = [];
+  const files: Checkpoint[] = [];
   // The other nested fields are replaced, never mutated.
-  for (const record of content.records) records.push({ ...record, account: { ...record.account } });
-  return { ...content, records, entries: new Map(content.entries), removed: { ...content.removed } };
+  for (const checkpoint of content.files) files.push({ ...checkpoint, account: { ...checkpoint.account } });
+  return { ...content, files, entries: new Map(content.entries), removed: { ...content.removed } };
 }
 
 /**
@@ -46,11 +46,11 @@ export function snapshotOf(
  * totals of removed files, then one line per checkpoint. 64-bit numbers are strings.
  */
 export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
-  const { losses, removed, records, entries, isClosed, graves = [] } = content;
+  const { losses, removed, files, entries, isClosed, graves = [] } = content;
   const sums = { losses, removed: shortAccount(removed), ...(graves.length > 0 && { graves }) };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(sums)])];
-  for (let from = 0; from < records.length; from += LINES_PER_STEP) {
-    parts.push(linesOf(records.slice(from, from + LINES_PER_STEP).map(encodeRecord)));
+  for (let from = 0; from < files.length; from += LINES_PER_STEP) {
+    parts.push(linesOf(files.slice(from, from + LINES_PER_STEP).map(encodeCheckpoint)));
     yield;
   }
   const crc = parts.reduce((sum, part) => crc32(part, sum), 0);
@@ -62,13 +62,16 @@ function linesOf(lines: readonly string[]): Buffer {
   return Buffer.from(`${lines.join("\n")}\n`);
 }
 
-function encodeRecord(record: CheckpointRecord): string {
-  const { dev, ino, birthtimeNs } = record;
-  const seen = Math.min(record.seen, toldTo(record));
+function encodeCheckpoint(checkpoint: Checkpoint): string {
+  const { dev, ino, birthtimeNs } = checkpoint;
+  const seen = Math.min(checkpoint.seen, toldTo(checkpoint));
   // Bytes that no hash covers are counted by the next run, when it sees them.
-  const account = shortAccount({ ...record.account, seen: record.account.seen - (record.seen - seen) });
+  const account = shortAccount({
+    ...checkpoint.account,
+    seen: checkpoint.account.seen - (checkpoint.seen - seen),
+  });
   return JSON.stringify({
-    ...record,
+    ...checkpoint,
     seen,
     account,
     dev: `${dev}`,
@@ -78,7 +81,7 @@ function encodeRecord(record: CheckpointRecord): string {
 }
 
 /** The offset up to which a later run can verify, by the stored hashes, that the file is unchanged. */
-export function toldTo({ offset, fingerprint, furthest }: CheckpointRecord): number {
+export function toldTo({ offset, fingerprint, furthest }: Checkpoint): number {
   return Math.max(offset, fingerprint.length, furthest?.to ?? 0);
 }
 
@@ -102,7 +105,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
   const sums = header.version === 1 ? {} : parseSums(lines.shift());
   return {
     entries: new Map(Object.entries(JSON.parse(entries) as Record<string, number>)),
-    records: lines.map(parseRecord),
+    files: lines.map(parseCheckpoint),
     removed: { ...newRemovedSums(), ...sums.removed },
     ...(sums.graves !== undefined && { graves: sums.graves }),
     losses: sums.losses ?? 0,
@@ -128,8 +131,8 @@ function parseSums(line = "{}"): {
   return JSON.parse(line);
 }
 
-function parseRecord(line: string): CheckpointRecord {
-  const raw = JSON.parse(line) as CheckpointRecord & Record<"dev" | "ino" | "birthtimeNs", string>;
+function parseCheckpoint(line: string): Checkpoint {
+  const raw = JSON.parse(line) as Checkpoint & Record<"dev" | "ino" | "birthtimeNs", string>;
   // Format version 1 has no accounts.
   const account = raw.account === undefined ? accountOfOld(raw) : fullAccount(raw.account);
   return {

@@ -7,15 +7,15 @@ import { AppliedEntries } from "./applied-entries.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { mintFileId } from "./file-id.ts";
-import { FreshRecords } from "./fresh-records.ts";
+import { PendingCheckpoints } from "./fresh-records.ts";
 import { Graves } from "./graves.ts";
 import { LongGone } from "./long-gone.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
-import type { BytesHash, CheckpointRecord, FileIdentity } from "./record.ts";
+import type { BytesHash, Checkpoint, FileIdentity } from "./record.ts";
 import { changeFolder, cutBack, doubt, passOver, reach, renewId, see, unsee } from "./record-changes.ts";
-import { RecordIndex } from "./record-index.ts";
+import { CheckpointIndex } from "./record-index.ts";
 import type { LifeEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
 import type { CheckpointStoreOptions } from "./store-options.ts";
@@ -36,14 +36,14 @@ export class CheckpointStore implements AsyncDisposable {
   /** The previous run did not shut down cleanly. */
   readonly wereLeftOpen: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
-  onChange: ((changed: CheckpointRecord | string) => void) | undefined;
+  onChange: ((changed: Checkpoint | string) => void) | undefined;
   readonly graves: Graves;
   readonly #options: CheckpointStoreOptions;
-  readonly #records = new RecordIndex();
+  readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
   readonly #removed: RemovedSums;
   readonly #losses: LossJournal;
-  readonly #fresh = new FreshRecords();
+  readonly #pending = new PendingCheckpoints();
   readonly #writer: CheckpointWriter;
 
   private constructor(
@@ -58,9 +58,9 @@ export class CheckpointStore implements AsyncDisposable {
     this.wereLeftOpen = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
     const longGone = new LongGone(options);
-    for (const record of content.records) {
-      if (!content.isClosed) record.isUnsure = true;
-      this.#records.add(record);
+    for (const checkpoint of content.files) {
+      if (!content.isClosed) checkpoint.isUnsure = true;
+      this.#index.add(checkpoint);
     }
     this.#writer = new CheckpointWriter({
       path: join(options.folder, CURRENT_FILE),
@@ -68,7 +68,7 @@ export class CheckpointStore implements AsyncDisposable {
       logger: options.logger,
       prepare: () => longGone.removeFrom(this),
       write: (how) => this.#write(how),
-      ended: (version) => this.#fresh.written(version),
+      ended: (version) => this.#pending.written(version),
     });
   }
 
@@ -93,116 +93,116 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#writer.failure;
   }
 
-  records(): Iterable<CheckpointRecord> {
-    return this.#records.all();
+  all(): Iterable<Checkpoint> {
+    return this.#index.all();
   }
 
-  get(id: string): CheckpointRecord | undefined {
-    return this.#records.get(id);
+  get(id: string): Checkpoint | undefined {
+    return this.#index.get(id);
   }
 
   /** Adds a checkpoint whose id is already durable elsewhere. */
-  adopt(record: CheckpointRecord): void {
-    this.#records.add(record);
-    this.touch(record);
+  adopt(checkpoint: Checkpoint): void {
+    this.#index.add(checkpoint);
+    this.touch(checkpoint);
   }
 
   /** The checkpoints of the files that this entry was the last to ship. */
-  recordsOf(entryPath: string): Iterable<CheckpointRecord> {
-    return this.#records.ofEntry(entryPath);
+  ofEntry(entryPath: string): Iterable<Checkpoint> {
+    return this.#index.ofEntry(entryPath);
   }
 
   /** Hands the file over to an entry. */
-  assign(record: CheckpointRecord, { entry, topic }: Pick<CheckpointRecord, "entry" | "topic">): void {
-    this.#records.assign(record, entry);
-    record.topic = topic;
-    this.touch(record);
+  assign(checkpoint: Checkpoint, { entry, topic }: Pick<Checkpoint, "entry" | "topic">): void {
+    this.#index.assign(checkpoint, entry);
+    checkpoint.topic = topic;
+    this.touch(checkpoint);
   }
 
   /** The checkpoints with this inode and btime, those on the same device first. */
-  find(identity: FileIdentity): readonly CheckpointRecord[] {
-    return this.#records.find(identity);
+  find(identity: FileIdentity): readonly Checkpoint[] {
+    return this.#index.find(identity);
   }
 
   /**
    * Adds a checkpoint with a new id. Send nothing under that id until `isDurable()`. A large store defers the write
    * until `writeNewIds()`.
    */
-  mint(fields: Omit<CheckpointRecord, "id" | "account">): CheckpointRecord {
+  mint(fields: Omit<Checkpoint, "id" | "account">): Checkpoint {
     const account = newAccount(fields.seen, fields.offset);
-    const record = {
+    const checkpoint = {
       id: mintFileId(this.#options.random),
       ...fields,
       account,
       foundAtMs: fields.foundAtMs ?? this.#options.clock.wallMs(),
     };
-    this.#records.add(record);
-    this.touch(record);
-    this.#fresh.add(record, this.#writer.version);
+    this.#index.add(checkpoint);
+    this.touch(checkpoint);
+    this.#pending.add(checkpoint, this.#writer.version);
     this.#writer.hurry();
-    return record;
+    return checkpoint;
   }
 
   /** Starts writing new checkpoints. Without one, a waiting file that is rotated while the agent is down is missed. */
   writeNewIds(): void {
-    if (this.#fresh.size > 0) void this.persisted();
+    if (this.#pending.size > 0) void this.persisted();
   }
 
   /** True once the write of the id and first fingerprint has finished, or failed. Otherwise await `persisted()`. */
-  isDurable(record: CheckpointRecord): boolean {
-    return !this.#fresh.has(record);
+  isDurable(checkpoint: Checkpoint): boolean {
+    return !this.#pending.has(checkpoint);
   }
 
   /** Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content. */
-  setFingerprint(record: CheckpointRecord, fingerprint: BytesHash): void {
-    if (record.fingerprint.length === 0) this.#fresh.add(record, this.#writer.version + 1);
-    record.fingerprint = fingerprint;
-    this.touch(record);
+  setFingerprint(checkpoint: Checkpoint, fingerprint: BytesHash): void {
+    if (checkpoint.fingerprint.length === 0) this.#pending.add(checkpoint, this.#writer.version + 1);
+    checkpoint.fingerprint = fingerprint;
+    this.touch(checkpoint);
   }
 
-  note(record: CheckpointRecord, event: LifeEvent): void {
-    if (applyEvent(record, event)) this.touch(record);
+  note(checkpoint: Checkpoint, event: LifeEvent): void {
+    if (applyEvent(checkpoint, event)) this.touch(checkpoint);
   }
 
-  saw(record: CheckpointRecord, size: number): void {
-    if (see(record, size)) this.touch(record);
+  saw(checkpoint: Checkpoint, size: number): void {
+    if (see(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Lowers the seen size, because the bytes after `size` are preallocated and not written yet. */
-  unwritten(record: CheckpointRecord, size: number): void {
-    if (unsee(record, size)) this.touch(record);
+  unwritten(checkpoint: Checkpoint, size: number): void {
+    if (unsee(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Moves the offset past all seen bytes without shipping them. `tail` is the hash of the last ones. */
-  passOver(record: CheckpointRecord, tail: BytesHash): void {
-    passOver(record, tail);
-    this.touch(record);
+  passOver(checkpoint: Checkpoint, tail: BytesHash): void {
+    passOver(checkpoint, tail);
+    this.touch(checkpoint);
   }
 
   /** Stores a size that was observed while the content could not be verified. */
-  doubted(record: CheckpointRecord, size: number): void {
-    if (doubt(record, size)) this.touch(record);
+  doubted(checkpoint: Checkpoint, size: number): void {
+    if (doubt(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Counts the unverified size as seen. Call this when the file is gone. */
-  believe(record: CheckpointRecord): void {
-    this.saw(record, record.doubted ?? 0);
-    delete record.doubted;
+  believe(checkpoint: Checkpoint): void {
+    this.saw(checkpoint, checkpoint.doubted ?? 0);
+    delete checkpoint.doubted;
   }
 
   /** Stores the folder in which the file was found, under any name. */
-  foundIn(record: CheckpointRecord, folder: string): void {
-    if (changeFolder(record, folder)) this.touch(record);
+  foundIn(checkpoint: Checkpoint, folder: string): void {
+    if (changeFolder(checkpoint, folder)) this.touch(checkpoint);
   }
 
   /** The file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
-  reached(record: CheckpointRecord, to: number, tail: BytesHash): void {
-    if (reach(record, to, tail)) this.touch(record);
+  reached(checkpoint: Checkpoint, to: number, tail: BytesHash): void {
+    if (reach(checkpoint, to, tail)) this.touch(checkpoint);
   }
 
   /** The file was truncated to `size`. The bytes up to `read` are unchanged. */
-  cutBack(record: CheckpointRecord, size: number, read: Pick<CheckpointRecord, "offset" | "tail">): void {
-    if (cutBack(record, size, read)) this.touch(record);
+  cutBack(checkpoint: Checkpoint, size: number, read: Pick<Checkpoint, "offset" | "tail">): void {
+    if (cutBack(checkpoint, size, read)) this.touch(checkpoint);
   }
 
   /** The last few losses, newest first. */
@@ -211,42 +211,42 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /** The loss record reaches the disk before any checkpoint that counts it. */
-  lost(record: CheckpointRecord, loss: Loss): LossRecord {
-    this.touch(record);
-    return this.#losses.note(record, loss, this.#options.clock.wallMs());
+  lost(checkpoint: Checkpoint, loss: Loss): LossRecord {
+    this.touch(checkpoint);
+    return this.#losses.note(checkpoint, loss, this.#options.clock.wallMs());
   }
 
   /** Like {@link recordLoss}, for a file that no task owns. No task counts such a loss, so the store does. */
-  lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord {
+  lostWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord {
     this.lossesWithoutTask.bytesLost += lostBytes(loss);
     if (loss.to === "unknown") this.lossesWithoutTask.lossesUnknown += 1;
-    return this.lost(record, loss);
+    return this.lost(checkpoint, loss);
   }
 
   /** Hides a checkpoint from `find` while its replaced content waits for acknowledgements. */
-  setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
-    this.#records.setReplaced(record, isReplaced);
+  setReplaced(checkpoint: Checkpoint, isReplaced: boolean): void {
+    this.#index.setReplaced(checkpoint, isReplaced);
   }
 
   /** The content has moved to the file with this identity. */
-  reidentify(record: CheckpointRecord, file: FileIdentity): void {
-    this.#records.reidentify(record, file);
-    applyEvent(record, { kind: "found" });
-    this.touch(record);
+  reidentify(checkpoint: Checkpoint, file: FileIdentity): void {
+    this.#index.reidentify(checkpoint, file);
+    applyEvent(checkpoint, { kind: "found" });
+    this.touch(checkpoint);
   }
 
   /** Removes the checkpoint of a file that is gone, or whose content was replaced. */
-  remove(record: CheckpointRecord): void {
-    if (!this.#records.remove(record)) return;
-    addRemoved(this.#removed, record.account);
-    this.graves.add(record);
-    this.#fresh.remove(record);
-    this.touch(record);
+  remove(checkpoint: Checkpoint): void {
+    if (!this.#index.remove(checkpoint)) return;
+    addRemoved(this.#removed, checkpoint.account);
+    this.graves.add(checkpoint);
+    this.#pending.remove(checkpoint);
+    this.touch(checkpoint);
   }
 
   /** Gives every checkpoint a new id, and keeps the offsets. No task may be running. */
   renewIds(): void {
-    this.#records.rekey((record) => renewId(record, mintFileId(this.#options.random), this.#removed));
+    this.#index.rekey((checkpoint) => renewId(checkpoint, mintFileId(this.#options.random), this.#removed));
     this.touch();
   }
 
@@ -270,14 +270,14 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /** Schedules a write. It follows within a second, or later if there are thousands of checkpoints. */
-  touch(changed?: CheckpointRecord | string): void {
+  touch(changed?: Checkpoint | string): void {
     this.#writer.touch();
     if (changed !== undefined) this.onChange?.(changed);
   }
 
   /** Resolves when a new checkpoint, or else all changes so far, are durable or the write has failed. Never rejects. */
-  persisted(record?: CheckpointRecord): Promise<void> {
-    return this.#writer.persisted(record && this.#fresh.versionOf(record));
+  persisted(checkpoint?: Checkpoint): Promise<void> {
+    return this.#writer.persisted(checkpoint && this.#pending.versionOf(checkpoint));
   }
 
   /** Writes the pending changes. Idempotent. */
@@ -292,7 +292,7 @@ export class CheckpointStore implements AsyncDisposable {
   async #write(how: { readonly isLast: boolean; readonly isRepeated: boolean }): Promise<number> {
     const { folder, disk, clock } = this.#options;
     const content = snapshotOf({
-      records: this.#records.all(),
+      files: this.#index.all(),
       entries: this.#applied.all(),
       removed: this.#removed,
       graves: this.graves.all(),

@@ -1,34 +1,34 @@
-import type { CheckpointRecord } from "./record.ts";
+import type { Checkpoint } from "./record.ts";
 
 /** Checkpoints whose id or first fingerprint is not on disk yet. */
-export class FreshRecords {
+export class PendingCheckpoints {
   /** Checkpoint → the first store version that includes it. */
-  readonly #versions = new Map<CheckpointRecord, number>();
+  readonly #versions = new Map<Checkpoint, number>();
 
   get size(): number {
     return this.#versions.size;
   }
 
-  has(record: CheckpointRecord): boolean {
-    return this.#versions.has(record);
+  has(checkpoint: Checkpoint): boolean {
+    return this.#versions.has(checkpoint);
   }
 
   /** The store version that makes it durable; 0 if it already is. */
-  versionOf(record: CheckpointRecord): number {
-    return this.#versions.get(record) ?? 0;
+  versionOf(checkpoint: Checkpoint): number {
+    return this.#versions.get(checkpoint) ?? 0;
   }
 
   /** Overwrites an older version, because a write that has already started lacks the latest change. */
-  add(record: CheckpointRecord, version: number): void {
-    this.#versions.set(record, version);
+  add(checkpoint: Checkpoint, version: number): void {
+    this.#versions.set(checkpoint, version);
   }
 
-  remove(record: CheckpointRecord): void {
-    this.#versions.delete(record);
+  remove(checkpoint: Checkpoint): void {
+    this.#versions.delete(checkpoint);
   }
 
   /** Call this when the write of a version has finished or failed. */
   written(version: number): void {
-    for (const [record, since] of this.#versions) if (since <= version) this.#versions.delete(record);
+    for (const [checkpoint, since] of this.#versions) if (since <= version) this.#versions.delete(checkpoint);
   }
 }

@@ -1,7 +1,7 @@
 import { type FileAccount, type RemovedSums, takeFromRemoved } from "./account.ts";
-import type { CheckpointRecord } from "./record.ts";
+import type { Checkpoint } from "./record.ts";
 
-export type Grave = Pick<CheckpointRecord, "id" | "mirrored" | "account">;
+export type Grave = Pick<Checkpoint, "id" | "mirrored" | "account">;
 
 /**
  * Exactly-once delivery: marks removed checkpoints until the deletion of their positions is committed. Otherwise the
@@ -26,7 +26,7 @@ export class Graves {
   }
 
   /** A checkpoint that no session has mirrored needs no tombstone. */
-  add({ id, mirrored, account }: CheckpointRecord): void {
+  add({ id, mirrored, account }: Checkpoint): void {
     if (mirrored !== undefined) this.#byId.set(id, { id, mirrored, account: { ...account } });
   }
 

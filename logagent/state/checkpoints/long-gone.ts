@@ -1,19 +1,19 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { goneRecords } from "./gone-records.ts";
+import { goneCheckpoints } from "./gone-records.ts";
 import type { Folders } from "./inodes-in.ts";
 import { type Loss, type LossRecord, lossesOfRest } from "./loss.ts";
-import type { CheckpointRecord } from "./record.ts";
+import type { Checkpoint } from "./record.ts";
 
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
-export const RECORD_KEEP_MS = 24 * 3600 * 1000;
+export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;
 /** Also delays the first pruning, so that every entry has had time to find its files. */
 export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 
 interface Checkpoints {
-  records(): Iterable<CheckpointRecord>;
-  lostWithoutTask(record: CheckpointRecord, loss: Loss): LossRecord;
-  remove(record: CheckpointRecord): void;
+  records(): Iterable<Checkpoint>;
+  lostWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord;
+  remove(checkpoint: Checkpoint): void;
 }
 
 /** Periodically removes the checkpoints of files that are long gone. */
@@ -35,28 +35,31 @@ export class LongGone {
   }
 
   async removeFrom(checkpoints: Checkpoints): Promise<void> {
-    for (const record of await this.#among(checkpoints.records())) {
-      for (const loss of lossesOfGone(record))
-        this.#logger.error({ loss: checkpoints.lostWithoutTask(record, loss) }, "bytes are lost");
-      this.#logger.info({ file: record.id, path: record.path }, "checkpoint of a file long gone is removed");
-      checkpoints.remove(record);
+    for (const checkpoint of await this.#among(checkpoints.records())) {
+      for (const loss of lossesOfGone(checkpoint))
+        this.#logger.error({ loss: checkpoints.lostWithoutTask(checkpoint, loss) }, "bytes are lost");
+      this.#logger.info(
+        { file: checkpoint.id, path: checkpoint.path },
+        "checkpoint of a file long gone is removed",
+      );
+      checkpoints.remove(checkpoint);
     }
   }
 
   /** Empty if pruning is not due yet. */
-  async #among(records: Iterable<CheckpointRecord>): Promise<readonly CheckpointRecord[]> {
+  async #among(records: Iterable<Checkpoint>): Promise<readonly Checkpoint[]> {
     if (this.#clock.monotonicMs() - this.#lookedAtMs < PRUNE_INTERVAL_MS) return [];
     this.#lookedAtMs = this.#clock.monotonicMs();
-    const oldestMs = this.#clock.wallMs() - RECORD_KEEP_MS;
-    const stale = [...records].filter((record) => record.seenAtMs < oldestMs);
-    const gone = await goneRecords(stale, this.#folders);
+    const oldestMs = this.#clock.wallMs() - CHECKPOINT_RETENTION_MS;
+    const stale = [...records].filter((checkpoint) => checkpoint.seenAtMs < oldestMs);
+    const gone = await goneCheckpoints(stale, this.#folders);
     // Some may have been seen again while the folders were listed.
-    return gone.filter((record) => record.seenAtMs < oldestMs);
+    return gone.filter((checkpoint) => checkpoint.seenAtMs < oldestMs);
   }
 }
 
 /** Unshipped bytes remain if the entry was removed first, or no task was following the file. */
-function lossesOfGone(record: CheckpointRecord): readonly Loss[] {
-  const { seen, offset } = record;
-  return seen > offset ? lossesOfRest(record, offset, "gone while nobody held it") : [];
+function lossesOfGone(checkpoint: Checkpoint): readonly Loss[] {
+  const { seen, offset } = checkpoint;
+  return seen > offset ? lossesOfRest(checkpoint, offset, "gone while nobody held it") : [];
 }

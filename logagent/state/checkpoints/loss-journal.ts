@@ -10,7 +10,7 @@ import { decodeJournal, type JournalFile } from "./decode-journal.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { encodeLoss, type JournaledLoss, type LossTotals, weightOf } from "./loss-line.ts";
 import { type LossState, lossState } from "./loss-state.ts";
-import type { CheckpointRecord } from "./record.ts";
+import type { Checkpoint } from "./record.ts";
 
 export const LOSSES_FILE = "losses.jsonl";
 export const LOSSES_PREVIOUS_FILE = "losses.previous.jsonl";
@@ -74,8 +74,8 @@ export class LossJournal {
   }
 
   /** Also updates the checkpoint's account. A loss of known extent must end at the checkpoint's `seen`. */
-  note(record: CheckpointRecord, loss: Loss, noticedAtMs: number): LossRecord {
-    const { id: file, path, entry, topic, offset: acked, account } = record;
+  note(checkpoint: Checkpoint, loss: Loss, noticedAtMs: number): LossRecord {
+    const { id: file, path, entry, topic, offset: acked, account } = checkpoint;
     const said: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
     const weight = weightOf(said);
     const totals = sum(this.#last.totals, weight);
@@ -93,7 +93,7 @@ export class LossJournal {
     this.#newest = [said, ...this.#newest].slice(0, LOSSES_NEWEST_MAX);
     account.lost += lostBytes(loss);
     if (loss.to === "unknown") account.lossesUnknown += 1;
-    else record.seen = loss.from;
+    else checkpoint.seen = loss.from;
     return said;
   }
 

@@ -9,9 +9,9 @@ export interface LossState {
 }
 
 /** Sums the losses of all accounts. The result equals the `totals` of the last loss record that they include. */
-export function lossState({ records, removed, losses }: CheckpointContent): LossState {
+export function lossState({ files, removed, losses }: CheckpointContent): LossState {
   let { lost: bytes, lossesUnknown: unknown } = removed;
-  for (const { account } of records) {
+  for (const { account } of files) {
     bytes += account.lost;
     unknown += account.lossesUnknown;
   }

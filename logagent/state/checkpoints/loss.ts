@@ -1,4 +1,4 @@
-import type { CheckpointRecord, LossReason } from "./record.ts";
+import type { Checkpoint, LossReason } from "./record.ts";
 
 /** A byte range that the agent saw in a file and can no longer ship. */
 export interface LossRecord {
@@ -24,7 +24,7 @@ export function lostBytes(loss: Pick<LossRecord, "from" | "to">): number {
 }
 
 /** The losses of a file that is unreadable from `from` on: the seen bytes, and any unseen bytes after them. */
-export function lossesOfRest({ seen }: CheckpointRecord, from: number, reason: LossReason): readonly Loss[] {
+export function lossesOfRest({ seen }: Checkpoint, from: number, reason: LossReason): readonly Loss[] {
   const unseen: Loss = { from: Math.max(from, seen), to: "unknown", reason };
   return seen > from ? [{ from, to: seen, reason }, unseen] : [unseen];
 }

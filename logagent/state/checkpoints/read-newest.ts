@@ -11,7 +11,7 @@ export const CURRENT_FILE = "checkpoints";
 export const PREVIOUS_FILE = "checkpoints.previous";
 
 const NOTHING: CheckpointContent = {
-  records: [],
+  files: [],
   entries: new Map(),
   removed: newRemovedSums(),
   losses: 0,

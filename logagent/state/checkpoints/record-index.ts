@@ -1,95 +1,95 @@
-import type { CheckpointRecord, FileIdentity } from "./record.ts";
+import type { Checkpoint, FileIdentity } from "./record.ts";
 import { identityOf, isParted } from "./record.ts";
 
 /** Indexes checkpoints by id, by inode and by entry. */
-export class RecordIndex {
-  readonly #byId = new Map<string, CheckpointRecord>();
+export class CheckpointIndex {
+  readonly #byId = new Map<string, Checkpoint>();
   /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
-  readonly #byInode = new Map<bigint, readonly CheckpointRecord[]>();
-  readonly #byEntry = new Map<string, Set<CheckpointRecord>>();
+  readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
+  readonly #byEntry = new Map<string, Set<Checkpoint>>();
 
   /** In insertion order. */
-  all(): Iterable<CheckpointRecord> {
+  all(): Iterable<Checkpoint> {
     return this.#byId.values();
   }
 
-  get(id: string): CheckpointRecord | undefined {
+  get(id: string): Checkpoint | undefined {
     return this.#byId.get(id);
   }
 
-  ofEntry(entryPath: string): Iterable<CheckpointRecord> {
+  ofEntry(entryPath: string): Iterable<Checkpoint> {
     return this.#byEntry.get(entryPath) ?? [];
   }
 
   /** The checkpoints with this inode and btime, those on the same device first. */
-  find(identity: FileIdentity): readonly CheckpointRecord[] {
-    const fits = (record: CheckpointRecord) =>
-      record.birthtimeNs === identity.birthtimeNs && !isParted(record);
+  find(identity: FileIdentity): readonly Checkpoint[] {
+    const fits = (checkpoint: Checkpoint) =>
+      checkpoint.birthtimeNs === identity.birthtimeNs && !isParted(checkpoint);
     const all = this.#byInode.get(identity.ino) ?? [];
     if (all.length <= 1 && all.every(fits)) return all;
     const found = all.filter(fits);
     return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
   }
 
-  add(record: CheckpointRecord): void {
-    this.#byId.set(record.id, record);
-    this.#addToInode(record);
-    addTo(this.#byEntry, record.entry, record);
+  add(checkpoint: Checkpoint): void {
+    this.#byId.set(checkpoint.id, checkpoint);
+    this.#addToInode(checkpoint);
+    addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
 
   /** Hides a replaced checkpoint from `find`, or shows it again. */
-  setReplaced(record: CheckpointRecord, isReplaced: boolean): void {
-    if (isReplaced) this.#removeFromInode(record);
-    else if (this.#byId.has(record.id)) this.#addToInode(record);
+  setReplaced(checkpoint: Checkpoint, isReplaced: boolean): void {
+    if (isReplaced) this.#removeFromInode(checkpoint);
+    else if (this.#byId.has(checkpoint.id)) this.#addToInode(checkpoint);
   }
 
-  reidentify(record: CheckpointRecord, file: FileIdentity): void {
-    this.setReplaced(record, true);
-    this.setReplaced(Object.assign(record, identityOf(file)), false);
+  reidentify(checkpoint: Checkpoint, file: FileIdentity): void {
+    this.setReplaced(checkpoint, true);
+    this.setReplaced(Object.assign(checkpoint, identityOf(file)), false);
   }
 
   /** Calls `renew` to change the id of each checkpoint. */
-  rekey(renew: (record: CheckpointRecord) => void): void {
-    for (const record of [...this.all()]) {
-      this.#byId.delete(record.id);
-      renew(record);
-      this.#byId.set(record.id, record);
+  rekey(renew: (checkpoint: Checkpoint) => void): void {
+    for (const checkpoint of [...this.all()]) {
+      this.#byId.delete(checkpoint.id);
+      renew(checkpoint);
+      this.#byId.set(checkpoint.id, checkpoint);
     }
   }
 
   /** Returns false if the checkpoint was not in the index. */
-  remove(record: CheckpointRecord): boolean {
-    const wasThere = this.#byId.delete(record.id);
-    this.#removeFromInode(record);
-    removeFrom(this.#byEntry, record.entry, record);
+  remove(checkpoint: Checkpoint): boolean {
+    const wasThere = this.#byId.delete(checkpoint.id);
+    this.#removeFromInode(checkpoint);
+    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
     return wasThere;
   }
 
-  assign(record: CheckpointRecord, entryPath: string): void {
-    if (record.entry === entryPath) return;
-    removeFrom(this.#byEntry, record.entry, record);
-    record.entry = entryPath;
-    if (this.#byId.has(record.id)) addTo(this.#byEntry, record.entry, record);
+  assign(checkpoint: Checkpoint, entryPath: string): void {
+    if (checkpoint.entry === entryPath) return;
+    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    checkpoint.entry = entryPath;
+    if (this.#byId.has(checkpoint.id)) addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
 
-  #addToInode(record: CheckpointRecord): void {
-    const same = this.#byInode.get(record.ino) ?? [];
-    if (!same.includes(record)) this.#byInode.set(record.ino, same.concat(record));
+  #addToInode(checkpoint: Checkpoint): void {
+    const same = this.#byInode.get(checkpoint.ino) ?? [];
+    if (!same.includes(checkpoint)) this.#byInode.set(checkpoint.ino, same.concat(checkpoint));
   }
 
-  #removeFromInode(record: CheckpointRecord): void {
-    const others = this.#byInode.get(record.ino)?.filter((other) => other !== record) ?? [];
-    if (others.length === 0) this.#byInode.delete(record.ino);
-    else this.#byInode.set(record.ino, others);
+  #removeFromInode(checkpoint: Checkpoint): void {
+    const others = this.#byInode.get(checkpoint.ino)?.filter((other) => other !== checkpoint) ?? [];
+    if (others.length === 0) this.#byInode.delete(checkpoint.ino);
+    else this.#byInode.set(checkpoint.ino, others);
   }
 }
 
-function addTo<Key>(map: Map<Key, Set<CheckpointRecord>>, key: Key, record: CheckpointRecord): void {
-  map.set(key, (map.get(key) ?? new Set()).add(record));
+function addTo<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
+  map.set(key, (map.get(key) ?? new Set()).add(checkpoint));
 }
 
-function removeFrom<Key>(map: Map<Key, Set<CheckpointRecord>>, key: Key, record: CheckpointRecord): void {
+function removeFrom<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
   const same = map.get(key);
-  same?.delete(record);
+  same?.delete(checkpoint);
   if (same?.size === 0) map.delete(key);
 }

@@ -1,4 +1,4 @@
-import type { CheckpointRecord, LossReason } from "./record.ts";
+import type { Checkpoint, LossReason } from "./record.ts";
 
 /** An event in the life of a file's content. Times are milliseconds since the Unix epoch. */
 export type LifeEvent =
@@ -28,7 +28,7 @@ export type LifeEvent =
 /** The fields that only {@link applyEvent} changes. */
 type Life = {
   -readonly [Field in keyof Pick<
-    CheckpointRecord,
+    Checkpoint,
     | "isResting"
     | "mayComeRound"
     | "isGone"
@@ -38,7 +38,7 @@ type Life = {
     | "leftAtMs"
     | "seenAtMs"
     | "writtenAtMs"
-  >]: CheckpointRecord[Field];
+  >]: Checkpoint[Field];
 };
 
 /** Returns true if the change needs a write. A new timestamp alone does not, or an idle agent would keep writing. */

@@ -32,7 +32,7 @@ export function lastingKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "b
  * The shipping progress of one file. After a truncation, the new content gets a new checkpoint and id. The field names
  * are a stored format, in the checkpoint file and in the positions topic.
  */
-export interface CheckpointRecord extends FileIdentity {
+export interface Checkpoint extends FileIdentity {
   /** The device when the file was last open. */
   dev: bigint;
   /** The part of the `pos` header before the colon. ASCII, and unique in the fleet. */
@@ -115,22 +115,22 @@ export function identityOf({ dev, ino, birthtimeNs }: FileIdentity): FileIdentit
 }
 
 /** Whether the checkpoint can distinguish its file from a later one that reuses the inode number. */
-export function isDistinct({ birthtimeNs, fingerprint }: CheckpointRecord): boolean {
+export function isDistinct({ birthtimeNs, fingerprint }: Checkpoint): boolean {
   return birthtimeNs !== 0n || fingerprint.length > 0;
 }
 
 /** Whether every byte is acknowledged or reported lost, and no more are expected. */
-export function isDone({ isResting, seen, offset }: CheckpointRecord): boolean {
+export function isDone({ isResting, seen, offset }: Checkpoint): boolean {
   return isResting === true && seen <= offset;
 }
 
 /** Whether the file is still at its path, and its writer has moved on to the next name in a cycle. */
-export function hasEndedInPlace({ mayComeRound, leftAtMs }: CheckpointRecord): boolean {
+export function hasEndedInPlace({ mayComeRound, leftAtMs }: Checkpoint): boolean {
   return mayComeRound === true && leftAtMs === undefined;
 }
 
 /** Whether this is a compressed file that could not be read yet. It may still be a copy of a known file. */
-export function isUnjudged({ isPacked, isResting, seen }: CheckpointRecord): boolean {
+export function isUnjudged({ isPacked, isResting, seen }: Checkpoint): boolean {
   return isPacked === true && isResting !== true && seen === 0;
 }
 
@@ -139,12 +139,12 @@ export function isParted({
   cutBy,
   isGone,
   birthtimeNs,
-}: Pick<CheckpointRecord, "cutBy" | "isGone" | "birthtimeNs">): boolean {
+}: Pick<Checkpoint, "cutBy" | "isGone" | "birthtimeNs">): boolean {
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }
 
 /** Whether this mtime shows a write since the last poll. */
-export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mtimeMs: number): boolean {
+export function isWrittenUnseen({ writtenAtMs, seenAtMs }: Checkpoint, mtimeMs: number): boolean {
   return mtimeMs > (writtenAtMs ?? seenAtMs);
 }
 
@@ -152,6 +152,6 @@ export function isWrittenUnseen({ writtenAtMs, seenAtMs }: CheckpointRecord, mti
 const HEADER_BYTES_MAX = 4096;
 
 /** Whether enough was seen that a file with the same bytes must be a copy. */
-export function knowsMoreThanHeader({ seen }: CheckpointRecord): boolean {
+export function knowsMoreThanHeader({ seen }: Checkpoint): boolean {
   return seen > HEADER_BYTES_MAX;
 }

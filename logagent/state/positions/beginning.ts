@@ -60,7 +60,7 @@ export class Beginning implements EntryBeginning {
 
   /** Creates the checkpoints. Call this after the merge, if the entry is still new. The files may have changed since. */
   enter(entry: FileEntry, { checkpoints, claims }: Pick<TailDeps, "checkpoints" | "claims">): void {
-    const knownPaths = new Set([...checkpoints.recordsOf(entry.path)].map(({ path }) => path));
+    const knownPaths = new Set([...checkpoints.ofEntry(entry.path)].map(({ path }) => path));
     for (const { folder, ...fields } of this.stored.files) {
       const { path } = fields;
       if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
@@ -68,11 +68,16 @@ export class Beginning implements EntryBeginning {
       const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
-      const record = checkpoints.mint({ ...fields, foundAtMs: fields.seenAtMs, entry: entry.path, topic });
-      checkpoints.foundIn(record, folder);
+      const checkpoint = checkpoints.mint({
+        ...fields,
+        foundAtMs: fields.seenAtMs,
+        entry: entry.path,
+        topic,
+      });
+      checkpoints.foundIn(checkpoint, folder);
       // Other files may have been at the path between the known ones and this one.
       if (knownPaths.has(path))
-        checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(record) });
+        checkpoints.note(checkpoint, { kind: "gap opened", sinceMs: neverAtPathMs(checkpoint) });
     }
   }
 }

@@ -1,5 +1,5 @@
 import { keyPrefixOf } from "../../outputs/transactional-port.ts";
-import { type CheckpointRecord, isParted } from "../checkpoints/record.ts";
+import { type Checkpoint, isParted } from "../checkpoints/record.ts";
 import type { Stamp } from "./format.ts";
 
 /** What is known about a checkpoint that has no position in the topic. */
@@ -21,24 +21,25 @@ export interface Circumstances {
 export type Fate = "kept" | "forgotten" | "vanished";
 
 /** Decides what happens to a checkpoint that has no position in the topic. */
-export function fateOf(record: CheckpointRecord, known: Circumstances): Fate {
+export function fateOf(checkpoint: Checkpoint, known: Circumstances): Fate {
   const { identity, isExactlyOnce, topicSerial, isCacheStale } = known;
   // The topic does not cover files that ship at least once, or did until their entry was removed.
-  if (!(isExactlyOnce ?? record.mirrored !== undefined)) return "kept";
+  if (!(isExactlyOnce ?? checkpoint.mirrored !== undefined)) return "kept";
   // The position was corrupted, not deleted.
   if (known.isUnreadable) return "vanished";
   // Never known to be committed. A later head means it was shipped and removed, or its content has another id.
-  if (record.committed?.identity !== identity) return isBehindHead(record, known) ? "forgotten" : "kept";
+  if (checkpoint.committed?.identity !== identity)
+    return isBehindHead(checkpoint, known) ? "forgotten" : "kept";
   // Nothing was written after it, so no session can have deleted it.
-  if (record.committed.serial >= topicSerial) return "vanished";
+  if (checkpoint.committed.serial >= topicSerial) return "vanished";
   // A later session deleted the position, or the last one did when the file disappeared.
-  if (isCacheStale || isParted(record) || !known.isAtItsPath()) return "forgotten";
+  if (isCacheStale || isParted(checkpoint) || !known.isAtItsPath()) return "forgotten";
   // The file still exists, and would be shipped again without its checkpoint.
   return "vanished";
 }
 
 /** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
-function isBehindHead({ mirrored = {} }: CheckpointRecord, { identity, head }: Circumstances): boolean {
+function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: Circumstances): boolean {
   const wasKnown = Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
   return wasKnown && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
 }

@@ -3,12 +3,12 @@ import { CodedError } from "../../../base/errors.ts";
 import { jsonOf } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/transactional-port.ts";
 import { toldTo } from "../checkpoints/checkpoint-codec.ts";
-import type { CheckpointRecord } from "../checkpoints/record.ts";
+import type { Checkpoint } from "../checkpoints/record.ts";
 
 export const POSITION_VERSION = 1;
 
 /** A checkpoint without the fields that are local to one data folder. */
-export type SharedRecord = Omit<CheckpointRecord, "account" | "isUnsure" | "mirrored" | "committed">;
+export type SharedCheckpoint = Omit<Checkpoint, "account" | "isUnsure" | "mirrored" | "committed">;
 
 /** Identifies one value in the positions topic. */
 export interface Stamp {
@@ -21,7 +21,7 @@ export interface Stamp {
 export interface FilePosition extends Stamp {
   readonly kind: "file";
   readonly key: string;
-  readonly record: SharedRecord;
+  readonly checkpoint: SharedCheckpoint;
 }
 
 /** Marks an entry as applied, so that `from: end` does not skip to the end again. */
@@ -40,7 +40,7 @@ export interface Head extends Stamp {
 
 export type Decoded = FilePosition | EntryMark | Head | { readonly kind: "unreadable"; readonly key: string };
 
-export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedRecord): string {
+export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedCheckpoint): string {
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
 }
 
@@ -57,27 +57,27 @@ export function headKey(identity: string): string {
   return `${keyPrefixOf(identity)}head`;
 }
 
-export function sharedOf(record: CheckpointRecord): SharedRecord {
+export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
   const {
     account: _account,
     isUnsure: _isUnsure,
     mirrored: _mirrored,
     committed: _committed,
     ...shared
-  } = record;
-  return { ...shared, seen: Math.min(record.seen, toldTo(record)) };
+  } = checkpoint;
+  return { ...shared, seen: Math.min(checkpoint.seen, toldTo(checkpoint)) };
 }
 
 /** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */
-export function gistOf(record: SharedRecord): string {
-  const fields = Object.entries(asJson(record)).filter(
+export function gistOf(checkpoint: SharedCheckpoint): string {
+  const fields = Object.entries(asJson(checkpoint)).filter(
     ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
   );
   return JSON.stringify(fields.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-export function encodeFile(record: SharedRecord, stamp: Stamp): Buffer {
-  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, file: asJson(record) }));
+export function encodeFile(checkpoint: SharedCheckpoint, stamp: Stamp): Buffer {
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, file: asJson(checkpoint) }));
 }
 
 export function encodeEntry(entry: Pick<EntryMark, "path" | "appliedAtMs">, stamp: Stamp): Buffer {
@@ -104,12 +104,12 @@ export function decodePosition(position: Position): Decoded {
   const { writer, serial } = value;
   if ("head" in value) return { kind: "head", key, writer, serial };
   if ("entry" in value) return { kind: "entry", key, writer, serial, ...value.entry };
-  return { kind: "file", key, writer, serial, record: value.file as SharedRecord };
+  return { kind: "file", key, writer, serial, checkpoint: value.file as SharedCheckpoint };
 }
 
-function asJson(record: SharedRecord): object {
-  const { dev, ino, birthtimeNs } = record;
-  return { ...record, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
+function asJson(checkpoint: SharedCheckpoint): object {
+  const { dev, ino, birthtimeNs } = checkpoint;
+  return { ...checkpoint, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
 }
 
 const count = z.int().min(0);

@@ -1,6 +1,6 @@
 import type { PositionWrite, StagedChanges } from "../../outputs/transactional-port.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import type { CheckpointRecord } from "../checkpoints/record.ts";
+import type { Checkpoint } from "../checkpoints/record.ts";
 import {
   type Decoded,
   encodeEntry,
@@ -74,42 +74,43 @@ export class Mirror implements StagedChanges {
       const damagedId = position.kind === "unreadable" ? idOfKey(position.key) : undefined;
       if (damagedId !== undefined) this.#heldOf(damagedId).keys.add(position.key);
       if (position.kind !== "file") continue;
-      const { key, record } = position;
-      const held = this.#heldOf(record.id);
+      const { key, checkpoint } = position;
+      const held = this.#heldOf(checkpoint.id);
       held.keys.add(key);
-      if (merged.files.get(record.id) === position) held.gist = gistOf(record);
+      if (merged.files.get(checkpoint.id) === position) held.gist = gistOf(checkpoint);
     }
     options.checkpoints.onChange = (changed) =>
-      typeof changed === "string" ? this.#entryChanged(changed) : this.#recordChanged(changed);
+      typeof changed === "string" ? this.#entryChanged(changed) : this.#checkpointChanged(changed);
     for (const id of this.#held.keys()) this.#checkSoon(id);
-    for (const record of options.checkpoints.records()) this.#recordChanged(record);
+    for (const checkpoint of options.checkpoints.all()) this.#checkpointChanged(checkpoint);
     for (const path of this.#marks.keys()) this.#entryChanged(path);
   }
 
   /** Call this when an entry starts shipping exactly once. It may have checkpoints from at-least-once delivery. */
   include(entryPath: string): void {
-    for (const record of this.#options.checkpoints.recordsOf(entryPath)) this.#recordChanged(record);
+    for (const checkpoint of this.#options.checkpoints.ofEntry(entryPath))
+      this.#checkpointChanged(checkpoint);
     this.#entryChanged(entryPath);
   }
 
   /** The writes that store `state`, which is what `checkpoint` will be after the commit. */
-  put(record: CheckpointRecord, state: CheckpointRecord = record): Attempt {
+  put(checkpoint: Checkpoint, state: Checkpoint = checkpoint): Attempt {
     const { identity, writer } = this.#options;
     const shared = sharedOf(state);
-    const [key, stamp, held] = [fileKey(identity, shared), this.#stamp(), this.#heldOf(record.id)];
+    const [key, stamp, held] = [fileKey(identity, shared), this.#stamp(), this.#heldOf(checkpoint.id)];
     const { serial } = stamp;
     const old = [...held.keys].filter((other) => other !== key);
     held.keys.add(key);
     held.newestKey = key;
-    record.mirrored = { ...record.mirrored, [writer]: serial };
+    checkpoint.mirrored = { ...checkpoint.mirrored, [writer]: serial };
     return {
       writes: [{ key: Buffer.from(key), value: encodeFile(shared, stamp) }, ...old.map(deletion)],
       committed: () => {
         for (const other of old) if (other !== held.newestKey) held.keys.delete(other);
         held.gist = gistOf(shared);
-        this.#held.set(record.id, held);
-        record.committed = { identity, serial };
-        this.#checkSoon(record.id);
+        this.#held.set(checkpoint.id, held);
+        checkpoint.committed = { identity, serial };
+        this.#checkSoon(checkpoint.id);
       },
     };
   }
@@ -146,14 +147,14 @@ export class Mirror implements StagedChanges {
   }
 
   /** Stamps a checkpoint without a position before it reaches the disk, so that a merge can order it against the head. */
-  #recordChanged(record: CheckpointRecord): void {
+  #checkpointChanged(checkpoint: Checkpoint): void {
     const { isExactlyOnce, writer } = this.#options;
-    if (!this.#held.has(record.id)) {
-      if (!(isExactlyOnce(record.entry) ?? record.mirrored !== undefined)) delete record.mirrored;
-      else if (record.mirrored?.[writer] === undefined)
-        record.mirrored = { ...this.#base, [writer]: this.#serial };
+    if (!this.#held.has(checkpoint.id)) {
+      if (!(isExactlyOnce(checkpoint.entry) ?? checkpoint.mirrored !== undefined)) delete checkpoint.mirrored;
+      else if (checkpoint.mirrored?.[writer] === undefined)
+        checkpoint.mirrored = { ...this.#base, [writer]: this.#serial };
     }
-    if (record.mirrored !== undefined || this.#held.has(record.id)) this.#checkSoon(record.id);
+    if (checkpoint.mirrored !== undefined || this.#held.has(checkpoint.id)) this.#checkSoon(checkpoint.id);
   }
 
   /** A checkpoint changes in several synchronous steps, so the comparison is deferred to a microtask. */
@@ -176,15 +177,15 @@ export class Mirror implements StagedChanges {
   /** The position of a file that now ships at least once is left alone until its checkpoint is removed. */
   #differs(id: string): boolean {
     const { checkpoints, isExactlyOnce } = this.#options;
-    const [record, held] = [checkpoints.get(id), this.#held.get(id)];
-    if (record === undefined) return held !== undefined || checkpoints.graves.get(id) !== undefined;
-    if (!(isExactlyOnce(record.entry) ?? (held ?? record.mirrored) !== undefined)) return false;
-    return held === undefined || held.keys.size > 1 || held.gist !== gistOf(sharedOf(record));
+    const [checkpoint, held] = [checkpoints.get(id), this.#held.get(id)];
+    if (checkpoint === undefined) return held !== undefined || checkpoints.graves.get(id) !== undefined;
+    if (!(isExactlyOnce(checkpoint.entry) ?? (held ?? checkpoint.mirrored) !== undefined)) return false;
+    return held === undefined || held.keys.size > 1 || held.gist !== gistOf(sharedOf(checkpoint));
   }
 
   #attemptOf(id: string): Attempt {
-    const record = this.#options.checkpoints.get(id);
-    if (record !== undefined) return this.put(record);
+    const checkpoint = this.#options.checkpoints.get(id);
+    if (checkpoint !== undefined) return this.put(checkpoint);
     const committed = () => {
       this.#held.delete(id);
       this.#options.checkpoints.graves.delete(id);

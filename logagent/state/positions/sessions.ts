@@ -177,7 +177,7 @@ export class Sessions {
     const merged = mergePositions(positions, {
       identity,
       checkpoints,
-      ownerOf: (record) => claims.heirOf(record) ?? record.entry,
+      ownerOf: (checkpoint) => claims.heirOf(checkpoint) ?? checkpoint.entry,
       isExactlyOnce,
       isAtItsPath,
     });

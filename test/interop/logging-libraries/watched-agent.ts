@@ -3,7 +3,7 @@ import path from "node:path";
 import { pino } from "pino";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { type RunningProcess, runBin, spawnBin } from "../../support/process.ts";
 import type { Arrival } from "./account.ts";
 
@@ -26,7 +26,7 @@ export interface AgentOptions {
 /** How far files were durably shipped when a run of the agent was killed. */
 export interface Killed {
   readonly run: number;
-  readonly records: readonly CheckpointRecord[];
+  readonly records: readonly Checkpoint[];
 }
 
 /** A real agent that is stopped, killed and started again, with all that its runs delivered and said. */
@@ -79,7 +79,7 @@ export class WatchedAgent {
     this.arrivals();
     const folder = path.join(this.#options.folder, "data", "checkpoints");
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ level: "silent" }) });
-    this.killed.push({ run: this.#runs.length - 1, records: content.records });
+    this.killed.push({ run: this.#runs.length - 1, records: content.files });
   }
 
   /** Everything that was delivered so far. */

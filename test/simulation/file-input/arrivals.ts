@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { Content } from "./content.ts";
 import { isStrangerInItsPlace } from "./exceptions.ts";
@@ -31,7 +31,7 @@ export class Arrivals implements SinkWatcher {
   }
 
   /** A source begins, with these checkpoints. */
-  begin(records: Iterable<CheckpointRecord>): void {
+  begin(records: Iterable<Checkpoint>): void {
     this.#lives += 1;
     this.#durable = new Map([...records].map(({ id, offset }) => [id, offset]));
     this.#sentTo = new Map();

@@ -1,7 +1,7 @@
 import { pino } from "pino";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import type { Content } from "./content.ts";
 import { IdBook } from "./id-book.ts";
 import type { Plan } from "./plan.ts";
@@ -45,7 +45,7 @@ export class Facts {
     });
   }
 
-  isAbout({ id, fingerprint, ino, birthtimeNs }: CheckpointRecord, content: Content): boolean {
+  isAbout({ id, fingerprint, ino, birthtimeNs }: Checkpoint, content: Content): boolean {
     const { firstTwin, inode } = content;
     if (firstTwin !== undefined && (ino !== inode.ino || birthtimeNs !== inode.birthNs)) return false;
     if (!this.ids.ownersOf(id, this.world.contents).includes(content)) return false;

@@ -36,7 +36,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     const { open } = CheckpointStore;
     mock.method(CheckpointStore, "open", async (options: CheckpointStoreOptions) => {
       const store = await open(options);
-      for (const record of store.records())
+      for (const record of store.all())
         Object.assign(record, { fingerprint: NO_BYTES, tail: NO_BYTES, furthest: undefined });
       return store;
     });

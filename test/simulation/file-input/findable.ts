@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { KNOWN_BYTES_MIN } from "../../../logagent/inputs/file/copies/made-of.ts";
-import { type CheckpointRecord, isDistinct } from "../../../logagent/state/checkpoints/record.ts";
+import { type Checkpoint, isDistinct } from "../../../logagent/state/checkpoints/record.ts";
 import type { Content } from "./content.ts";
 import { isRenumberedAndMoved } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";
@@ -9,7 +9,7 @@ import type { Facts } from "./facts.ts";
  * Notes which contents nobody could find now: of those the agent need not have what it has not seen. `records`: what the agent
  * knows; undefined while none lives.
  */
-export function noteMissed(facts: Facts, records: Iterable<CheckpointRecord> | undefined): void {
+export function noteMissed(facts: Facts, records: Iterable<Checkpoint> | undefined): void {
   const all = records === undefined ? undefined : [...records];
   for (const content of facts.world.contents) {
     if (content.isCut || content.inode.agentFds > 0) continue;
@@ -19,7 +19,7 @@ export function noteMissed(facts: Facts, records: Iterable<CheckpointRecord> | u
   }
 }
 
-function isFindable(content: Content, facts: Facts, records: readonly CheckpointRecord[]): boolean {
+function isFindable(content: Content, facts: Facts, records: readonly Checkpoint[]): boolean {
   if (content.packedAt !== undefined) return isFindablePacked(content, content.packedAt, facts, records);
   const paths = [...content.inode.paths];
   if (facts.hasMatch(content)) return true;
@@ -40,7 +40,7 @@ function isFindablePacked(
   content: Content,
   packedAt: string,
   facts: Facts,
-  records: readonly CheckpointRecord[],
+  records: readonly Checkpoint[],
 ): boolean {
   // To the agent it was replaced, not packed.
   const { ino, birthNs } = content.inode;
@@ -64,7 +64,7 @@ function isUnseenRotated(
   content: Content,
   path: string,
   facts: Facts,
-  records: readonly CheckpointRecord[],
+  records: readonly Checkpoint[],
 ): boolean {
   const { plan, world, ids } = facts;
   const { lane, inode, number, isOdd, isLate } = content;
@@ -74,7 +74,7 @@ function isUnseenRotated(
   const there = world.at(lane);
   if (world.contents.some((other) => other.inode === there && other.number < number)) return false;
   // As well when the one that is there now has its number again, and was born within the same tick.
-  const isMistaken = ({ id, path: at, ino, birthtimeNs }: CheckpointRecord) =>
+  const isMistaken = ({ id, path: at, ino, birthtimeNs }: Checkpoint) =>
     at === lane &&
     ino === there?.ino &&
     birthtimeNs === there.birthNs &&

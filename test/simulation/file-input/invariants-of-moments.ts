@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { hold } from "../../support/violation.ts";
 import type { AgentLife } from "./agent-life.ts";
 import type { Content } from "./content.ts";
@@ -7,7 +7,7 @@ import { ENOUGH } from "./plan.ts";
 
 /** At every moment: what the agent that lives has in its checkpoints, and of the files that it holds. */
 export function checkAccount({ ids, world }: Facts, { source, checkpoints }: AgentLife): void {
-  for (const record of checkpoints.records()) {
+  for (const record of checkpoints.all()) {
     checkSums(record);
     const { id, offset } = record;
     const contents = ids.contentsOf(id, world.contents);
@@ -24,7 +24,7 @@ export function checkAccount({ ids, world }: Facts, { source, checkpoints }: Age
 }
 
 /** What was seen of a content is acknowledged, lost, or held. */
-function checkSums({ id, seen, offset, account }: CheckpointRecord): void {
+function checkSums({ id, seen, offset, account }: Checkpoint): void {
   const { acked, lost, framed, read } = account;
   const isWhole = account.seen === acked + lost + (seen - offset) && seen >= offset;
   hold("what was seen is acked, lost or held", isWhole, () => JSON.stringify({ id, seen, offset, account }));

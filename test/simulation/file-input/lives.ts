@@ -1,6 +1,6 @@
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import type { ManualClock } from "../../support/manual-clock.ts";
 import { hold } from "../../support/violation.ts";
 import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
@@ -108,7 +108,7 @@ export abstract class Lives {
   }
 
   noteMissed(): void {
-    noteMissed(this.#facts, this.current?.checkpoints.records());
+    noteMissed(this.#facts, this.current?.checkpoints.all());
   }
 
   checkWritten(): Promise<void> {
@@ -134,7 +134,7 @@ export abstract class Lives {
 
   protected sourceBegins({ checkpoints }: AgentLife): void {
     const { plan, world } = this.#facts;
-    this.#options.arrivals.begin(checkpoints.records());
+    this.#options.arrivals.begin(checkpoints.all());
     this.maySkip = plan.from === "end" && !checkpoints.wasApplied(world.path(plan.glob));
   }
 
@@ -198,7 +198,7 @@ export abstract class Lives {
     return life;
   }
 
-  #minted({ id, ino, birthtimeNs, path, offset }: CheckpointRecord): void {
+  #minted({ id, ino, birthtimeNs, path, offset }: Checkpoint): void {
     const { world, ids, knownIds, history } = this.#facts;
     const inode = world.inodes.find(
       (one) => (birthtimeNs === IMAGE_BORN_NS ? (one.formerIno ?? one.ino) : one.ino) === ino,
@@ -221,7 +221,7 @@ export abstract class Lives {
   }
 
   /** An agent begins, and this is all that it knows. */
-  protected remembers(records: readonly CheckpointRecord[]): void {
+  protected remembers(records: readonly Checkpoint[]): void {
     const { plan, world, ids } = this.#facts;
     // What is not on disk because that was full comes again under another id. A transaction would have had its id.
     if (this.#wasDiskFull && plan.delivery === undefined)
@@ -248,11 +248,11 @@ export abstract class Lives {
 }
 
 /** Was it made for the file of a content, as the agent tells files apart? */
-function isOfFile({ ino, birthtimeNs }: CheckpointRecord, { inode }: Content): boolean {
+function isOfFile({ ino, birthtimeNs }: Checkpoint, { inode }: Content): boolean {
   return ino === inode.ino && birthtimeNs === inode.birthNs;
 }
 
 /** Does a record say by what its file would be known again, whatever becomes of it? */
-function tells({ fingerprint }: CheckpointRecord): boolean {
+function tells({ fingerprint }: Checkpoint): boolean {
   return fingerprint.length > 0;
 }

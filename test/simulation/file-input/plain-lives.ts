@@ -13,7 +13,7 @@ export class PlainLives extends Lives {
 
   protected async begin(): Promise<AgentLife> {
     const life = await this.watchedLife(this.#options);
-    this.remembers([...life.checkpoints.records()]);
+    this.remembers([...life.checkpoints.all()]);
     return life;
   }
 

@@ -13,14 +13,14 @@ import { SourceContext } from "../../../logagent/inputs/file/context/source-cont
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import type { JournaledLoss } from "../../../logagent/state/checkpoints/loss-line.ts";
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 const accountsOf = (fixture: SourceFixture) => readAccounts(join(fixture.folder, "checkpoints"));
 
 async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit> {
   return audit(written, {
-    places: await findPlaces(written.checkpoints.records, { list: inodesIn }),
+    places: await findPlaces(written.checkpoints.files, { list: inodesIn }),
     hasAgent,
   });
 }
@@ -207,14 +207,14 @@ suite("audit()", () => {
     await fixture.stop(running);
   });
 
-  const change = (record: CheckpointRecord, account: Partial<CheckpointRecord["account"]>) => ({
+  const change = (record: Checkpoint, account: Partial<Checkpoint["account"]>) => ({
     ...record,
     account: { ...record.account, ...account },
   });
-  type Change = (written: WrittenAccounts, last: CheckpointRecord, loss: JournaledLoss) => WrittenAccounts;
-  const withRecords = (written: WrittenAccounts, records: readonly CheckpointRecord[]): WrittenAccounts => ({
+  type Change = (written: WrittenAccounts, last: Checkpoint, loss: JournaledLoss) => WrittenAccounts;
+  const withRecords = (written: WrittenAccounts, records: readonly Checkpoint[]): WrittenAccounts => ({
     ...written,
-    checkpoints: { ...written.checkpoints, records },
+    checkpoints: { ...written.checkpoints, files: records },
   });
   const withLoss = (written: WrittenAccounts, loss: JournaledLoss): WrittenAccounts => ({
     ...written,
@@ -271,7 +271,7 @@ suite("audit()", () => {
       await using fixture = await truncatedFile();
       await fixture.checkpoints.persisted();
       const written = await accountsOf(fixture);
-      const last = written.checkpoints.records.at(-1);
+      const last = written.checkpoints.files.at(-1);
       const loss = [...written.losses.values()].at(-1);
       assert.ok(last !== undefined && loss !== undefined);
       const { problems } = await audited(tamper(written, last, loss));

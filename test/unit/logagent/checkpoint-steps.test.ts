@@ -25,17 +25,17 @@ import {
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
+import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const FILES = 2_000;
 const SIZE = 100;
 
-function record(file: number): CheckpointRecord {
+function record(file: number): Checkpoint {
   return { id: `${file}`, ...fields(file), account: newAccount(SIZE, 0) };
 }
 
-function fields(file: number): Omit<CheckpointRecord, "id" | "account"> {
+function fields(file: number): Omit<Checkpoint, "id" | "account"> {
   return {
     dev: 1n,
     ino: BigInt(file),
@@ -52,12 +52,12 @@ function fields(file: number): Omit<CheckpointRecord, "id" | "account"> {
 }
 
 /** All of a file is acknowledged, as its ledger does it. */
-function ackAll(one: CheckpointRecord): void {
+function ackAll(one: Checkpoint): void {
   one.account.acked += SIZE - one.offset;
   one.offset = SIZE;
 }
 
-const contentOf = (records: Iterable<CheckpointRecord>) => ({
+const contentOf = (records: Iterable<Checkpoint>) => ({
   records,
   entries: new Map<string, number>(),
   removed: newRemovedSums(),
@@ -74,7 +74,7 @@ suite("encodeInSteps()", () => {
     assert.ok(turns >= 8, `${turns} turns`);
     const decoded = decodeCheckpoints(Buffer.concat(step.value), "test");
     assert.deepEqual(
-      decoded.records.map(({ id }) => Number(id)),
+      decoded.files.map(({ id }) => Number(id)),
       Array.from({ length: FILES }, (_, i) => i),
     );
   });
@@ -87,7 +87,7 @@ suite("encodeInSteps()", () => {
     for (const one of records) ackAll(one);
     content.removed.files += 1;
     const decoded = decodeCheckpoints(Buffer.concat(runAtOnce(steps)), "test");
-    assert.ok(decoded.records.every(({ offset, account }) => offset === 0 && account.acked === 0));
+    assert.ok(decoded.files.every(({ offset, account }) => offset === 0 && account.acked === 0));
     assert.equal(decoded.removed.files, 0);
   });
 });
@@ -156,10 +156,10 @@ suite("CheckpointStore with thousands of records", () => {
       if (turnsUntilWritten === 0) setImmediate(loop);
     };
     setImmediate(loop);
-    if (!store.isDurable(records[0] as CheckpointRecord)) await store.persisted();
+    if (!store.isDurable(records[0] as Checkpoint)) await store.persisted();
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
-    assert.equal(content.records.length, FILES);
-    assert.equal(new Set(content.records.map(({ seenAtMs }) => seenAtMs)).size, 1, "one moment");
+    assert.equal(content.files.length, FILES);
+    assert.equal(new Set(content.files.map(({ seenAtMs }) => seenAtMs)).size, 1, "one moment");
     assert.ok(turnsUntilWritten > 4, `${turnsUntilWritten} turns`);
     await store.close();
   });
@@ -203,7 +203,7 @@ suite("CheckpointStore with thousands of records", () => {
     await written;
     if (!store.isDurable(one)) await store.persisted(one);
     const { content } = await readNewest({ folder, disk: nodeDisk, logger: pino({ enabled: false }) });
-    assert.equal(content.records[0]?.fingerprint.length, SIZE);
+    assert.equal(content.files[0]?.fingerprint.length, SIZE);
     await store.close();
   });
 });

@@ -25,8 +25,8 @@ import {
 } from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
-import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../../logagent/state/checkpoints/long-gone.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
+import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "../../../logagent/state/checkpoints/long-gone.ts";
+import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MortalDisk } from "../../support/mortal-disk.ts";
 
@@ -48,7 +48,7 @@ function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): P
   });
 }
 
-function fields(path: string, ino = 7n): Omit<CheckpointRecord, "id" | "account"> {
+function fields(path: string, ino = 7n): Omit<Checkpoint, "id" | "account"> {
   return {
     dev: 2n ** 63n,
     ino,
@@ -90,10 +90,10 @@ suite("the checkpoints in a folder", () => {
       assert.ok(!existsSync(previous()), "one write");
       const again = await open();
       assert.deepEqual(
-        [...again.records()],
+        [...again.all()],
         records.map((record) => ({ ...record, isUnsure: true })),
       );
-      assert.deepEqual(again.find(records[5] as CheckpointRecord), [{ ...records[5], isUnsure: true }]);
+      assert.deepEqual(again.find(records[5] as Checkpoint), [{ ...records[5], isUnsure: true }]);
     });
 
     test("touch() writes at most once in an interval", async () => {
@@ -111,7 +111,7 @@ suite("the checkpoints in a folder", () => {
       assert.equal(statSync(current()).ino, inode, "not written yet");
       clock.advance(CHECKPOINT_INTERVAL_MS);
       await quiet(disk);
-      assert.equal([...(await open()).records()][0]?.offset, 49);
+      assert.equal([...(await open()).all()][0]?.offset, 49);
     });
 
     test("close() writes what is not written", async () => {
@@ -121,7 +121,7 @@ suite("the checkpoints in a folder", () => {
       await store.close();
       await store.close();
       const again = await open();
-      assert.equal([...again.records()].length, 1);
+      assert.equal([...again.all()].length, 1);
       assert.ok(again.wasApplied("/var/log/*.log"));
       assert.ok(!again.wasApplied("/var/log/other"));
     });
@@ -149,7 +149,7 @@ suite("the checkpoints in a folder", () => {
         damage();
         logged = [];
         const again = await open();
-        assert.equal([...again.records()][0]?.offset, 0);
+        assert.equal([...again.all()][0]?.offset, 0);
         assert.ok(!again.lostEverything);
         assert.deepEqual(
           logged.map(({ level, msg }) => [level, msg]),
@@ -166,7 +166,7 @@ suite("the checkpoints in a folder", () => {
       store.mint(fields("/var/log/a"));
       await store.close();
       renameSync(current(), previous());
-      assert.equal([...(await open()).records()].length, 1);
+      assert.equal([...(await open()).all()].length, 1);
       assert.deepEqual(logged, []);
     });
 
@@ -203,7 +203,7 @@ suite("the checkpoints in a folder", () => {
         disk.dieAfter(operations);
         void second.persisted();
         await quiet(disk);
-        const offset = [...(await open()).records()][0]?.offset;
+        const offset = [...(await open()).all()][0]?.offset;
         assert.ok(offset === 0 || offset === 9, `${offset} after ${operations} operations`);
       }
     });
@@ -236,7 +236,7 @@ suite("the checkpoints in a folder", () => {
       await quiet(disk);
       assert.equal(store.failure, undefined);
       assert.equal(store.failure, undefined);
-      assert.equal([...(await open()).records()].length, 1);
+      assert.equal([...(await open()).all()].length, 1);
     });
 
     test("a folder that is removed under a running agent is made again", async () => {
@@ -249,7 +249,7 @@ suite("the checkpoints in a folder", () => {
       clock.advance(CHECKPOINT_RETRY_MS);
       await quiet(disk);
       assert.equal(store.failure, undefined);
-      assert.equal([...(await open()).records()].length, 1);
+      assert.equal([...(await open()).all()].length, 1);
       await store.close();
     });
 
@@ -262,11 +262,11 @@ suite("the checkpoints in a folder", () => {
         }),
       );
       const unsure = (store: CheckpointStore) =>
-        [...store.records()].filter(({ isUnsure }) => isUnsure).map(({ path }) => path);
+        [...store.all()].filter(({ isUnsure }) => isUnsure).map(({ path }) => path);
       const second = await open({ seed: 2 });
       assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
       // What whoever opens a file does.
-      for (const record of second.records()) record.isUnsure = record.path === "/var/log/gone";
+      for (const record of second.all()) record.isUnsure = record.path === "/var/log/gone";
       second.mint(fields("/var/log/new", 9n));
       await second.close();
       for (let life = 0; life < 2; life += 1) {
@@ -285,7 +285,7 @@ suite("the checkpoints in a folder", () => {
       await quiet(disk);
       // No time has passed, and nobody asked.
       assert.deepEqual(
-        [...(await open()).records()].map(({ path }) => path),
+        [...(await open()).all()].map(({ path }) => path),
         ["/var/log/a"],
       );
       await store.close();
@@ -295,18 +295,18 @@ suite("the checkpoints in a folder", () => {
       let store = await open();
       const { id } = store.mint(fields(join(folder, "moved.log")));
       await store.close();
-      clock.advance(2 * RECORD_KEEP_MS);
+      clock.advance(2 * CHECKPOINT_RETENTION_MS);
       store = await open();
       store.touch();
       await store.persisted();
       assert.deepEqual(
-        [...store.records()].map((record) => record.id),
+        [...store.all()].map((record) => record.id),
         [id],
       );
       clock.advance(PRUNE_INTERVAL_MS);
       store.touch();
       await store.persisted();
-      assert.deepEqual([...store.records()], []);
+      assert.deepEqual([...store.all()], []);
       await store.close();
     });
 
@@ -322,14 +322,14 @@ suite("the checkpoints in a folder", () => {
       await store.persisted();
       renameSync(stays, join(folder, "stays.log.1"));
       unlinkSync(goes);
-      clock.advance(RECORD_KEEP_MS / 2);
+      clock.advance(CHECKPOINT_RETENTION_MS / 2);
       await store.persisted();
-      assert.equal([...store.records()].length, 2);
-      clock.advance(RECORD_KEEP_MS);
+      assert.equal([...store.all()].length, 2);
+      clock.advance(CHECKPOINT_RETENTION_MS);
       store.touch();
       await store.persisted();
       assert.deepEqual(
-        [...store.records()].map((record) => record.path),
+        [...store.all()].map((record) => record.path),
         [stays],
       );
       await store.close();

@@ -27,7 +27,7 @@ import {
   LossJournal,
 } from "../../../logagent/state/checkpoints/loss-journal.ts";
 import { decodeLosses, encodeLoss } from "../../../logagent/state/checkpoints/loss-line.ts";
-import { type CheckpointRecord, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
+import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MortalDisk } from "../../support/mortal-disk.ts";
 
@@ -50,7 +50,7 @@ function open(disk: Disk = nodeDisk): Promise<CheckpointStore> {
   });
 }
 
-function mint(store: CheckpointStore, seen: number): CheckpointRecord {
+function mint(store: CheckpointStore, seen: number): Checkpoint {
   return store.mint({
     dev: 1n,
     ino: 7n,
@@ -93,7 +93,7 @@ suite("the loss journal in a folder", () => {
         logged.map(({ level, msg }) => [level, msg]),
         [[40, "the last loss record is not in the journal; the sums in the checkpoints stand"]],
       );
-      const [found] = again.records();
+      const [found] = again.all();
       assert.ok(found !== undefined);
       again.saw(found, 60);
       again.lost(found, { from: 40, to: 60, reason: "rewritten in place" });
@@ -140,7 +140,7 @@ suite("the loss journal in a folder", () => {
         };
         if (!(await Promise.race([written, settled()]))) died += 1;
         const again = await open();
-        const { account, seen } = [...again.records()][0] as CheckpointRecord;
+        const { account, seen } = [...again.all()][0] as Checkpoint;
         assert.equal(account.seen, account.acked + account.lost + seen);
         if (account.lost === 0) continue;
         assert.deepEqual([account.lost, seen], [60, 40]);
@@ -157,13 +157,13 @@ suite("the loss journal in a folder", () => {
       await store.close();
       const checkpoint = readFileSync(join(folder, "checkpoints"));
       const second = await open();
-      const same = [...second.records()][0] as CheckpointRecord;
+      const same = [...second.all()][0] as Checkpoint;
       second.lost(same, { from: 80, to: 90, reason: "shortened before it was read" });
       await second.close();
       // It died before it had written them.
       writeFileSync(join(folder, "checkpoints"), checkpoint);
       const third = await open();
-      third.lost([...third.records()][0] as CheckpointRecord, {
+      third.lost([...third.all()][0] as Checkpoint, {
         from: 70,
         to: 90,
         reason: "rewritten in place",
@@ -259,7 +259,7 @@ suite("the loss journal in a folder", () => {
       appendFileSync(current(), '{"version":1,"num');
       const second = await open();
       assert.ok(logged.some(({ msg }) => msg === "loss records are damaged"));
-      second.lost([...second.records()][0] as CheckpointRecord, {
+      second.lost([...second.all()][0] as Checkpoint, {
         from: 90,
         to: "unknown",
         reason: "rewritten in place",
@@ -300,16 +300,16 @@ suite("the loss journal in a folder", () => {
     });
 
     test("a file that is gone for long with bytes nobody has shipped is in a loss record", async () => {
-      const { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } = await import(
+      const { PRUNE_INTERVAL_MS, CHECKPOINT_RETENTION_MS } = await import(
         "../../../logagent/state/checkpoints/long-gone.ts"
       );
       const store = await open();
       mint(store, 100);
       await store.persisted();
-      clock.advance(RECORD_KEEP_MS + PRUNE_INTERVAL_MS);
+      clock.advance(CHECKPOINT_RETENTION_MS + PRUNE_INTERVAL_MS);
       store.touch();
       await store.persisted();
-      assert.deepEqual([...store.records()], []);
+      assert.deepEqual([...store.all()], []);
       await store.close();
       assert.deepEqual(
         losses().map(({ from, to, reason }) => [from, to, reason]),
@@ -329,7 +329,7 @@ suite("the loss journal in a folder", () => {
       const body = `{"/a":5}\n${JSON.stringify(record)}\n`;
       const header = { format: "logagent checkpoints", version: 1, crc32: crc32(body), isClosed: true };
       const content = decodeCheckpoints(Buffer.from(`${JSON.stringify(header)}\n${body}`), "x");
-      const { seen, acked, lost } = content.records[0]?.account ?? {};
+      const { seen, acked, lost } = content.files[0]?.account ?? {};
       assert.deepEqual([seen, acked, lost, content.losses, content.entries.get("/a")], [9, 7, 0, 0, 5]);
     });
   });

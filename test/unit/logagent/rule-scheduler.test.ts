@@ -92,7 +92,7 @@ suite("rules on files", () => {
           value: value.toString().replace(fixture.folder, ""),
           part: [part?.part, part?.isLast],
         }));
-        const offsets = [...fixture.checkpoints.records()].map(({ offset }) => offset);
+        const offsets = [...fixture.checkpoints.all()].map(({ offset }) => offset);
         return { records, offsets, totals: running.context.totals };
       };
       await using pool = poolOf();

@@ -55,7 +55,7 @@ suite("startTailTask()", () => {
     writeFileSync(fixture.path("a.log"), "1\n2\n");
     const task = start(fixture, { path: fixture.path("*.log") });
     await until("it is read", () => task.status.bytesRead > 0);
-    const [record] = fixture.checkpoints.records();
+    const [record] = fixture.checkpoints.all();
     assert.deepEqual([task.status.bytesRead, record?.account.read, task.status.bytesAcked], [4, 4, 0]);
     await task.stop({ drain: false, signal: NEVER });
   });
@@ -74,7 +74,7 @@ suite("startTailTask()", () => {
     fixture.sink.ackAll();
     await stopped;
     await fixture.openCheckpoints();
-    assert.equal([...fixture.checkpoints.records()][0]?.offset, 4);
+    assert.equal([...fixture.checkpoints.all()][0]?.offset, 4);
   });
 
   test("stop() with drain gives up when its signal is aborted, and loses nothing", async () => {
@@ -85,7 +85,7 @@ suite("startTailTask()", () => {
     await task.stop({ drain: true, signal: AbortSignal.timeout(10) });
     fixture.sink.ackAll();
     await fixture.openCheckpoints();
-    assert.equal([...fixture.checkpoints.records()][0]?.offset, 0);
+    assert.equal([...fixture.checkpoints.all()][0]?.offset, 0);
   });
 
   test("stop() ends a delivery that the sink does not take", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { CheckpointRecord } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { type Arrival, accountOf } from "../../interop/logging-libraries/account.ts";
 import { headHash, PLAIN } from "../../interop/logging-libraries/lines.ts";
 import { mayRepeat } from "../../interop/logging-libraries/repeats.ts";
@@ -38,7 +38,7 @@ suite("mayRepeat()", () => {
   /** The agent's first run was killed when two lines of a file that begins with line 11 were in the checkpoints. */
   const length = 150;
   const record = { fingerprint: { length, hash: headHash(PLAIN, 11, length) }, offset: 2 * rowBytes };
-  const killed = [{ run: 0, records: [record as CheckpointRecord] }];
+  const killed = [{ run: 0, records: [record as Checkpoint] }];
   const repeats = (number: number, first: number, runs: readonly number[]) => {
     const arrivals = runs.map((run) => arrival(number, { first, run }));
     return accountOf(number, arrivals, { format: PLAIN, mayRepeat: mayRepeat(killed, PLAIN) }).twice.length;

@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 
 /** Some compressors round the modification time to seconds. zip rounds it to two seconds. */
@@ -59,7 +59,7 @@ export function timesFitFile(
  */
 export function timesFitRecord(
   packed: PackedTimes,
-  record: Pick<CheckpointRecord, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,
+  record: Pick<Checkpoint, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,
   { hasMore, mayBeCopy = false }: { readonly hasMore: boolean; readonly mayBeCopy?: boolean },
 ): boolean {
   if (hasTimeOf(packed, record)) return true;
@@ -77,7 +77,7 @@ export function timesFitRecord(
 /** Has the compressor kept the time of the last write that was seen? This holds also if the clock was set since. */
 export function hasTimeOf(
   { mtimeNs }: PackedTimes,
-  { writtenAtMs }: Pick<CheckpointRecord, "writtenAtMs">,
+  { writtenAtMs }: Pick<Checkpoint, "writtenAtMs">,
 ): boolean {
   return Math.ceil(msOf(mtimeNs)) === writtenAtMs;
 }

@@ -2,7 +2,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import type { Rejection, ShippedFile } from "../../../outputs/port.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { see } from "../../../state/checkpoints/record-changes.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";
@@ -26,7 +26,7 @@ export interface ContentLedgerOptions {
   readonly checkpoints: CheckpointStore;
   readonly totals: TailTotals;
   /** Called for lines that the destination refused permanently. */
-  readonly onRejected: (record: CheckpointRecord, rejected: RefusedRange) => void;
+  readonly onRejected: (record: Checkpoint, rejected: RefusedRange) => void;
 }
 
 /**
@@ -38,14 +38,14 @@ export class ContentLedger implements ShippedFile {
   readonly id: string;
   readonly ip: string;
   readonly path: string;
-  readonly record: CheckpointRecord;
+  readonly record: Checkpoint;
   readonly #options: ContentLedgerOptions;
   readonly #acked: AckedRanges;
   readonly #pending: Pending[] = [];
   readonly #waiters: (() => void)[] = [];
   #detached = false;
 
-  constructor(record: CheckpointRecord, options: ContentLedgerOptions) {
+  constructor(record: Checkpoint, options: ContentLedgerOptions) {
     this.#options = options;
     this.record = record;
     this.id = record.id;
@@ -98,7 +98,7 @@ export class ContentLedger implements ShippedFile {
   }
 
   /** A copy of the record as it will be when all before `to` is acknowledged. `to` is the end of a pending delivery. */
-  recordAt(to: number): CheckpointRecord {
+  recordAt(to: number): Checkpoint {
     const pending = this.#pending.find((one) => one.to === to);
     invariant(pending !== undefined, "a position is at the end of a pending delivery");
     const { position: _, ...record } = this.record;

@@ -4,7 +4,7 @@ import type { Entry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Rejection } from "../../../outputs/port.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { Problems } from "./problems.ts";
 
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
@@ -51,7 +51,7 @@ export class RefusedLines {
   }
 
   /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
-  add({ id, path }: Pick<CheckpointRecord, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
+  add({ id, path }: Pick<Checkpoint, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
     const { clock, entry, logger, problems } = this.#parts;
     const nowMs = clock.monotonicMs();
     this.#lines += lines;

@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { LEFT_OUT } from "../shared/file-claims.ts";
 import type { ContentLedger } from "./content-ledger.ts";
 import type { TailDeps } from "./tail-deps.ts";
@@ -7,8 +7,8 @@ import type { TailDeps } from "./tail-deps.ts";
 export class Settling {
   readonly #deps: Pick<TailDeps, "checkpoints" | "claims">;
   readonly #holder: object;
-  readonly #ledgers = new Map<CheckpointRecord, ContentLedger>();
-  readonly #writtenOff = new Set<CheckpointRecord>();
+  readonly #ledgers = new Map<Checkpoint, ContentLedger>();
+  readonly #writtenOff = new Set<Checkpoint>();
 
   /** `holder` is the name under which the task claims its files. */
   constructor(deps: Pick<TailDeps, "checkpoints" | "claims">, holder: object) {
@@ -16,7 +16,7 @@ export class Settling {
     this.#holder = holder;
   }
 
-  get ledgers(): ReadonlyMap<CheckpointRecord, ContentLedger> {
+  get ledgers(): ReadonlyMap<Checkpoint, ContentLedger> {
     return this.#ledgers;
   }
 
@@ -30,12 +30,12 @@ export class Settling {
   }
 
   /** The offset after the last byte that is acknowledged or in flight. */
-  sentTo(record: CheckpointRecord): number {
+  sentTo(record: Checkpoint): number {
     return this.#ledgers.get(record)?.sentTo ?? record.offset;
   }
 
   /** Removes the record of a content that is written off. The record stays while bytes are in flight, so a crash reports them as lost. */
-  retire(record: CheckpointRecord): void {
+  retire(record: Checkpoint): void {
     const { checkpoints } = this.#deps;
     if (!this.#ledgers.has(record)) {
       checkpoints.remove(record);
@@ -46,7 +46,7 @@ export class Settling {
     this.#writtenOff.add(record);
   }
 
-  isRetired(record: CheckpointRecord): boolean {
+  isRetired(record: Checkpoint): boolean {
     return this.#writtenOff.has(record);
   }
 

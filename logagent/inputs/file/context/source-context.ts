@@ -2,7 +2,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Loss } from "../../../state/checkpoints/loss.ts";
 import { lossesOfRest, lostBytes } from "../../../state/checkpoints/loss.ts";
-import type { BytesHash, CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
 import type { ContentLedgerOptions } from "./content-ledger.ts";
 import { ContentLedger } from "./content-ledger.ts";
@@ -62,22 +62,22 @@ export class SourceContext {
   }
 
   /** Does this task own the content? A new config may give it to another task at any time. */
-  owns(record: CheckpointRecord): boolean {
+  owns(record: Checkpoint): boolean {
     return record.entry === this.entry.path && !this.deps.claims.isContentHeldByOther(record, this);
   }
 
   /** Creates the ledger for a content that is about to be read. */
-  newLedger(record: CheckpointRecord): ContentLedger {
+  newLedger(record: Checkpoint): ContentLedger {
     return new ContentLedger(record, this.#ledgerOptions);
   }
 
   /** Reports the seen bytes from `from` on as lost. It also reports a loss of unknown size after them. */
-  lostRest(record: CheckpointRecord, from: number, reason: LossReason): void {
+  lostRest(record: Checkpoint, from: number, reason: LossReason): void {
     for (const loss of lossesOfRest(record, from, reason)) this.#lost(record, loss);
   }
 
   /** Reports the seen bytes from `from` on as lost. Use it if no other bytes existed, or if their loss is already reported. */
-  lostSeen(record: CheckpointRecord, from: number, reason: LossReason): void {
+  lostSeen(record: Checkpoint, from: number, reason: LossReason): void {
     const { seen: to } = record;
     if (to > from) this.#lost(record, { from, to, reason });
   }
@@ -87,7 +87,7 @@ export class SourceContext {
    * of unknown size is reported too. `paddedTo` is the end of its trailing zeros. Nothing is lost if only zeros were counted as text.
    */
   shortened(
-    record: CheckpointRecord,
+    record: Checkpoint,
     size: number,
     read: { readonly offset: number; readonly tail: BytesHash; readonly paddedTo?: number | undefined },
   ): void {
@@ -102,7 +102,7 @@ export class SourceContext {
     this.deps.checkpoints.cutBack(record, size, read);
   }
 
-  #lost(about: CheckpointRecord, loss: Loss): void {
+  #lost(about: Checkpoint, loss: Loss): void {
     const record = this.deps.checkpoints.lost(about, loss);
     this.totals.bytesLost += lostBytes(record);
     if (record.to === "unknown") this.totals.lossesUnknown += 1;

@@ -1,5 +1,5 @@
 import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -8,20 +8,20 @@ import { ageOf, compareAges } from "../lanes/age.ts";
 import type { Copy, Whereabouts } from "./made-of.ts";
 import { KNOWN_BYTES_MIN } from "./made-of.ts";
 
-type Records = readonly CheckpointRecord[];
+type Records = readonly Checkpoint[];
 
 /** The records that an unknown file may be a copy of, during one search. It reads no file. */
 export class Candidates {
-  readonly #places: ReadonlyMap<CheckpointRecord, Whereabouts>;
+  readonly #places: ReadonlyMap<Checkpoint, Whereabouts>;
   readonly #byPath: ReadonlyMap<string, Records>;
   readonly #byHash: ReadonlyMap<string, Records>;
   readonly #headLengths: ReadonlySet<number>;
   /** The path of each copy that is found. A record has one copy at most. */
-  readonly copies = new Map<CheckpointRecord, string>();
+  readonly copies = new Map<Checkpoint, string>();
 
-  constructor(places: ReadonlyMap<CheckpointRecord, Whereabouts>) {
+  constructor(places: ReadonlyMap<Checkpoint, Whereabouts>) {
     this.#places = places;
-    const isCandidate = (record: CheckpointRecord) =>
+    const isCandidate = (record: Checkpoint) =>
       this.isOrphan(record) ||
       (places.get(record)?.kind !== "live" && record.isPacked !== true && record.packedAs === undefined);
     const records = [...places.keys().filter(isCandidate)];
@@ -35,7 +35,7 @@ export class Candidates {
   }
 
   /** Has the content lost its file too early? */
-  isOrphan(record: CheckpointRecord): boolean {
+  isOrphan(record: Checkpoint): boolean {
     const isExpected = !isDone(record) || (record.cutBy !== undefined && record.packedAs === undefined);
     return isExpected && this.#places.get(record)?.kind === "gone";
   }
@@ -44,9 +44,9 @@ export class Candidates {
   beginningLike(head: Buffer, lane: string): Records {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
-    const isOfLane = ({ path }: CheckpointRecord) =>
+    const isOfLane = ({ path }: Checkpoint) =>
       [lane, ...clearPathsBefore(lane)].some((log) => path === log || isNamedAfter(path, { log }));
-    const age = (record: CheckpointRecord) => ageOf({ record, place: { kind: "gone" } });
+    const age = (record: Checkpoint) => ageOf({ record, place: { kind: "gone" } });
     // An open file may have grown from nothing, or may have been rewritten, since its last look.
     const near = [alike, this.at(lane), this.#byHash.get(NO_BYTES.hash) ?? []].flat();
     const open = near.filter((one) => this.#places.get(one)?.kind === "open");
@@ -64,7 +64,7 @@ export class Candidates {
 
   /** False if the record has its copy, or if a generation that was born at `bornAfterNs` lies between the record and the file. */
   isFreeFor(
-    record: CheckpointRecord,
+    record: Checkpoint,
     { lane, bornAfterNs = 0n }: { readonly lane: string; readonly bornAfterNs?: bigint },
   ): boolean {
     const isTooOld =
@@ -85,12 +85,12 @@ export class Candidates {
 export function rank(
   records: Records,
   { stats, digest }: Copy,
-  isWanted: (record: CheckpointRecord) => boolean,
+  isWanted: (record: Checkpoint) => boolean,
 ): Records {
-  const isVague = ({ cutBy, seen }: CheckpointRecord) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
+  const isVague = ({ cutBy, seen }: Checkpoint) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
   const hasVague = records.some((record) => isWanted(record) && isVague(record));
-  const hasTime = (record: CheckpointRecord) => hasTimeOf(stats, record);
-  const hasSize = (record: CheckpointRecord) => hasVague && record.seen === digest?.size;
+  const hasTime = (record: Checkpoint) => hasTimeOf(stats, record);
+  const hasSize = (record: Checkpoint) => hasVague && record.seen === digest?.size;
   return records
     .filter((record) => hasTime(record) || hasSize(record) || isWanted(record))
     .sort(

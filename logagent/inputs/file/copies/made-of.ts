@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { type CheckpointRecord, knowsMoreThanHeader } from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, knowsMoreThanHeader } from "../../../state/checkpoints/record.ts";
 import { hasTimeOf, timesFitFile, timesFitRecord } from "../compressed/packed-times.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
@@ -29,7 +29,7 @@ export type Whereabouts = Place | { readonly kind: "open"; readonly fd: number }
 /** Compares with the content's file. If that is gone or shredded by now, the record has to tell. */
 export function matchesContent(
   copy: Copy,
-  { record, place }: { readonly record: CheckpointRecord; readonly place: Whereabouts },
+  { record, place }: { readonly record: Checkpoint; readonly place: Whereabouts },
   limits: OpenLimits,
 ): boolean {
   const compare = ({ fd }: { readonly fd: number }) => {
@@ -57,7 +57,7 @@ export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
 }
 
 /** Compares with a content whose file is gone. Only the record's times and hashes are known, so a file that begins alike may pass. */
-export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord): boolean {
+export function matchesRecord({ stats, digest }: Copy, record: Checkpoint): boolean {
   const isCut = record.cutBy !== undefined;
   const isInTime = isCut
     ? mayBeCopyByTime(stats, record)
@@ -74,6 +74,6 @@ export function matchesRecord({ stats, digest }: Copy, record: CheckpointRecord)
 }
 
 /** Would a compressed file add lines to a content on the evidence of a header alone? */
-export function mayShareOnlyHeader({ stats, digest }: Copy, record: CheckpointRecord): boolean {
+export function mayShareOnlyHeader({ stats, digest }: Copy, record: Checkpoint): boolean {
   return (digest?.size ?? 0) > record.seen && !knowsMoreThanHeader(record) && !hasTimeOf(stats, record);
 }

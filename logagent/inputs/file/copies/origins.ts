@@ -2,7 +2,7 @@ import { closeSync, fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { knowsMoreThanHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
@@ -26,7 +26,7 @@ export type Origin =
   /** `digest` is undefined if the file can't be unpacked, and only its name and times tell. */
   | {
       readonly kind: "copy";
-      readonly record: CheckpointRecord;
+      readonly record: Checkpoint;
       readonly digest: Digest | undefined;
       readonly isOriginalGone: boolean;
     }
@@ -34,7 +34,7 @@ export type Origin =
   | {
       readonly kind: "new";
       readonly head: BytesHash;
-      readonly blank?: CheckpointRecord | undefined;
+      readonly blank?: Checkpoint | undefined;
       /** It has all known bytes of a content, but they are too few for its doubtful name. */
       readonly beginsAlike?: boolean;
     }
@@ -81,13 +81,13 @@ interface Packed extends Question {
  */
 export class Origins {
   readonly #context: SourceContext;
-  readonly #places: ReadonlyMap<CheckpointRecord, Whereabouts>;
+  readonly #places: ReadonlyMap<Checkpoint, Whereabouts>;
   readonly #options: { readonly signal: AbortSignal };
   readonly #candidates: Candidates;
 
   constructor(
     context: SourceContext,
-    places: ReadonlyMap<CheckpointRecord, Whereabouts>,
+    places: ReadonlyMap<Checkpoint, Whereabouts>,
     options: { readonly signal: AbortSignal },
   ) {
     this.#context = context;
@@ -97,7 +97,7 @@ export class Origins {
   }
 
   /** The contents of a path that have lost their file too early, and whose copy is not found yet. */
-  orphansAt(path: string): readonly CheckpointRecord[] {
+  orphansAt(path: string): readonly Checkpoint[] {
     const candidates = this.#candidates;
     return candidates
       .at(path)
@@ -105,7 +105,7 @@ export class Origins {
   }
 
   /** `copytruncate` makes such a copy, and so does overlayfs at the first write. */
-  mayHavePlainCopy(record: CheckpointRecord): boolean {
+  mayHavePlainCopy(record: Checkpoint): boolean {
     const mount = this.#context.deps.scans.mounts.mountOf(record.path);
     return (
       record.cutBy !== undefined ||
@@ -167,7 +167,7 @@ export class Origins {
     if (!isBesideSource && alike.some((record) => candidates.copies.get(record) === uncompressedPath(path)))
       return CHANGING;
     const free = alike.filter((record) => candidates.isFreeFor(record, packed));
-    const isWanted = (record: CheckpointRecord) =>
+    const isWanted = (record: Checkpoint) =>
       mayBeNew || asked.hasRival === true || candidates.isOrphan(record);
     const mustUnpack =
       !isIntact || isBesideSource || free.some(isWanted) || this.#testLive(asked, beginsAlike);
@@ -207,7 +207,7 @@ export class Origins {
   }
 
   /** Takes the first record that matches. */
-  #asCopy(copy: Packed & Copy, records: readonly CheckpointRecord[]): Origin | undefined {
+  #asCopy(copy: Packed & Copy, records: readonly Checkpoint[]): Origin | undefined {
     const { openLimits } = this.#context;
     for (const record of records) {
       const place = this.#places.get(record);
@@ -226,7 +226,7 @@ export class Origins {
   }
 
   #asNew({ stats, head, isIntact, lane, mayBeNew }: Packed): Origin {
-    const isBlank = (record: CheckpointRecord) =>
+    const isBlank = (record: Checkpoint) =>
       record.fingerprint.length === 0 && timesFitRecord(stats, record, { hasMore: true });
     return {
       kind: "new",

@@ -1,5 +1,5 @@
 import { join, relative } from "node:path";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { Mount } from "./mount-table.ts";
 import { statOf } from "./stat-of.ts";
 
@@ -7,7 +7,7 @@ import { statOf } from "./stat-of.ts";
 const MADE_UP_NUMBERS = /^(9p|afs|cifs|exfat|fuse|fuse\..+|fuseblk|msdos|smb3|smbfs|vfat)$/;
 
 /** Can a file on this mount get another inode number or birth time, and still be the same file? */
-export function mayRenumber(mount: Mount, file: Pick<CheckpointRecord, "path" | "birthtimeNs">): boolean {
+export function mayRenumber(mount: Mount, file: Pick<Checkpoint, "path" | "birthtimeNs">): boolean {
   return makesUpNumbers(mount) || (mount.type === "overlay" && isOfLowerLayer(mount, file));
 }
 
@@ -22,7 +22,7 @@ export function makesUpNumbers({ type }: Mount): boolean {
  */
 function isOfLowerLayer(
   { at, root, options }: Mount,
-  { path, birthtimeNs }: Pick<CheckpointRecord, "path" | "birthtimeNs">,
+  { path, birthtimeNs }: Pick<Checkpoint, "path" | "birthtimeNs">,
 ): boolean {
   if (birthtimeNs === 0n) return false;
   // The mount point shows the birth time of the upper layer. All files in that layer are younger.

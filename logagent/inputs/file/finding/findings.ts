@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";
@@ -27,7 +27,7 @@ export interface Findings {
 /** The records and the live file of one path. */
 export interface PathFacts {
   readonly path: string;
-  readonly records: readonly CheckpointRecord[];
+  readonly records: readonly Checkpoint[];
   readonly live: (Sighting & { readonly place: NamedFile }) | undefined;
 }
 

@@ -11,7 +11,7 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { FolderInodes } from "../../../state/checkpoints/inodes-in.ts";
-import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { lastingKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
@@ -52,14 +52,14 @@ export class FolderView {
   }
 
   /** Returns the folders that may have rotated files of a path: its folder, the direct subfolders, and the folders of its records. */
-  async foldersFor(path: string, records: readonly CheckpointRecord[]): Promise<ReadonlySet<string>> {
+  async foldersFor(path: string, records: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const { folders } = await this.list(dirname(path));
     return new Set([dirname(path), ...records.flatMap(foldersOf), ...folders.slice(0, SUBFOLDERS_MAX)]);
   }
 
   /** Finds a file of a record under its present name. `moving`: it was there a moment ago. `unknown`: a folder can't be read. */
   async locate(
-    record: CheckpointRecord,
+    record: Checkpoint,
     identity: Omit<FileIdentity, "dev"> = record,
   ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
     let isComplete = true;
@@ -136,7 +136,7 @@ export class FolderView {
   async #namedAfter(
     log: string,
     keys: readonly string[],
-    records: readonly CheckpointRecord[],
+    records: readonly Checkpoint[],
   ): Promise<Namesake[]> {
     const found: Namesake[][] = [];
     for (const folder of await this.foldersFor(log, records)) {

@@ -1,6 +1,6 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { isDone, isParted, lastingKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
@@ -31,21 +31,21 @@ export async function locateRecords(
   held: HeldFiles,
   view: FolderView,
   options: { readonly signal: AbortSignal },
-): Promise<ReadonlyMap<CheckpointRecord, Whereabouts>> {
+): Promise<ReadonlyMap<Checkpoint, Whereabouts>> {
   const { context } = held;
   const { checkpoints, claims, clock } = context.deps;
   const slice = new Slice(clock);
-  const places = new Map<CheckpointRecord, Whereabouts>();
+  const places = new Map<Checkpoint, Whereabouts>();
   const matched = new Map<string, Place>();
   for (const { place } of findings.sightings.values())
     if ("stats" in place) matched.set(lastingKeyOf(place.stats), place);
-  const writtenOff = new Set<CheckpointRecord>();
+  const writtenOff = new Set<Checkpoint>();
   for (const { key, fd, record, recordOnDisk, replacement } of held.files.values()) {
     const place = findings.sightings.get(key)?.place;
     places.set(recordOnDisk, place?.kind === "live" ? place : { kind: "open", fd });
     if (replacement?.lostBy !== undefined) writtenOff.add(record);
   }
-  for (const record of [...checkpoints.recordsOf(context.entry.path)]) {
+  for (const record of [...checkpoints.ofEntry(context.entry.path)]) {
     if (slice.isOver) await slice.giveTurn(options);
     if (places.has(record) || writtenOff.has(record) || context.settling.isRetired(record)) continue;
     const isTaken = claims.isContentHeldByOther(record, context);
@@ -72,11 +72,7 @@ export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): bool
   return birthtimeNs === 0n && isCompressedName(path);
 }
 
-async function placeOf(
-  record: CheckpointRecord,
-  view: FolderView,
-  { unsureLanes }: Findings,
-): Promise<Place> {
+async function placeOf(record: Checkpoint, view: FolderView, { unsureLanes }: Findings): Promise<Place> {
   const there = isParted(record) ? "gone" : await view.locate(record);
   const isReused = typeof there !== "string" && record.isPacked !== true && mayReuseInode(there.path, record);
   const own = isReused ? "gone" : there;
@@ -89,7 +85,7 @@ async function placeOf(
 }
 
 /** A file may have had several contents. The last one may still be in it. */
-function recordOfFile(file: FileIdentity, { deps }: SourceContext): CheckpointRecord | undefined {
+function recordOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
   const records = deps.checkpoints.find(file).filter(({ isPacked }) => isPacked !== true);
   return records.findLast(({ dev }) => dev === file.dev) ?? records.at(-1);
 }
@@ -97,7 +93,7 @@ function recordOfFile(file: FileIdentity, { deps }: SourceContext): CheckpointRe
 function laneOfClosed(
   file: {
     readonly paths: readonly string[];
-    readonly record: CheckpointRecord | undefined;
+    readonly record: Checkpoint | undefined;
     readonly generation: Generation | undefined;
   },
   { entry, deps }: SourceContext,

@@ -1,6 +1,6 @@
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import { RECORD_KEEP_MS } from "../../../state/checkpoints/long-gone.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../state/checkpoints/long-gone.ts";
 import type { TailDeps } from "../context/tail-deps.ts";
 import type { FileClaims } from "../shared/file-claims.ts";
 import { PatternIndex } from "../shared/pattern-index.ts";
@@ -48,7 +48,7 @@ export class LookingSince {
     const times = predecessors.map(({ atMs }) => atMs);
     if (this.#ownMs !== undefined) times.push(this.#ownMs);
     if (times.length === 0) return undefined;
-    return Math.max(Math.min(...times), deps.clock.wallMs() - RECORD_KEEP_MS);
+    return Math.max(Math.min(...times), deps.clock.wallMs() - CHECKPOINT_RETENTION_MS);
   }
 
   /** The earlier entries whose patterns may overlap with this entry's pattern. */

@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import {
   hasEndedInPlace,
   isDistinct,
@@ -40,7 +40,7 @@ const NO_BIRTH: Verdict = {
 interface Parts {
   readonly findings: Findings;
   readonly view: FolderView;
-  readonly places: ReadonlyMap<CheckpointRecord, Whereabouts>;
+  readonly places: ReadonlyMap<Checkpoint, Whereabouts>;
   readonly paths: ReadonlyMap<string, PathFacts>;
   readonly context: SourceContext;
 }
@@ -111,8 +111,7 @@ export class Relatives {
   /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
   #noteOverrun({ path, records }: PathFacts, verdicts: readonly Verdict[]): void {
     const { findings, places } = this.parts;
-    const isShippedAndGone = (record: CheckpointRecord) =>
-      isDone(record) && places.get(record)?.kind === "gone";
+    const isShippedAndGone = (record: Checkpoint) => isDone(record) && places.get(record)?.kind === "gone";
     if (verdicts.some(({ kind }) => kind === "generation") && records.some(isShippedAndGone))
       findings.overrunLanes.add(path);
   }
@@ -193,10 +192,10 @@ export class Relatives {
   }
 
   /** `blanks` are the records of files that are gone, and that were empty when they were last seen. A compressed file may be made of one. */
-  #mayBeNew(file: NamedFile, blanks: readonly CheckpointRecord[], isInGap: IsInGap): boolean {
+  #mayBeNew(file: NamedFile, blanks: readonly Checkpoint[], isInGap: IsInGap): boolean {
     const { context } = this.parts;
     if (context.isForeign(file.path)) return false;
-    const mayBeOf = (blank: CheckpointRecord) =>
+    const mayBeOf = (blank: Checkpoint) =>
       isBornSince(file, lastAtPathMs(blank)) || hasTimeOf(file.stats, blank);
     return (
       isInGap(file) ||
@@ -241,8 +240,7 @@ export class Relatives {
       this.parts.paths.get(path),
       this.parts.paths.get(`${path}.1`),
     ];
-    const isLater = ({ birthtimeNs }: CheckpointRecord) =>
-      records.every((own) => own.birthtimeNs < birthtimeNs);
+    const isLater = ({ birthtimeNs }: Checkpoint) => records.every((own) => own.birthtimeNs < birthtimeNs);
     return live === undefined && next?.records.filter(wasAtPath).some(isLater) === true;
   }
 
@@ -258,7 +256,7 @@ export class Relatives {
 
   isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
     const needsPacked = mayReuseInode(path, identity);
-    const isItsRecord = (record: CheckpointRecord) =>
+    const isItsRecord = (record: Checkpoint) =>
       !isUnjudged(record) && (!needsPacked || record.isPacked === true || record.path === path);
     return (
       this.#explained.has(lastingKeyOf(identity)) ||

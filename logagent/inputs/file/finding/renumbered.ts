@@ -3,7 +3,7 @@ import { Slice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
-import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { keyOf, lastingKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { peek } from "../disk/open-file.ts";
@@ -29,7 +29,7 @@ export async function renewIdentities(
   const { context } = held;
   for (const file of held.files.values())
     if (!file.isUnpacked && !present.has(file.key)) renewHeld(file, held);
-  if (isEmpty(context.deps.checkpoints.recordsOf(context.entry.path))) return;
+  if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
   const newPaths = pathsOfNewFiles(present, held);
   // A task without open files continues even so, because its files may have left the pattern.
   if (newPaths.size === 0 && held.files.size > 0) return;
@@ -51,7 +51,7 @@ export async function renewIdentities(
   }
 }
 
-function isEmpty(records: Iterable<CheckpointRecord>): boolean {
+function isEmpty(records: Iterable<Checkpoint>): boolean {
   return records[Symbol.iterator]().next().done === true;
 }
 
@@ -64,10 +64,10 @@ interface Parts {
 
 /** On a copied volume all files are new, also the rotated ones. They keep their sizes, first bytes and times. Returns the renewed records. */
 async function renewCopies(
-  records: readonly CheckpointRecord[],
+  records: readonly Checkpoint[],
   parts: Parts,
   options: Abortable,
-): Promise<ReadonlySet<CheckpointRecord>> {
+): Promise<ReadonlySet<Checkpoint>> {
   const { deps, openLimits } = parts.context;
   const slice = new Slice(deps.clock);
   const bySize = Map.groupBy(
@@ -75,7 +75,7 @@ async function renewCopies(
     ({ seen }) => seen,
   );
   const byContent = Map.groupBy(records, ({ seen, fingerprint }) => `${seen} ${fingerprint.hash}`);
-  const renewed = new Set<CheckpointRecord>();
+  const renewed = new Set<Checkpoint>();
   for (const folder of new Set(records.flatMap(foldersOf))) {
     for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
       if (slice.isOver) await slice.giveTurn(options);
@@ -92,7 +92,7 @@ async function renewCopies(
 }
 
 /** Renews a record if one of these files matches it, and its old identity leads to no matching file. */
-async function renewFrom(paths: readonly string[], record: CheckpointRecord, parts: Parts): Promise<boolean> {
+async function renewFrom(paths: readonly string[], record: Checkpoint, parts: Parts): Promise<boolean> {
   const { view, context } = parts;
   for (const path of paths) {
     const identity = identityIfSame(path, record, parts);
@@ -134,7 +134,7 @@ function renewHeld(file: TailedFile, { lanes, context }: HeldFiles): void {
 }
 
 /** Without births a record counts only at its own path, because another file may have had the number before. */
-function isAt(record: CheckpointRecord, paths: readonly string[] | undefined): boolean {
+function isAt(record: Checkpoint, paths: readonly string[] | undefined): boolean {
   return paths !== undefined && (record.birthtimeNs !== 0n || paths.includes(record.path));
 }
 
@@ -157,10 +157,10 @@ function pathsOfNewFiles(
 function missingRecords(
   present: ReadonlyMap<string, Present>,
   { files, context }: HeldFiles,
-): readonly CheckpointRecord[] {
+): readonly Checkpoint[] {
   const inUse = new Set(files.values().flatMap(({ record, recordOnDisk }) => [record, recordOnDisk]));
   const matched = new Map(present.values().map(({ paths, stats }) => [lastingKeyOf(stats), paths]));
-  return [...context.deps.checkpoints.recordsOf(context.entry.path)]
+  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
     .filter(
       ({ isPacked, isGone, cutBy, packedAs }) =>
         isPacked !== true && isGone !== true && (cutBy ?? packedAs) === undefined,
@@ -176,7 +176,7 @@ function missingRecords(
 
 /** Unknown files with the inode number of a record, and another birth. */
 async function pathsWithItsNumber(
-  record: CheckpointRecord,
+  record: Checkpoint,
   { view, context: { deps } }: Parts,
 ): Promise<readonly string[]> {
   const paths: string[] = [];
@@ -191,7 +191,7 @@ async function pathsWithItsNumber(
 /** The identity of the file at a path, if it is the file of the record. */
 function identityIfSame(
   path: string,
-  record: CheckpointRecord,
+  record: Checkpoint,
   { context, isCopied = false }: Parts,
 ): FileIdentity | undefined {
   return peek(path, context.openLimits, ({ fd, stats, path: realPath }) => {
@@ -215,7 +215,7 @@ function identityIfSame(
   });
 }
 
-function renew(record: CheckpointRecord, identity: FileIdentity, { deps, logger }: SourceContext): void {
+function renew(record: Checkpoint, identity: FileIdentity, { deps, logger }: SourceContext): void {
   deps.checkpoints.reidentify(record, identity);
   logger.info({ path: record.path, file: record.id }, "file has another identity; it is read on");
   // A copy-up changes no name, so the cached listing would stay.

@@ -1,6 +1,6 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/patterns/rotated-names.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isUnjudged } from "../../../state/checkpoints/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { AlikeNames } from "./alike-names.ts";
@@ -62,10 +62,7 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   }
 }
 
-function pathsOf(
-  { sightings }: Findings,
-  records: Iterable<CheckpointRecord>,
-): ReadonlyMap<string, PathFacts> {
+function pathsOf({ sightings }: Findings, records: Iterable<Checkpoint>): ReadonlyMap<string, PathFacts> {
   const paths = new Map<string, PathFacts>();
   for (const [path, ofPath] of Map.groupBy(records, (record) => record.path))
     paths.set(path, { path, records: ofPath, live: undefined });

@@ -1,7 +1,7 @@
 import { basename, dirname } from "node:path";
 import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
@@ -62,7 +62,7 @@ export function isDoubtful(file: Named, { path: lane, known }: Pick<Log, "path" 
   );
 }
 
-function isNoCopyOfLive(file: NamedFile, record: CheckpointRecord, { openLimits }: SourceContext): boolean {
+function isNoCopyOfLive(file: NamedFile, record: Checkpoint, { openLimits }: SourceContext): boolean {
   const { leftAtMs } = record;
   if (leftAtMs !== undefined || isCompressedName(file.path) || !isBornSince(file, lastAtPathMs(record)))
     return false;
@@ -72,7 +72,7 @@ function isNoCopyOfLive(file: NamedFile, record: CheckpointRecord, { openLimits 
 /** Does a plain file have the first bytes of a record? Undefined: it can't be read. */
 export function beginsLike(
   file: NamedFile,
-  { fingerprint }: CheckpointRecord,
+  { fingerprint }: Checkpoint,
   limits: OpenLimits,
 ): boolean | undefined {
   return peek(file, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));

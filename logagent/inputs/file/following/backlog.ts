@@ -1,5 +1,5 @@
 import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-query.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 
@@ -21,7 +21,7 @@ export function backlogOf({ files, lanes, context }: HeldFiles): Backlog {
     bytesBehind += Math.max(0, size - ackedTo);
     oldestReadAtMs = Math.min(oldestReadAtMs, readAtMs);
   };
-  const replaced = new Set<CheckpointRecord>();
+  const replaced = new Set<Checkpoint>();
   for (const file of files.values()) {
     count(file.cursor.ledger, file.replacement === undefined ? file.size : file.record.seen + file.size);
     if (file.replacement !== undefined) replaced.add(file.record);
@@ -56,9 +56,9 @@ export function rotatedOf({ files, lanes, context }: HeldFiles): RotatedFile[] {
   );
   const livePaths = new Set([...live].map(({ path }) => path));
   // A file that was only deleted has no successor.
-  const hasLeft = ({ path, leftAtMs, isGone }: CheckpointRecord) =>
+  const hasLeft = ({ path, leftAtMs, isGone }: Checkpoint) =>
     livePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
-  return [...context.deps.checkpoints.recordsOf(context.entry.path)]
+  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
     .filter((one) => !live.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
     .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
     .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { keyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { presentPath } from "../disk/open-file.ts";
@@ -25,7 +25,7 @@ export class HeldFiles {
   readonly #files = new Map<Generation, TailedFile>();
 
   /** The open files, by the record that each is shipping. */
-  readonly #shippers = new Map<CheckpointRecord, TailedFile>();
+  readonly #shippers = new Map<Checkpoint, TailedFile>();
   #unpacked = 0;
   #changes = 0;
 
@@ -74,17 +74,17 @@ export class HeldFiles {
   }
 
   /** Are bytes of a closed or cut content still on their way to the destination? */
-  isInFlight(record: CheckpointRecord): boolean {
+  isInFlight(record: Checkpoint): boolean {
     return this.context.settling.ledgers.has(record) || this.#shippers.has(record);
   }
 
   /** The offset after the last byte of a content that is acknowledged, in flight, or in memory. */
-  sentTo(record: CheckpointRecord): number {
+  sentTo(record: Checkpoint): number {
     return this.#shippers.get(record)?.deliverableTo ?? this.context.settling.sentTo(record);
   }
 
   /** Takes over a descriptor, and claims its file. */
-  hold(generation: Generation, record: CheckpointRecord, opened: NewlyOpen): TailedFile {
+  hold(generation: Generation, record: Checkpoint, opened: NewlyOpen): TailedFile {
     const { context, looks } = this;
     const { claims, clock, openFiles } = context.deps;
     const nowMs = clock.monotonicMs();
@@ -117,7 +117,7 @@ export class HeldFiles {
   }
 
   /** A file goes on with the content that has replaced its old one. */
-  startOver(file: TailedFile, record: CheckpointRecord): void {
+  startOver(file: TailedFile, record: Checkpoint): void {
     this.#shippers.delete(file.record);
     this.#shippers.set(record, file);
     file.startOver(this.context.newLedger(record), this.context.deps.clock.monotonicMs());

@@ -1,6 +1,6 @@
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { NO_FLUSH } from "../../../pipeline/framing/types.ts";
-import type { CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { statOf } from "../disk/stat-of.ts";
@@ -22,7 +22,7 @@ export interface Shipment {
 
 /** The file has another content, and lines of the old one are still being delivered. */
 export interface Replacement {
-  readonly record: CheckpointRecord;
+  readonly record: Checkpoint;
   /** Why the rest of the old content is lost. Undefined: it is read on in a copy. */
   readonly lostBy: LossReason | undefined;
 }
@@ -70,12 +70,12 @@ export class TailedFile extends SeenFile implements DescriptorHolder {
   }
 
   /** The record of the content that is being shipped. */
-  get record(): CheckpointRecord {
+  get record(): Checkpoint {
     return this.cursor.ledger.record;
   }
 
   /** The record of the content that is in the file now. */
-  get recordOnDisk(): CheckpointRecord {
+  get recordOnDisk(): Checkpoint {
     return this.replacement?.record ?? this.record;
   }
 

@@ -1,4 +1,4 @@
-import type { CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 
 /**
@@ -6,8 +6,8 @@ import type { SourceContext } from "../context/source-context.ts";
  * Without a copy, that search writes the content off. `successor` is the record of the file's new content.
  */
 export function cut(
-  record: CheckpointRecord,
-  { reason, successor }: { readonly reason: LossReason; readonly successor: CheckpointRecord | undefined },
+  record: Checkpoint,
+  { reason, successor }: { readonly reason: LossReason; readonly successor: Checkpoint | undefined },
   { deps, timing }: SourceContext,
 ): void {
   deps.checkpoints.note(record, { kind: "cut", reason });

@@ -1,5 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";
 import { endOfUnits, withoutZeros, writtenSize } from "./written-end.ts";
@@ -39,7 +39,7 @@ export async function packedHead(
 /** Reads a compressed file through, and keeps only the bytes that these records have hashes of. Undefined: the file is not whole. */
 export async function digestOfPacked(
   fd: number,
-  records: readonly CheckpointRecord[],
+  records: readonly Checkpoint[],
   options: Abortable,
 ): Promise<Digest | undefined> {
   const ends = records.flatMap((record) => hashesOf(record).map(({ to }) => to));
@@ -73,7 +73,7 @@ export async function digestOfPacked(
 /** Does a content have all bytes that a record knows? `mayBeShorter`: the file may have grown between the copy and its truncation. */
 export function holdsRecord(
   digest: Digest,
-  record: CheckpointRecord,
+  record: Checkpoint,
   { mayBeShorter }: { readonly mayBeShorter: boolean },
 ): boolean {
   const hashes = hashesOf(record).filter(({ to }) => !mayBeShorter || to <= digest.size);
@@ -86,12 +86,7 @@ export function beginsWith(fd: number, { size, tail }: Digest): boolean {
   return holdsBefore(fd, tail, size);
 }
 
-function hashesOf({
-  fingerprint,
-  offset,
-  tail,
-  furthest,
-}: CheckpointRecord): { to: number; tail: BytesHash }[] {
+function hashesOf({ fingerprint, offset, tail, furthest }: Checkpoint): { to: number; tail: BytesHash }[] {
   const all = [
     { to: fingerprint.length, tail: fingerprint },
     { to: offset, tail },

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { type FileBytes, readBytes } from "../disk/glance.ts";
 import { withoutZeros } from "./written-end.ts";
@@ -53,19 +53,19 @@ export function longerHead(file: FileBytes, known: BytesHash, length: number): B
 /** Does an open file still have its shipped bytes? Compares the head, and the bytes before `offset`. */
 export function holdsShipped(
   file: FileBytes,
-  shipped: Pick<CheckpointRecord, "fingerprint" | "offset" | "tail">,
+  shipped: Pick<Checkpoint, "fingerprint" | "offset" | "tail">,
 ): boolean {
   const { fingerprint, offset, tail } = shipped;
   return holdsBefore(file, tail, offset) && holds(file, fingerprint, 0);
 }
 
 /** Does an open file still have the bytes that were sent or seen after the acknowledged offset? */
-export function holdsFurthest(file: FileBytes, { furthest }: Pick<CheckpointRecord, "furthest">): boolean {
+export function holdsFurthest(file: FileBytes, { furthest }: Pick<Checkpoint, "furthest">): boolean {
   return furthest === undefined || holdsBefore(file, furthest.tail, furthest.to);
 }
 
 /** Does an open file still have all bytes that a record has hashes of? */
-export function holdsKnown(file: FileBytes, record: CheckpointRecord): boolean {
+export function holdsKnown(file: FileBytes, record: Checkpoint): boolean {
   return holdsShipped(file, record) && holdsFurthest(file, record);
 }
 

@@ -5,7 +5,7 @@ import { statFile } from "../../../../base/fs/file-stats.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
@@ -23,7 +23,7 @@ export const COPY_TAKES_MS = 600_000;
 const FOLDER_BYTES_MAX = 8n * 1024n;
 
 /** May this content have a copy? The check uses only names and times. */
-export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): boolean {
+export function mayHaveCopy(record: Checkpoint, { deps }: SourceContext): boolean {
   // `rotatelogs -n` has come round to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(record) && isKnownLog(`${record.path}.1`, deps.checkpoints)) return false;
   // Without births a copy may have the number of any file that is gone.
@@ -37,7 +37,7 @@ export function mayHaveCopy(record: CheckpointRecord, { deps }: SourceContext): 
 
 /** Was a file with the name of a generation made since this time? A renamed log does not count. Undefined: its folder is too large to tell. */
 export function isCopiedSince(
-  record: CheckpointRecord,
+  record: Checkpoint,
   sinceMs: number,
   { deps }: SourceContext,
 ): boolean | undefined {
@@ -50,7 +50,7 @@ export function isCopiedSince(
 
 /** Tests the files that are named like generations of the record's path. Undefined: a folder is too large to be read here. */
 function hasNamesake(
-  record: CheckpointRecord,
+  record: Checkpoint,
   test: (file: NamedFile) => boolean,
   mounts: MountTable,
 ): boolean | undefined {
@@ -77,7 +77,7 @@ function hasNamesake(
 }
 
 /** An older copy belongs to an earlier content, even if it has the same bytes. */
-export function mayBeCopyByTime(stats: FileStamp, record: CheckpointRecord): boolean {
+export function mayBeCopyByTime(stats: FileStamp, record: Checkpoint): boolean {
   return copiedAtMs(stats) >= lastAtPathMs(record) - COPY_TAKES_MS;
 }
 
@@ -87,7 +87,7 @@ export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number
 }
 
 /** Was a file written after it had been shipped to its end? */
-export function isWrittenAgain(record: CheckpointRecord, { mtimeNs }: FileStamp): boolean {
+export function isWrittenAgain(record: Checkpoint, { mtimeNs }: FileStamp): boolean {
   return isDone(record) && isWrittenUnseen(record, msOf(mtimeNs));
 }
 

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
 import {
-  type CheckpointRecord,
+  type Checkpoint,
   type FileIdentity,
   hasEndedInPlace,
   identityOf,
@@ -26,7 +26,7 @@ interface SeenFile {
 
 /** The fields of a new record that a look at its file gives. */
 export type FirstLook = FileIdentity &
-  Pick<CheckpointRecord, "path" | "fingerprint" | "offset" | "tail" | "seen" | "seenAtMs">;
+  Pick<Checkpoint, "path" | "fingerprint" | "offset" | "tail" | "seen" | "seenAtMs">;
 
 /** Looks at a new content, which is read from `offset`. An unreadable file gets an empty fingerprint. */
 export function firstLook(
@@ -58,7 +58,7 @@ export function mintRecord(
     hasComeRound = false,
   }: { readonly offset: number; readonly isReadable?: boolean; readonly hasComeRound?: boolean },
   context: SourceContext,
-): CheckpointRecord {
+): Checkpoint {
   const { checkpoints, claims, clock } = context.deps;
   const { path } = file;
   const entry = context.entry.path;
@@ -76,10 +76,10 @@ export function mintRecord(
 
 /** Creates the record of a content that has replaced another one in the same file. */
 export function mintSuccessor(
-  before: CheckpointRecord,
+  before: Checkpoint,
   file: { readonly glance: Glance; readonly identity: FileIdentity },
   context: SourceContext,
-): CheckpointRecord {
+): Checkpoint {
   const record = mintRecord(
     { path: before.path, ...file },
     { offset: 0, hasComeRound: hasEndedInPlace(before) },
@@ -96,9 +96,9 @@ export function mintSuccessor(
 /** Creates the record of a closed, rotated file that was never seen at `lane`. The next search finds the file by this record. */
 export function mintUnseen(
   { path, stats, lane }: NamedFile & { readonly lane: string },
-  content: Pick<CheckpointRecord, "fingerprint" | "seen" | "isPacked">,
+  content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked">,
   { entry, deps }: SourceContext,
-): CheckpointRecord {
+): Checkpoint {
   const record = deps.checkpoints.mint({
     ...identityOf(stats),
     path: lane,

@@ -2,7 +2,7 @@ import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { clearPathsBefore, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { hasEndedInPlace, isDistinct, isDone } from "../../../state/checkpoints/record.ts";
 import { isText } from "../compressed/packing.ts";
 import { isCompressed } from "../compressed/unpack.ts";
@@ -34,7 +34,7 @@ export interface Candidate {
 
 export interface Recognition {
   /** Undefined: the file has no lines to ship. It is compressed, shredded, or a stranger's. */
-  readonly record: CheckpointRecord | undefined;
+  readonly record: Checkpoint | undefined;
   /** The record was there before. */
   readonly isKnown: boolean;
   /** False: the file can't be read, so only its identity links it to the record. */
@@ -58,28 +58,28 @@ export function recognize(file: Candidate, context: SourceContext): Recognition 
 }
 
 /** Does an open file still match its record? */
-export function mayGoOn(record: CheckpointRecord, file: FileBytes, size: number): boolean {
+export function mayGoOn(record: Checkpoint, file: FileBytes, size: number): boolean {
   // After a crash all that was seen may have been sent.
   const least = record.isUnsure ? record.seen : record.offset;
   return least <= size && holdsKnown(file, record);
 }
 
 /** Assigns a content to this task, which resumes it. */
-export function resume(record: CheckpointRecord, { entry, deps }: SourceContext): void {
+export function resume(record: Checkpoint, { entry, deps }: SourceContext): void {
   record.isUnsure = false;
   deps.checkpoints.assign(record, { entry: entry.path, topic: topicOfFile(entry, record.path) });
 }
 
 function byContent(
   file: Candidate,
-  known: readonly CheckpointRecord[],
+  known: readonly Checkpoint[],
   context: SourceContext,
-): CheckpointRecord | undefined {
+): Checkpoint | undefined {
   const { glance, stats } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
   const isRotated = () => file.path !== file.lane || clearPathsBefore(file.path).length > 0;
   const mayBeLines = isText(glance) || !(isCompressed(glance) || (isRotated() && isNoise(glance)));
-  const fits = (one: CheckpointRecord) =>
+  const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
     mayGoOn(one, glance, glance.size) &&
     !isRecreated(one, stats);
@@ -95,9 +95,9 @@ function byContent(
 
 function byIdentity(
   file: Candidate,
-  [only, ...others]: readonly CheckpointRecord[],
+  [only, ...others]: readonly Checkpoint[],
   context: SourceContext,
-): CheckpointRecord | undefined {
+): Checkpoint | undefined {
   const { glance, stats, lane } = file;
   if (others.length > 0) return undefined;
   // Without births another file may have the number by now.
@@ -115,12 +115,12 @@ function byIdentity(
 }
 
 /** Without births a new file may have the number of the last one, and a job may print the same each night. */
-function isRecreated(record: CheckpointRecord, stats: BigIntStats): boolean {
+function isRecreated(record: Checkpoint, stats: BigIntStats): boolean {
   return stats.birthtimeNs === 0n && Number(stats.size) === record.seen && isWrittenSince(record, stats);
 }
 
 /** A record with the same number may be about a file on another device, or at another path of a mount that makes up its numbers. */
-function isElsewhere(other: CheckpointRecord, { path, stats }: Candidate, { deps }: SourceContext): boolean {
+function isElsewhere(other: Checkpoint, { path, stats }: Candidate, { deps }: SourceContext): boolean {
   if (other.dev !== stats.dev) return true;
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
@@ -129,8 +129,8 @@ function isElsewhere(other: CheckpointRecord, { path, stats }: Candidate, { deps
 
 /** The content of a record is no longer in its file. `isKnown`: an earlier run saw the successor, and found no copy then. */
 function replace(
-  record: CheckpointRecord,
-  { successor, isKnown }: { readonly successor: CheckpointRecord | undefined; readonly isKnown: boolean },
+  record: Checkpoint,
+  { successor, isKnown }: { readonly successor: Checkpoint | undefined; readonly isKnown: boolean },
   context: SourceContext,
 ): void {
   const { settling } = context;
@@ -151,9 +151,9 @@ function replace(
 
 function mintFor(
   { glance, stats, lane, startsAtEnd }: Candidate,
-  before: CheckpointRecord | undefined,
+  before: Checkpoint | undefined,
   context: SourceContext,
-): CheckpointRecord | undefined {
+): Checkpoint | undefined {
   if (lane === undefined) return undefined;
   if (before !== undefined && stats.birthtimeNs !== 0n)
     // The file may have been truncated during the comparison, and the glance has kept its old head.
@@ -162,11 +162,7 @@ function mintFor(
   return mintRecord({ path: lane, glance, identity: stats }, { offset }, context);
 }
 
-function goOnWith(
-  record: CheckpointRecord,
-  { path, stats, atMs }: Candidate,
-  context: SourceContext,
-): CheckpointRecord {
+function goOnWith(record: Checkpoint, { path, stats, atMs }: Candidate, context: SourceContext): Checkpoint {
   const { checkpoints } = context.deps;
   const isBack = path === record.path && !hasEndedInPlace(record);
   resume(record, context);

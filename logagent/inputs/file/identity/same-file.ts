@@ -1,5 +1,5 @@
 import type { BigIntStats } from "node:fs";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 
 /**
  * Only a search updates `seenAtMs`, so a held file may have been seen this much later. The margin applies only without birth times.
@@ -30,7 +30,7 @@ export function isSameFile({ holdsAll, hasGrown, isWrittenSince, mayBeRenumbered
 
 /** Was the file written after the record's file was last seen? */
 export function isWrittenSince(
-  { seenAtMs, writtenAtMs = 0 }: Pick<CheckpointRecord, "seenAtMs" | "writtenAtMs">,
+  { seenAtMs, writtenAtMs = 0 }: Pick<Checkpoint, "seenAtMs" | "writtenAtMs">,
   { mtimeMs, birthtimeNs }: Pick<BigIntStats, "mtimeMs" | "birthtimeNs">,
 ): boolean {
   return Number(mtimeMs) > Math.max(seenAtMs, writtenAtMs) + (birthtimeNs === 0n ? SEEN_LATE_MS : 0);

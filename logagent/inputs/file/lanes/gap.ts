@@ -1,4 +1,4 @@
-import type { CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS, msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 import type { NamedFile } from "./sighting.ts";
@@ -12,9 +12,9 @@ import type { NamedFile } from "./sighting.ts";
  */
 export function gapSinceMs(path: {
   /** The records of the files that were first found at the path. */
-  readonly records: readonly CheckpointRecord[];
+  readonly records: readonly Checkpoint[];
   /** The record of the file that is there now, if it has one. */
-  readonly live: CheckpointRecord | undefined;
+  readonly live: Checkpoint | undefined;
   /** That file was written while it was closed, or while it had no more than a header. */
   readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
@@ -35,7 +35,7 @@ export function gapSinceMs(path: {
 }
 
 /** Did a look see the file at its path, and not only where it went? */
-export function wasAtPath(record: CheckpointRecord): boolean {
+export function wasAtPath(record: Checkpoint): boolean {
   return record.isPacked !== true && (record.leftAtMs ?? record.seenAtMs) > neverAtPathMs(record);
 }
 
@@ -45,7 +45,7 @@ export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
 }
 
 /** The file has not left its path before this time, by the kernel's clock. */
-export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: CheckpointRecord): number {
+export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): number {
   return Math.max(Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS, msOf(birthtimeNs));
 }
 

@@ -1,5 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { BytesHash, CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone } from "../../../state/checkpoints/record.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { Age } from "./age.ts";
@@ -56,7 +56,7 @@ export class Generation {
   movedAtMs: number | undefined;
 
   /** The record of the content that is in the file now. */
-  record: CheckpointRecord | undefined;
+  record: Checkpoint | undefined;
   /** The file was there before an entry with `from: end`, and has no record yet. */
   startsAtEnd = false;
   /** The config has given its path to another entry. It is closed as soon as its lines are acknowledged. */

@@ -1,6 +1,6 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignored-by-age.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone } from "../../../state/checkpoints/record.ts";
 import { sameStamp } from "../disk/file-stamp.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -32,7 +32,7 @@ export interface Circumstances {
   readonly monotonicMs: number;
   readonly wallMs: number;
   /** Does the destination still owe an answer for bytes of this content? */
-  readonly isInFlight: (record: CheckpointRecord) => boolean;
+  readonly isInFlight: (record: Checkpoint) => boolean;
 }
 
 /** Plans a step for each sighted generation of a lane that is not open, the oldest first. */

@@ -1,4 +1,4 @@
-import type { BytesHash, CheckpointRecord, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** A file under one of its names. */
@@ -32,7 +32,7 @@ export interface Sighting {
   readonly lane: string;
   readonly place: Place;
   /** Undefined: the file has to be opened to know whose content it has. */
-  readonly record: CheckpointRecord | undefined;
+  readonly record: Checkpoint | undefined;
   /** The head of its record before the writes that no search has covered. */
   readonly formerHead?: BytesHash | undefined;
   /** The entry's pattern found it, and not a search. */

@@ -1,4 +1,4 @@
-import type { CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
 import { isWrittenUnseen, knowsMoreThanHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
@@ -98,7 +98,7 @@ export function takeReplacement(file: TailedFile, held: HeldFiles): void {
 
 interface Ending {
   readonly reason: LossReason;
-  readonly successor: CheckpointRecord;
+  readonly successor: Checkpoint;
   /** The last look saw all of the old content. */
   readonly wasQuiet: boolean;
 }

@@ -1,6 +1,6 @@
 import { errorCode } from "../../../../base/errors.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDistinct } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { descriptorOf, type FileBytes, type Glance } from "../disk/glance.ts";
@@ -20,11 +20,7 @@ interface Seen {
  * Records the size of a file and extends its fingerprint. The file may wait long, and only the fingerprint shows a replacement
  * meanwhile. Returns false if the head has changed. Throws what `read` throws.
  */
-export function noteSeen(
-  { bytes, size }: Seen,
-  record: CheckpointRecord,
-  checkpoints: CheckpointStore,
-): boolean {
+export function noteSeen({ bytes, size }: Seen, record: Checkpoint, checkpoints: CheckpointStore): boolean {
   const isFirst = record.fingerprint.length === 0;
   const headBytes = Math.min(size, FINGERPRINT_BYTES);
   if (headBytes > record.fingerprint.length) {
@@ -40,7 +36,7 @@ export function noteSeen(
 }
 
 /** Records the hashes of a file that is closed to wait for its turn, up to its seen size. A later look then notices a replacement. */
-export function noteWaiting(glance: Glance, record: CheckpointRecord, checkpoints: CheckpointStore): void {
+export function noteWaiting(glance: Glance, record: Checkpoint, checkpoints: CheckpointStore): void {
   const file = { bytes: glance, size: Math.min(writtenSize(glance, glance.size), record.seen) };
   try {
     if (noteSeen(file, record, checkpoints)) noteEnd(file, record, checkpoints);
@@ -63,7 +59,7 @@ export function rememberUnread(file: TailedFile, context: SourceContext): void {
   }
 }
 
-function noteEnd({ bytes, size }: Seen, record: CheckpointRecord, checkpoints: CheckpointStore): void {
+function noteEnd({ bytes, size }: Seen, record: Checkpoint, checkpoints: CheckpointStore): void {
   if (size <= (record.furthest?.to ?? 0)) return;
   const { fingerprint } = record;
   const tail = hashBefore(bytes, size);

@@ -1,9 +1,9 @@
-import type { CheckpointRecord, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Digest } from "../identity/digest.ts";
 
 /** Reports the unshipped rest of a closed content as lost. Its record stays, in case the file turns up again. */
-export function writeOff(record: CheckpointRecord, reason: LossReason, context: SourceContext): void {
+export function writeOff(record: Checkpoint, reason: LossReason, context: SourceContext): void {
   const { checkpoints } = context.deps;
   checkpoints.believe(record);
   // The end of such a content is known.
@@ -14,7 +14,7 @@ export function writeOff(record: CheckpointRecord, reason: LossReason, context: 
 }
 
 /** Ends a content at the size of its copy. Seen bytes after that are lost. */
-export function endWithCopy(record: CheckpointRecord, { size, tail }: Digest, context: SourceContext): void {
+export function endWithCopy(record: Checkpoint, { size, tail }: Digest, context: SourceContext): void {
   const { checkpoints } = context.deps;
   checkpoints.believe(record);
   context.lostSeen(record, size, record.cutBy ?? "shortened before it was read");

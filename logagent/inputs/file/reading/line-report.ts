@@ -1,14 +1,14 @@
 import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 
 /** Counts the lines that an entry's rules changed or dropped. Warns once per file about results that may surprise a user. */
 export class LineReport {
   readonly #context: SourceContext;
-  readonly #longLines = new WeakSet<CheckpointRecord>();
-  readonly #foreignLines = new WeakSet<CheckpointRecord>();
+  readonly #longLines = new WeakSet<Checkpoint>();
+  readonly #foreignLines = new WeakSet<Checkpoint>();
 
   constructor(context: SourceContext) {
     this.#context = context;
@@ -28,7 +28,7 @@ export class LineReport {
     if (foreignLines > 0) this.#warnForeignLine(record, offset);
   }
 
-  #warnForeignLine(record: CheckpointRecord, offset: number): void {
+  #warnForeignLine(record: Checkpoint, offset: number): void {
     if (this.#foreignLines.has(record)) return;
     this.#foreignLines.add(record);
     const { entry, logger } = this.#context;
@@ -39,7 +39,7 @@ export class LineReport {
     );
   }
 
-  #warnLongLine(record: CheckpointRecord, offset: number, done: "cut" | "truncated"): void {
+  #warnLongLine(record: Checkpoint, offset: number, done: "cut" | "truncated"): void {
     if (this.#longLines.has(record)) return;
     this.#longLines.add(record);
     const { entry, logger } = this.#context;

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../identity/file-hash.ts";
@@ -65,7 +65,7 @@ export async function readChunk(
 /** A file may be overwritten between its last look and this read. Its first bytes may stay the same, as those of a banner do. */
 function hasFurthest(
   { bytes, base }: { readonly bytes: Buffer; readonly base: number },
-  { furthest }: CheckpointRecord,
+  { furthest }: Checkpoint,
 ): boolean {
   if (furthest === undefined) return true;
   const [from, to] = [furthest.to - furthest.tail.length - base, furthest.to - base];

@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone, isWrittenUnseen } from "../../../state/checkpoints/record.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { endAwaitedSearch } from "../held/awaited-search.ts";
@@ -29,7 +29,7 @@ export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): vo
 }
 
 /** A scan sees only the file. If that was written since its content was compared, it may have had other contents since then. */
-function comparedAtMs(record: CheckpointRecord, { stats }: NamedFile, scannedAtMs: number): number {
+function comparedAtMs(record: Checkpoint, { stats }: NamedFile, scannedAtMs: number): number {
   if (!isWrittenUnseen(record, msOf(stats.mtimeNs))) return scannedAtMs;
   return Math.max(record.seenAtMs, Math.min(scannedAtMs, record.writtenAtMs ?? 0));
 }
@@ -59,7 +59,7 @@ export function forgetFinished({ findings, steps }: ScanPlan, held: HeldFiles): 
 }
 
 /** Is a rotated file shipped to its end, and quiet since its rename? Then nothing is lost when it is deleted. */
-function isAtRest(record: CheckpointRecord, { path, stats }: NamedFile, nowMs: number): boolean {
+function isAtRest(record: Checkpoint, { path, stats }: NamedFile, nowMs: number): boolean {
   const isShipped = Number(stats.size) === record.offset && record.seen <= record.offset;
   return path !== record.path && isShipped && nowMs - msOf(stats.ctimeNs) >= ROTATE_QUIET_MS;
 }

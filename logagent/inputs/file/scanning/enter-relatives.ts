@@ -1,6 +1,6 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone, lastingKeyOf, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
@@ -127,7 +127,7 @@ function enterCopy(
 
 /** No tool can see the lines between a copy and the truncation. Usually there are none, so this is counted without a loss record. */
 function noteTruncation(
-  record: CheckpointRecord,
+  record: Checkpoint,
   found: { readonly copy: string; readonly bytes: number | undefined },
   { totals, logger }: SourceContext,
 ): void {
@@ -138,7 +138,7 @@ function noteTruncation(
 
 function sightPlain(
   { path, stats, lane }: Relative,
-  record: CheckpointRecord | undefined,
+  record: Checkpoint | undefined,
   { sightings }: Findings,
 ): void {
   const key = fileKeyOf(stats);
@@ -151,12 +151,12 @@ function sightPlain(
   });
 }
 
-function sightContent(record: CheckpointRecord, place: Place, { sightings }: Findings): void {
+function sightContent(record: Checkpoint, place: Place, { sightings }: Findings): void {
   sightings.set(record.id, { key: record.id, lane: record.path, record, place, isMatched: false });
 }
 
 /** A copy has taken the place of this record's file. */
-function dropOverwritten(record: CheckpointRecord, { sightings }: Findings, held: HeldFiles): void {
+function dropOverwritten(record: Checkpoint, { sightings }: Findings, held: HeldFiles): void {
   const { context } = held;
   if (!isDone(record)) context.lostRest(record, held.sentTo(record), "gone while nobody held it");
   context.settling.retire(record);
@@ -164,7 +164,7 @@ function dropOverwritten(record: CheckpointRecord, { sightings }: Findings, held
 }
 
 /** Removes a record that has nothing to ship. Another one stands for its file now. */
-function drop(record: CheckpointRecord, { sightings }: Findings, { deps }: SourceContext): void {
+function drop(record: Checkpoint, { sightings }: Findings, { deps }: SourceContext): void {
   deps.checkpoints.unwritten(record, record.offset);
   deps.checkpoints.remove(record);
   sightings.delete(record.id);

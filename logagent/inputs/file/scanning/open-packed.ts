@@ -1,7 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
 import { Glance } from "../disk/glance.ts";
@@ -16,7 +16,7 @@ import { aboutOf, openSighted } from "./opening.ts";
 /** Unpacks a compressed file into the data folder, and holds that content. Rejects with the signal's reason. */
 export async function openPacked(
   opening: Opening,
-  record: CheckpointRecord,
+  record: Checkpoint,
   held: HeldFiles,
   { signal }: { readonly signal: AbortSignal },
 ): Promise<StepResult> {

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { errorCode } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { CheckpointRecord } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import { isDone } from "../../../state/checkpoints/record.ts";
 import { isCompressed } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -157,7 +157,7 @@ function noteFirstBytes(
 /** An open file with its record. */
 interface Recognized extends Pick<OpenedFile, "stats">, Recognition {
   readonly glance: Glance;
-  readonly record: CheckpointRecord;
+  readonly record: Checkpoint;
   /** The lane is no longer as the scan saw it, so the file waits for the next scan. */
   readonly hasLaneChanged: boolean;
 }
@@ -190,7 +190,7 @@ function holdOrWait(
 /** Returns the lane of a new content in this file. Undefined: a search has to judge the file like an unknown one. */
 function laneOfNewContent(
   { generation, file: { path, stats } }: Opening,
-  record: CheckpointRecord | undefined,
+  record: Checkpoint | undefined,
 ): string | undefined {
   const { lane, isLive, isMatched } = generation;
   // A finished copy is overwritten by the next copy, or by a job that redacts it.
@@ -214,7 +214,7 @@ function noteSize(
     glance,
     record,
     sizeSeen,
-  }: { readonly glance: Glance; readonly record: CheckpointRecord; readonly sizeSeen: number },
+  }: { readonly glance: Glance; readonly record: Checkpoint; readonly sizeSeen: number },
   context: SourceContext,
 ): void {
   const fileSize = glance.size;

@@ -45,7 +45,7 @@ export class SameNames {
     const { checkpoints } = context.deps;
     if (quiet.size !== files.size) return false;
     await quiet.sweepAll();
-    const records = [...checkpoints.recordsOf(context.entry.path)];
+    const records = [...checkpoints.ofEntry(context.entry.path)];
     if (quiet.size !== files.size || records.length !== files.size) return false;
     if (records.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
     for (const record of records) checkpoints.note(record, { kind: "seen", atMs });

@@ -167,7 +167,7 @@ export class Survey {
     // If the search fails, the next scan repeats it.
     this.#claimsVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
-    this.#searchedAtMs ??= [...deps.checkpoints.recordsOf(entry.path)].reduce(
+    this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
       deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
     );

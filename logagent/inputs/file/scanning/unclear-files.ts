@@ -31,7 +31,7 @@ export function unclearFiles(
   { entry, deps }: SourceContext,
 ): readonly UnclearFile[] {
   const lanes = new Map<string, string>();
-  for (const record of deps.checkpoints.recordsOf(entry.path))
+  for (const record of deps.checkpoints.ofEntry(entry.path))
     for (const path of record.unclear ?? []) lanes.set(path, record.path);
   for (const { verdict, path, lane } of relatives)
     if (verdict?.kind === "unclear" && !unsureLanes.has(lane)) lanes.set(path, lane);

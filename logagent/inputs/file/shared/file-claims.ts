@@ -4,12 +4,7 @@ import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
-import {
-  type CheckpointRecord,
-  type FileIdentity,
-  isParted,
-  keyOf,
-} from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, type FileIdentity, isParted, keyOf } from "../../../state/checkpoints/record.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Claim {
@@ -136,7 +131,7 @@ export class FileClaims {
    * The entry that takes over a file from its current entry, or LEFT_OUT. Undefined: the file keeps its entry. If the entry found the
    * file under a later name, it keeps the file for as long as it is in the config.
    */
-  heirOf({ path, entry }: Pick<CheckpointRecord, "path" | "entry">): string | undefined {
+  heirOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
     const claimant = this.#order.get(entry);
     if (claimant !== undefined && !matchesAny(claimant.globs, path)) return undefined;
     const owner = this.ownerOf(path);
@@ -149,7 +144,7 @@ export class FileClaims {
   }
 
   /** Does another task hold the file of this record, or its unpacked content? */
-  isContentHeldByOther(record: CheckpointRecord, holder: object): boolean {
+  isContentHeldByOther(record: Checkpoint, holder: object): boolean {
     return (
       this.#isTaken(record.id, { holder, birthtimeNs: undefined }) ||
       (!isParted(record) && this.isHeldByOther(record, holder))
@@ -162,7 +157,7 @@ export class FileClaims {
   }
 
   /** Takes a content that is unpacked, or waits for acknowledgements. False when another holds it. */
-  takeContent({ id }: CheckpointRecord, holder: object): boolean {
+  takeContent({ id }: Checkpoint, holder: object): boolean {
     return this.#take(id, { holder, birthtimeNs: undefined });
   }
 

@@ -4,7 +4,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import { newAccount } from "../../../state/checkpoints/account.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { lossesOfRest } from "../../../state/checkpoints/loss.ts";
-import { type CheckpointRecord, type FileIdentity, keyOf } from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, type FileIdentity, keyOf } from "../../../state/checkpoints/record.ts";
 import { type FileClaims, LEFT_OUT } from "./file-claims.ts";
 import type { DescriptorHolder, OpenFiles } from "./open-files.ts";
 
@@ -15,7 +15,7 @@ export const LEFT_MS = 60_000;
 export interface LeftFile {
   readonly fd: number;
   readonly identity: FileIdentity;
-  readonly record: CheckpointRecord;
+  readonly record: Checkpoint;
   /** The path of its lane. */
   readonly lanePath: string;
 }
@@ -68,7 +68,7 @@ export class LeftFiles {
   }
 
   /** Counts a deleted file that is closed with unshipped bytes because the agent stops. `sayAbandoned` logs the total. */
-  abandon({ path, seen, offset }: Pick<CheckpointRecord, "path" | "seen" | "offset">): void {
+  abandon({ path, seen, offset }: Pick<Checkpoint, "path" | "seen" | "offset">): void {
     if (this.#abandoned.files === 0) this.#abandoned.first = path;
     this.#abandoned.files += 1;
     this.#abandoned.bytes += Math.max(0, seen - offset);

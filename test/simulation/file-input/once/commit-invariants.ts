@@ -1,4 +1,4 @@
-import type { CheckpointRecord } from "../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../logagent/state/checkpoints/record.ts";
 import { hold } from "../../../support/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved } from "../exceptions.ts";
@@ -94,7 +94,7 @@ export class CommitInvariants implements LogJudge {
    * A session begins with this cache. A commit that neither the topic nor the cache knows has left no trace that an agent could read.
    * So its lines may come again.
    */
-  sessionBegins(cache: Iterable<CheckpointRecord>): void {
+  sessionBegins(cache: Iterable<Checkpoint>): void {
     const offsets = new Map([...cache].map(({ id, offset }) => [id, offset]));
     this.#commits = this.#commits.filter(
       ({ id, to, isUnproven }) => !isUnproven || to <= (offsets.get(id) ?? 0),
@@ -102,7 +102,7 @@ export class CommitInvariants implements LogJudge {
   }
 
   /** At rest, a start from the topic alone would be as good as one from the checkpoints. */
-  checkMirrored(records: Iterable<CheckpointRecord>, positions: Positions): void {
+  checkMirrored(records: Iterable<Checkpoint>, positions: Positions): void {
     const text = (offsets: Iterable<readonly [string, number]>) => [...offsets].map(String).sort().join(" ");
     const [topic, cache] = [
       text(this.#offsets(positions)),

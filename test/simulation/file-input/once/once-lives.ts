@@ -40,7 +40,7 @@ export class OnceLives extends Lives {
   constructor(options: LivesOptions & { readonly sink: ModelLog<CommitInvariants> }) {
     super(options);
     this.#options = options;
-    options.sink.onFence = () => options.sink.judge.sessionBegins(this.current?.checkpoints.records() ?? []);
+    options.sink.onFence = () => options.sink.judge.sessionBegins(this.current?.checkpoints.all() ?? []);
   }
 
   async apply({ kind, a, b }: Op): Promise<void> {
@@ -102,7 +102,7 @@ export class OnceLives extends Lives {
     const { sink: log, facts } = this.#options;
     await this.current?.rest();
     log.settleAll();
-    log.judge.checkMirrored(this.current?.checkpoints.records() ?? [], log.positions);
+    log.judge.checkMirrored(this.current?.checkpoints.all() ?? [], log.positions);
     if (facts.plan.seed % LAST_LOSS_EVERY !== 0) return;
     facts.history.push("lose folder");
     await this.#replaceFolder(undefined);
@@ -138,7 +138,7 @@ export class OnceLives extends Lives {
 
   /** Before the merge a cache excuses nothing: the topic may know more. */
   override noteMissed(): void {
-    noteMissed(this.#options.facts, this.#isInformed ? this.current?.checkpoints.records() : undefined);
+    noteMissed(this.#options.facts, this.#isInformed ? this.current?.checkpoints.all() : undefined);
   }
 
   protected async begin(): Promise<AgentLife> {
@@ -146,7 +146,7 @@ export class OnceLives extends Lives {
     const [producer, clock] = [new ModelProducer(log), new ProcessClock(this.#options.clock)];
     const life = await this.watchedLife({ sink: producer, clock });
     const onSource = () => {
-      const records = [...life.checkpoints.records()];
+      const records = [...life.checkpoints.all()];
       // An id that no reader has seen may be replaced.
       facts.ids.endOthers(log.judge.ids);
       facts.ids.keepOnly([...log.judge.ids, ...records.map(({ id }) => id)]);
@@ -212,7 +212,7 @@ export class OnceLives extends Lives {
     zombie.takeFilesBack();
     for (const content of this.#options.facts.world.contents)
       content.seen = Math.min(content.seen, zombie.seen.get(content) ?? 0);
-    this.#options.facts.knownIds = new Set([...life.checkpoints.records()].map(({ id }) => id));
+    this.#options.facts.knownIds = new Set([...life.checkpoints.all()].map(({ id }) => id));
     clock.thaw();
     await life.rest();
   }

@@ -3,7 +3,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import { CHUNK_POOL_BYTES } from "../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import type { LossRecord } from "../../../../logagent/state/checkpoints/loss.ts";
-import type { CheckpointRecord } from "../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../logagent/state/checkpoints/record.ts";
 import type { MemoryDisk } from "../../../support/memory-disk.ts";
 import { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import { AgentLife } from "../agent-life.ts";
@@ -92,7 +92,7 @@ export class Agents {
 
   /** Adds the records that have changed to the history. */
   tellRecords(): void {
-    const records = [...(this.life?.checkpoints.records() ?? [])];
+    const records = [...(this.life?.checkpoints.all() ?? [])];
     const told = new Map(records.map((record) => [record.id, textOf(record)]));
     for (const id of new Set([...this.#told.keys(), ...told.keys()]))
       if (told.get(id) !== this.#told.get(id))
@@ -112,7 +112,7 @@ export class Agents {
   }
 }
 
-function textOf(record: CheckpointRecord): string {
+function textOf(record: Checkpoint): string {
   const { path, ino, offset, seen, fingerprint, leftAtMs, cutBy, packedAs, isResting, isGone } = record;
   const life = JSON.stringify({ leftAtMs, cutBy, packedAs, isResting, isGone });
   return `${path}, inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;

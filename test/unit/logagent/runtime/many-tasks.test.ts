@@ -135,7 +135,7 @@ suite("tasks by the thousand", () => {
       untouched,
     );
     assert.equal(supervisor.tasks.length, names.length + 1);
-    assert.equal([...fixture.checkpoints.records()].length, names.length + 1, "one record a file");
+    assert.equal([...fixture.checkpoints.all()].length, names.length + 1, "one record a file");
     await supervisor.close({ signal: NEVER });
     await until("no handle is left", () => isNoMore(handles(), before));
   });

@@ -289,7 +289,7 @@ suite("A config that changes entries", () => {
     assert.deepEqual(fixture.checkpoints.lossesWithoutTask, { bytesLost: 4, lossesUnknown: 1 });
     assert.equal(openFds(fixture), 0);
     assert.equal(fixture.openFiles.held, 0);
-    for (const { account, seen, offset } of fixture.checkpoints.records()) {
+    for (const { account, seen, offset } of fixture.checkpoints.all()) {
       assert.equal(account.seen, account.acked + account.lost + (seen - offset));
     }
   });

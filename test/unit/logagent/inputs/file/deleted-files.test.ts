@@ -66,7 +66,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.run(running, 3_000);
     await fixture.checkpoints.persisted();
     const written = await readAccounts(join(fixture.folder, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.records, { list: inodesIn });
+    const places = await findPlaces(written.checkpoints.files, { list: inodesIn });
     const { problems, totals } = audit(written, { places, hasAgent: true });
     assert.deepEqual(
       [problems, totals.lost, totals.lossesUnknown],
@@ -89,14 +89,14 @@ suite("a deleted file that is held for a destination that is away", () => {
     rmSync(fixture.path("a.log"));
     await fixture.run(running, 2_000);
     assert.equal(running.source.openFiles, 0);
-    const [record] = [...fixture.checkpoints.records()];
+    const [record] = [...fixture.checkpoints.all()];
     assert.equal(record?.id, id, "its record stays for as long as acknowledgements may come");
     assert.equal(record?.offset, 0);
     fixture.sink.ackAll();
     assert.equal(record?.account.acked, FILE_BYTES);
     assert.equal(record?.account.seen, record?.account.acked);
     await fixture.step(running, 1_000);
-    assert.deepEqual([...fixture.checkpoints.records()], []);
+    assert.deepEqual([...fixture.checkpoints.all()], []);
     assert.deepEqual(
       fixture.checkpoints.newestLosses.map(({ to }) => to),
       ["unknown"],
@@ -109,7 +109,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     const running = await shipping(fixture, ["a.log", "b.log", "c.log"]);
     // Of the three one is acknowledged, another stays.
     fixture.sink.ack(0);
-    const done = [...fixture.checkpoints.records()].find(({ offset }) => offset > 0)?.path;
+    const done = [...fixture.checkpoints.all()].find(({ offset }) => offset > 0)?.path;
     const [first = "", last = ""] = ["a.log", "b.log", "c.log"]
       .map(fixture.path, fixture)
       .filter((path) => path !== done);

@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { digestOfPacked, holdsRecord } from "../../../../../logagent/inputs/file/identity/digest.ts";
 import { hashOf } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
-import type { CheckpointRecord } from "../../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../../logagent/state/checkpoints/record.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
 const CONTENT = Buffer.from("first\nsecond\nthird\n");
@@ -16,7 +16,7 @@ async function matchesDuringAck(seen: Buffer): Promise<boolean> {
   writeFileSync(path, gzipSync(CONTENT));
   const shippedTo = (offset: number) => ({ offset, tail: hashOf(seen.subarray(0, offset)) });
   const furthest = { to: seen.byteLength, tail: hashOf(seen) };
-  const record = { fingerprint: hashOf(seen.subarray(0, 3)), furthest, ...shippedTo(6) } as CheckpointRecord;
+  const record = { fingerprint: hashOf(seen.subarray(0, 3)), furthest, ...shippedTo(6) } as Checkpoint;
   const fd = openSync(path, "r");
   const unpacking = digestOfPacked(fd, [record], { signal: new AbortController().signal });
   Object.assign(record, shippedTo(13));

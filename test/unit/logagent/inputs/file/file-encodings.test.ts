@@ -53,7 +53,7 @@ suite("TailSource, for files with a byte order mark", () => {
         await fixture.step(running, 2000);
         assert.deepEqual(textsOf(fixture), ["one é", "漢字", long, "two"]);
         assert.equal(fixture.sink.arrived[0]?.offset, 0);
-        const [record] = fixture.checkpoints.records();
+        const [record] = fixture.checkpoints.all();
         assert.equal(record?.offset, encode(`${MARK}one é\r\n漢字\n${long}\ntwo\n`).length);
         assert.deepEqual(problemsOf(running), []);
         await fixture.stop(running);

@@ -3,7 +3,10 @@ import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { MOUNTS_AGE_MAX_MS, MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
-import { PRUNE_INTERVAL_MS, RECORD_KEEP_MS } from "../../../../../logagent/state/checkpoints/long-gone.ts";
+import {
+  CHECKPOINT_RETENTION_MS,
+  PRUNE_INTERVAL_MS,
+} from "../../../../../logagent/state/checkpoints/long-gone.ts";
 import { NO_BYTES } from "../../../../../logagent/state/checkpoints/record.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
@@ -199,7 +202,7 @@ suite("TailSource and mounts", () => {
         ...{ fingerprint: NO_BYTES, offset: 0, tail: NO_BYTES, seen: 0, seenAtMs: fixture.clock.wallMs() },
       });
       await fixture.checkpoints.persisted();
-      fixture.clock.advance(RECORD_KEEP_MS + PRUNE_INTERVAL_MS);
+      fixture.clock.advance(CHECKPOINT_RETENTION_MS + PRUNE_INTERVAL_MS);
       const paths = touched(fixture.folder);
       try {
         fixture.checkpoints.touch();
@@ -210,7 +213,7 @@ suite("TailSource and mounts", () => {
       assert.ok(!paths.includes(fixture.path("link.log")), "the link was looked behind");
       assert.ok(!paths.includes(fixture.path("nfs")), "the mount was looked into");
       // Of what may not be looked at nobody knows whether it is gone.
-      assert.equal([...fixture.checkpoints.records()].length, target === "link.log" ? 0 : 1);
+      assert.equal([...fixture.checkpoints.all()].length, target === "link.log" ? 0 : 1);
     });
   }
 

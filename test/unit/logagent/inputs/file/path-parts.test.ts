@@ -42,7 +42,7 @@ suite("an entry with pathPattern", () => {
     assert.deepEqual(fixture.sink.lines("logs-bank"), ["bank 1"]);
     assert.deepEqual([...topicsOf(pods)].sort(), ["logs-bank", "logs-shop"]);
     assert.deepEqual(
-      [...fixture.checkpoints.records()]
+      [...fixture.checkpoints.all()]
         .map(({ topic }) => topic)
         .sort()
         .at(0),

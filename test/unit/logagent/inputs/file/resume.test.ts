@@ -16,7 +16,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
 import { openAgain } from "../../../../../logagent/inputs/file/disk/open-file.ts";
 import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { RECORD_KEEP_MS } from "../../../../../logagent/state/checkpoints/long-gone.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/state/checkpoints/long-gone.ts";
 import { identityOf } from "../../../../../logagent/state/checkpoints/record.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -153,7 +153,7 @@ suite("TailSource after a restart", () => {
     await fixture.step(running);
     renameSync(fixture.path("a.log"), fixture.path("old/a.log"));
     await fixture.run(running, LINGER_MS + 4000);
-    await fixture.step(running, RECORD_KEEP_MS);
+    await fixture.step(running, CHECKPOINT_RETENTION_MS);
     writeFileSync(fixture.path("b.log"), "2\n");
     await fixture.step(running, 1000);
     assert.deepEqual(fixture.sink.lines(), ["1", "2"]);
@@ -275,7 +275,7 @@ suite("TailSource", () => {
     await fixture.run(running, LINGER_MS + 2000);
     assert.equal(running.source.openFiles, 0);
     await fixture.run(running, SEARCH_MS);
-    assert.deepEqual([...fixture.checkpoints.records()], []);
+    assert.deepEqual([...fixture.checkpoints.all()], []);
     await fixture.stop(running);
   });
 
@@ -336,7 +336,7 @@ suite("TailSource", () => {
       appendFileSync(fixture.path("a.log"), line);
       await fixture.step(running, 1000);
     }
-    const offset = () => [...fixture.checkpoints.records()][0]?.offset;
+    const offset = () => [...fixture.checkpoints.all()][0]?.offset;
     fixture.sink.ack(1);
     assert.equal(offset(), 0);
     fixture.sink.ack(1);

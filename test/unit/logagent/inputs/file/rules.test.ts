@@ -27,8 +27,7 @@ async function endLife(fixture: SourceFixture, running: Running, isKilled: boole
   await fixture.openCheckpoints();
 }
 
-const offsetOf = (fixture: SourceFixture): number | undefined =>
-  [...fixture.checkpoints.records()][0]?.offset;
+const offsetOf = (fixture: SourceFixture): number | undefined => [...fixture.checkpoints.all()][0]?.offset;
 
 suite("TailSource with rules", () => {
   test("holds a last line without its newline, and ships it after partialLineTimeoutMs as part 1", async () => {
@@ -139,7 +138,7 @@ suite("TailSource with rules", () => {
         [1, ""],
       ]);
       assert.equal(
-        [...fixture.checkpoints.records()][0]?.position,
+        [...fixture.checkpoints.all()][0]?.position,
         undefined,
         "at the start of a line there is none",
       );
@@ -272,7 +271,7 @@ suite("TailSource with rules", () => {
     appendFileSync(fixture.path("a.log"), "\n");
     await fixture.run(running, 1000);
     assert.deepEqual(fixture.sink.lines(), ["first", "second, which waits"]);
-    const [record] = fixture.checkpoints.records();
+    const [record] = fixture.checkpoints.all();
     const { read = 0, framed = 0 } = record?.account ?? {};
     assert.equal(framed, text.length + 1);
     assert.ok(framed <= read, `framed ${framed}, read ${read}`);

@@ -86,7 +86,7 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     unlinkSync(fixture.path("app.log"));
     await fixture.run(before, LINGER_MS + 4 * SETTLED_MS);
     await fixture.stop(before);
-    assert.deepEqual([...fixture.checkpoints.records()], []);
+    assert.deepEqual([...fixture.checkpoints.all()], []);
     await rotateUnseen(fixture, 3, 10);
     await follow(fixture, [fixture.path("app.log")]);
     await endsWith(fixture, fixture.start({ path: fixture.path("app.log") }), 50);
@@ -180,11 +180,11 @@ suite("Files that nobody saw at their path while a config changes entries", () =
     writeFileSync(path, text(numbered("app", 0, 10)));
     await fixture.step(first);
     unlinkSync(path);
-    let [record] = fixture.checkpoints.records();
+    let [record] = fixture.checkpoints.all();
     while (record?.isResting !== true) await fixture.run(first, 1_000);
     await follow(fixture, [path, all]);
     await fixture.run(first, 4 * SETTLED_MS);
-    [record] = fixture.checkpoints.records();
+    [record] = fixture.checkpoints.all();
     assert.equal(record?.entry, path);
     await fixture.stop(first);
   });

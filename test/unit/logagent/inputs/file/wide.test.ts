@@ -201,7 +201,7 @@ suite("a wide task", () => {
     await fixture.run(running, 2 * SEARCH_MS);
     assert.deepEqual([scans.callCount(), looks.callCount()], [0, 0]);
     assert.ok(stats.callCount() <= 3 * running.source.openFiles);
-    for (const { seenAtMs } of fixture.checkpoints.records())
+    for (const { seenAtMs } of fixture.checkpoints.all())
       assert.ok(fixture.clock.wallMs() - seenAtMs <= SEARCH_MS);
     await fixture.run(running, IN_FULL_MS);
     assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);

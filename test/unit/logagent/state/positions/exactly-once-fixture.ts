@@ -86,7 +86,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
   /** What `logagent audit` says of a data folder. */
   async audit(name = "data") {
     const written = await readAccounts(join(this.folder, name, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.records, new ScanQueue().folders);
+    const places = await findPlaces(written.checkpoints.files, new ScanQueue().folders);
     return audit(written, { places, hasAgent: false });
   }
 

@@ -193,7 +193,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
     const agent = await fixture.start();
     await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
-    assert.deepEqual([...agent.checkpoints.records()], []);
+    assert.deepEqual([...agent.checkpoints.all()], []);
     fixture.broker.positions.clear();
     agent.world.isAlone = true;
     await finish(fixture, agent);
@@ -210,7 +210,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     agent.apply({}, { path: fixture.path("other.log"), delivery: "at-least-once" });
     await eventually(() => assert.deepEqual(fixture.plain.lines(), ["other"]));
     await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));
-    assert.deepEqual([...agent.checkpoints.recordsOf(fixture.path())], []);
+    assert.deepEqual([...agent.checkpoints.ofEntry(fixture.path())], []);
     fixture.broker.hooks = {};
     await finish(fixture, agent);
   });
@@ -227,7 +227,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     assert.notDeepEqual(fileKeys(fixture), before);
     agent.apply();
     await agent.supervisor.settled();
-    for (const record of agent.checkpoints.records()) agent.checkpoints.remove(record);
+    for (const record of agent.checkpoints.all()) agent.checkpoints.remove(record);
     await eventually(() => assert.deepEqual(fileKeys(fixture), []));
   });
 
@@ -241,7 +241,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await eventually(() => assert.ok(fixture.broker.positions.has(`${IDENTITY}/entry/${fixture.path()}`)));
     await flush();
     const { commits } = fixture.broker;
-    for (const record of checkpoints.records()) {
+    for (const record of checkpoints.all()) {
       checkpoints.note(record, { kind: "seen", atMs: Date.now() + 1 });
       checkpoints.touch(record);
     }

@@ -167,7 +167,7 @@ suite("The merge of positions", { concurrency: true }, () => {
       const plain = await fixture.start(PLAIN);
       await eventually(() => assert.equal(fixture.plain.lines().at(-1), fixture.written.at(-1)));
       copytruncate(fixture);
-      await eventually(() => assert.ok([...plain.checkpoints.records()].some(({ seen }) => seen === 0)));
+      await eventually(() => assert.ok([...plain.checkpoints.all()].some(({ seen }) => seen === 0)));
       await plain.stop();
       fixture.write();
       await fixture.start();

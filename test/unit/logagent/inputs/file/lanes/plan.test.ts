@@ -8,7 +8,7 @@ import type { Action, Circumstances, Step } from "../../../../../../logagent/inp
 import { planLane } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
 import type { Place, Sighting } from "../../../../../../logagent/inputs/file/lanes/sighting.ts";
 import { newAccount } from "../../../../../../logagent/state/checkpoints/account.ts";
-import type { CheckpointRecord } from "../../../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../../../logagent/state/checkpoints/record.ts";
 import { identityOf, NO_BYTES } from "../../../../../../logagent/state/checkpoints/record.ts";
 
 const LANE = "/log/app.log";
@@ -22,7 +22,7 @@ const STATS = {
 };
 const NOW: Circumstances = { entry: {}, monotonicMs: 1_000, wallMs: 100_000, isInFlight: () => false };
 
-function recordWith(fields: Partial<CheckpointRecord>): CheckpointRecord {
+function recordWith(fields: Partial<Checkpoint>): Checkpoint {
   const content = {
     fingerprint: NO_BYTES,
     tail: NO_BYTES,
@@ -46,7 +46,7 @@ function sighting(
   key: string,
   kind: Place["kind"],
   stats: Partial<typeof STATS> = {},
-  record?: CheckpointRecord,
+  record?: Checkpoint,
 ): Sighting {
   return {
     key,
@@ -58,7 +58,7 @@ function sighting(
 }
 
 interface Given {
-  readonly record?: Partial<CheckpointRecord>;
+  readonly record?: Partial<Checkpoint>;
   readonly stats?: Partial<typeof STATS>;
   readonly generation?: Partial<Pick<Generation, "lastClose" | "startsAtEnd">>;
   readonly now?: Partial<Circumstances>;

@@ -43,7 +43,7 @@ suite("a file that is deleted", () => {
     await fixture.run(running, LINGER_MS + SETTLED_MS);
     assert.equal(running.source.openFiles, 0);
     await fixture.run(running, SEARCH_MS);
-    assert.deepEqual([...fixture.checkpoints.records()], []);
+    assert.deepEqual([...fixture.checkpoints.all()], []);
     await fixture.stop(running);
   });
 

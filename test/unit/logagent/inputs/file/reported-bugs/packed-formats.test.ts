@@ -39,7 +39,7 @@ function partsOf(path: string, parts: number): Buffer[] {
 
 /** Of files whose own bytes count as lines. */
 function shippedPaths(fixture: SourceFixture): string[] {
-  return [...fixture.checkpoints.records()].map(({ path }) => path);
+  return [...fixture.checkpoints.all()].map(({ path }) => path);
 }
 
 const OF_SEVERAL_PARTS: Readonly<Record<string, { ending: string; pack: (parts: Buffer[]) => Buffer[] }>> = {

@@ -151,7 +151,7 @@ suite("a file with a region of zeros at its end", () => {
     const running = fixture.start({ path: fixture.path("app.log") });
     await fixture.run(running, 1000);
     await fixture.stop(running);
-    const records = [...fixture.checkpoints.records()];
+    const records = [...fixture.checkpoints.all()];
     assert.deepEqual(
       records.map(({ offset, seen, account }) => [offset, seen, account.seen]),
       [
@@ -213,7 +213,7 @@ suite("the zeros at the end of a copy are no bytes of the log", () => {
       });
       await fixture.run(running, 6 * SETTLED_MS);
       assertWhole(fixture, 12);
-      assert.ok([...fixture.checkpoints.records()].every(({ seen, offset }) => seen === offset));
+      assert.ok([...fixture.checkpoints.all()].every(({ seen, offset }) => seen === offset));
       await fixture.stop(running);
     });
   }
