@@ -27,7 +27,7 @@ const ONLY_NPM: Suite = { tools: [], downloads: [] };
 export const SUITES = {
   simulation: ONLY_NPM,
   e2e: {
-    tools: ["java", "mvn", "go", "python3", "openssl", "apt-get", "ip", "namespaces"],
+    tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces"],
     downloads: [
       ensureEtcd,
       ensureKafka,

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { eventually, freePort, run, startProcess, temporaryFolder } from "../support/process.ts";
 
 const node = process.execPath;
-const support = import.meta.dirname;
+const support = path.join(import.meta.dirname, "../support");
 
 function isRunning(pid: number): boolean {
   try {

@@ -55,7 +55,7 @@ export function missingTools(tools: readonly Tool[]): string[] {
 
 /** Commands that even a minimal Linux has. */
 const BASE_COMMANDS =
-  "sh bash cat cp dirname env grep gzip head kill ls mkfifo mv readlink rm sed sleep tar true".split(" ");
+  "sh bash cat cp dirname env grep gzip head kill ls mkfifo mv readlink rm sed sleep tar true wc".split(" ");
 
 /**
  * The environment of the suites that need only npm. It hides other programs and the download cache, so a test that

@@ -1,94 +1,23 @@
-import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
-import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
-import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
-import { capturedTraces, type LoggedTrace, tracesOf } from "./logged-traces.ts";
+import { capturedTraces, tracesOf } from "./logged-traces.ts";
+import { assertTracesAreJoined } from "./trace-property.ts";
 
-const OBJECT = '{"time":"2030-01-02T03:04:05Z","level":"error","msg":"request failed"}';
-const LOGGED = [
-  "2030-01-02 03:04:05 INFO next",
-  "10:00:01 ERROR no trace comes with it",
-  "Jan  2 03:04:05 host app[12]: next",
-  "INFO: next",
-  "2030-01-02T03:04:05.678Z next",
-  // An address ends like the place of a frame.
-  "2030-01-02 03:04:05 INFO connected to 10.0.0.1:5432",
-  OBJECT,
-];
-const OTHERS = [
-  "a line without a time",
-  "  an indented line",
-  "\tat noon",
-  "",
-  "done (all of it)",
-  "}",
-  "* Listening on http://0.0.0.0:3000",
-  "example.com",
+const CAPTURED = [
+  { preset: "dotnet", from: "Mono 6.8.0", file: "mono-6.8.0" },
+  { preset: "ruby", from: "Ruby 3.1.2", file: "ruby-3.1.2" },
+  { preset: "php", from: "PHP 8.2.37", file: "php-8.2.37" },
+  { preset: "php", from: "php-fpm 8.2.37", file: "php-fpm-8.2.37" },
+  { preset: "java", from: "Spring Boot", file: "spring-boot-3.3.5" },
+  { preset: "python", from: "Loguru", file: "loguru-0.8.0" },
+  { preset: "go", from: "zap, pkg/errors and gin", file: "go-libraries" },
+  { preset: "node", from: "winston and NestJS", file: "node-libraries" },
+  { preset: "php", from: "Monolog", file: "monolog-3.10.0" },
 ];
 
-/** The traces of the others, where no logger wrote a line above, would count as logged with a line that is there. */
-const SAYS_THAT_IT_BEGINS = ["go"];
+suite("multiline presets", () => {
+  test("join the stack traces of this Node", () =>
+    assertTracesAreJoined("node", tracesOf(process.execPath, "traces.mjs")));
 
-const sources: readonly { readonly preset: string; readonly from: string; traces(): LoggedTrace[] }[] = [
-  { preset: "python", from: "this Python", traces: () => tracesOf("python3", "traces.py") },
-  { preset: "java", from: "this Java", traces: () => tracesOf("java", "Traces.java") },
-  { preset: "node", from: "this Node", traces: () => tracesOf(process.execPath, "traces.mjs") },
-  {
-    preset: "go",
-    from: "this Go",
-    traces: () => [
-      ...tracesOf("go", "run", "traces.go"),
-      ...tracesOf("go", "run", "-race", "traces.go", "races"),
-    ],
-  },
-  { preset: "dotnet", from: "Mono 6.8.0", traces: () => capturedTraces("mono-6.8.0") },
-  { preset: "ruby", from: "Ruby 3.1.2", traces: () => capturedTraces("ruby-3.1.2") },
-  { preset: "php", from: "PHP 8.2.37", traces: () => capturedTraces("php-8.2.37") },
-  { preset: "php", from: "php-fpm 8.2.37", traces: () => capturedTraces("php-fpm-8.2.37") },
-  // Libraries that lay out traces by themselves.
-  { preset: "java", from: "Spring Boot", traces: () => capturedTraces("spring-boot-3.3.5") },
-  { preset: "python", from: "Loguru", traces: () => capturedTraces("loguru-0.8.0") },
-  { preset: "go", from: "zap, pkg/errors and gin", traces: () => capturedTraces("go-libraries") },
-  { preset: "node", from: "winston and NestJS", traces: () => capturedTraces("node-libraries") },
-  { preset: "php", from: "Monolog", traces: () => capturedTraces("monolog-3.10.0") },
-];
-
-/** Lines before a record, and behind the record before that. */
-function ordinaryLines(preset: string): fc.Arbitrary<string[]> {
-  const lines = fc.array(fc.constantFrom(...LOGGED, ...OTHERS), { maxLength: 4 });
-  // Many loggers write an empty line behind a trace: one that is there belongs to it.
-  if (preset === "java") return lines.filter(([first]) => first !== "");
-  if (preset !== "python") return lines;
-  // A traceback ends with text of any number of lines: only a line that a logger began shows where.
-  return fc.tuple(fc.constantFrom(...LOGGED), lines).map(([first, others]) => [first, ...others]);
-}
-
-suite("stackTraceJoiner(), given what runtimes print", () => {
-  for (const { preset, from, traces } of sources) {
-    test(`makes each trace of ${from} one record, and each line around them`, () => {
-      const all = traces();
-      assert.ok(all.length > 3);
-      const part = fc.record({ before: ordinaryLines(preset), trace: fc.constantFrom(...all) });
-      const parts = fc.array(part, { minLength: 1, maxLength: 8 });
-      const sizes = fc.array(fc.nat(), { maxLength: 5 });
-      const rules = entryOf({ multiline: { preset, maxLines: 1000 } });
-      const holds = (
-        chosen: readonly { before: string[]; trace: LoggedTrace }[],
-        cuts: readonly number[],
-      ) => {
-        const records = chosen.flatMap(({ before, trace }) =>
-          trace.isLogged || SAYS_THAT_IT_BEGINS.includes(preset)
-            ? [...before, trace.record]
-            : [...before, OBJECT, trace.record],
-        );
-        records.push(OBJECT);
-        const file = Buffer.from(records.map((record) => `${record}\n`).join(""));
-        const reading = { sizes: cuts.map((cut) => cut % file.length), flush: FINAL_FLUSH };
-        assert.deepEqual(values(ship(rules, file, reading)), records);
-      };
-      for (const trace of all) holds([{ before: [], trace }], []);
-      fc.assert(fc.property(parts, sizes, holds), { numRuns: 100 });
-    });
-  }
+  for (const { preset, from, file } of CAPTURED)
+    test(`join the stack traces of ${from}`, () => assertTracesAreJoined(preset, capturedTraces(file)));
 });

@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
+import type { LoggedTrace } from "./logged-traces.ts";
+
+const OBJECT = '{"time":"2030-01-02T03:04:05Z","level":"error","msg":"request failed"}';
+const LOGGED = [
+  "2030-01-02 03:04:05 INFO next",
+  "10:00:01 ERROR no trace comes with it",
+  "Jan  2 03:04:05 host app[12]: next",
+  "INFO: next",
+  "2030-01-02T03:04:05.678Z next",
+  // An address ends like the place of a frame.
+  "2030-01-02 03:04:05 INFO connected to 10.0.0.1:5432",
+  OBJECT,
+];
+const OTHERS = [
+  "a line without a time",
+  "  an indented line",
+  "\tat noon",
+  "",
+  "done (all of it)",
+  "}",
+  "* Listening on http://0.0.0.0:3000",
+  "example.com",
+];
+
+/** The traces of the others, where no logger wrote a line above, would count as logged with a line that is there. */
+const SAYS_THAT_IT_BEGINS = ["go"];
+
+/** Checks that each trace becomes one record, and so does each line around it, wherever the reads end. */
+export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[]): void {
+  assert.ok(all.length > 3);
+  const part = fc.record({ before: ordinaryLines(preset), trace: fc.constantFrom(...all) });
+  const parts = fc.array(part, { minLength: 1, maxLength: 8 });
+  const sizes = fc.array(fc.nat(), { maxLength: 5 });
+  const rules = entryOf({ multiline: { preset, maxLines: 1000 } });
+  const holds = (chosen: readonly { before: string[]; trace: LoggedTrace }[], cuts: readonly number[]) => {
+    const records = chosen.flatMap(({ before, trace }) =>
+      trace.isLogged || SAYS_THAT_IT_BEGINS.includes(preset)
+        ? [...before, trace.record]
+        : [...before, OBJECT, trace.record],
+    );
+    records.push(OBJECT);
+    const file = Buffer.from(records.map((record) => `${record}\n`).join(""));
+    const reading = { sizes: cuts.map((cut) => cut % file.length), flush: FINAL_FLUSH };
+    assert.deepEqual(values(ship(rules, file, reading)), records);
+  };
+  for (const trace of all) holds([{ before: [], trace }], []);
+  fc.assert(fc.property(parts, sizes, holds), { numRuns: 100 });
+}
+
+/** Lines before a record, and behind the record before that. */
+function ordinaryLines(preset: string): fc.Arbitrary<string[]> {
+  const lines = fc.array(fc.constantFrom(...LOGGED, ...OTHERS), { maxLength: 4 });
+  // Many loggers write an empty line behind a trace: one that is there belongs to it.
+  if (preset === "java") return lines.filter(([first]) => first !== "");
+  if (preset !== "python") return lines;
+  // A traceback ends with text of any number of lines: only a line that a logger began shows where.
+  return fc.tuple(fc.constantFrom(...LOGGED), lines).map(([first, others]) => [first, ...others]);
+}
