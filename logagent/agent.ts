@@ -26,19 +26,19 @@ import { Silence } from "./control/status/silence.ts";
 import { statusLine } from "./control/status/status-line.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
-import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
+import type { LazyExactlyOnce } from "./exactly-once-on-demand.ts";
 import { MountTable } from "./inputs/file/disk/mount-table.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
 import { FileClaims } from "./inputs/file/shared/file-claims.ts";
 import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
-import { openAgentSink, openExactlyOnce, topicsOfBoth } from "./open-sinks.ts";
+import { combinedTopicStatus, openAgentSink, openExactlyOnce } from "./open-sinks.ts";
 import { openSupervisor } from "./open-supervisor.ts";
 import type { BatchedSink } from "./outputs/batched-sink.ts";
 import { clientIdOf } from "./outputs/kafka/topic-facts.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
-import { garbageCollector, ownHeap } from "./runtime/memory/heap.ts";
-import { keepHeap } from "./runtime/memory/heap-keeper.ts";
-import { fullReadingBytes, memoryLimitBytes } from "./runtime/memory/limit-bytes.ts";
+import { garbageCollector, processHeap } from "./runtime/memory/heap.ts";
+import { tuneHeap } from "./runtime/memory/heap-keeper.ts";
+import { fullBudgetBytes, memoryLimitBytes } from "./runtime/memory/limit-bytes.ts";
 import { MemoryLimit } from "./runtime/memory/memory-limit.ts";
 import { dataPath } from "./runtime/own-files/data-files.ts";
 import { WrittenFiles } from "./runtime/own-files/written-files.ts";
@@ -50,10 +50,10 @@ export interface AgentSignals {
   /** Graceful shutdown: stop reading, wait up to `shutdown.drainMs` for acks, then write the checkpoints. */
   readonly stop: AbortSignal;
   /** Forced shutdown: don't wait for acks. */
-  readonly hurry: AbortSignal;
+  readonly force: AbortSignal;
 }
 
-export interface AgentPlace {
+export interface AgentOptions {
   /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
@@ -68,7 +68,7 @@ export async function runAgent(
   config: AgentConfig,
   log: Logger,
   signals: AgentSignals,
-  { sharesProcess = false, systemd }: AgentPlace = {},
+  { sharesProcess = false, systemd }: AgentOptions = {},
 ): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
@@ -101,7 +101,7 @@ export async function runAgent(
         onThrottle: (throttleTimeMs) => throttling.record(throttleTimeMs),
         onError: (event) => metrics.countSinkError(event),
         onGone: (error) => sinkGone.abort(error),
-        onOpenFile: (topic) => own.noteTopics([topic]),
+        onOpenFile: (topic) => own.addTopics([topic]),
       },
     }),
   );
@@ -120,7 +120,7 @@ export async function runAgent(
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
-    answersAs: (ip) => answersOf(config, { ip, own, supervisor, sink, checkpoints, taps, log }),
+    answersAs: (ip) => lazyQueryHandler(config, { ip, own, supervisor, sink, checkpoints, taps, log }),
     disk,
     clock,
     random,
@@ -159,7 +159,7 @@ export async function runAgent(
     folder.guard(signal),
     http?.retry(signal),
     sharesProcess ||
-      keepHeap({ ...ownHeap, clock, ...(memory !== undefined && { setRoomy: undefined }) }, signal),
+      tuneHeap({ ...processHeap, clock, ...(memory !== undefined && { setBurstMode: undefined }) }, signal),
   ];
   systemd?.ready(() => statusLine(view));
   try {
@@ -168,10 +168,10 @@ export async function runAgent(
   } finally {
     systemd?.stopping();
     failed.abort(new Error("the agent stops"));
-    const hurry = AbortSignal.any([signals.hurry, sinkGone.signal]);
-    await drain([supervisor, exactlyOnce], { drainMs: config.shutdown.drainMs, hurry, log });
+    const force = AbortSignal.any([signals.force, sinkGone.signal]);
+    await drain([supervisor, exactlyOnce], { drainMs: config.shutdown.drainMs, force, log });
     await Promise.allSettled(loops);
-    await member.close(signals.hurry);
+    await member.close(signals.force);
   }
   log.info({ ip: view.ip }, "agent stopped");
 }
@@ -182,7 +182,7 @@ function viewOf(
     readonly member: FleetMember;
     readonly supervisor: Supervisor;
     readonly sink: BatchedSink;
-    readonly exactlyOnce: ExactlyOnceOnDemand;
+    readonly exactlyOnce: LazyExactlyOnce;
     readonly checkpoints: CheckpointStore;
     readonly memory: MemoryLimit | undefined;
   } & Pick<AgentView, "conditions" | "sinkErrors">,
@@ -203,7 +203,7 @@ function viewOf(
     config: () => member.session?.config.state ?? NO_CONFIG,
     listRules: () => listRules(config, { ip: ip() }),
     tasks: () => supervisor.statuses,
-    ...topicsOfBoth(sink, exactlyOnce),
+    ...combinedTopicStatus(sink, exactlyOnce),
     transactions: () => exactlyOnce.sink?.counts,
     sinkErrors,
     checkpointFailure: () => checkpoints.failure,
@@ -218,7 +218,7 @@ function viewOf(
 }
 
 /** Most agents never receive a query, so the handler is loaded on the first one. */
-function answersOf(
+function lazyQueryHandler(
   config: AgentConfig,
   {
     ip,
@@ -228,9 +228,9 @@ function answersOf(
     "own" | "supervisor" | "sink" | "checkpoints" | "taps" | "log"
   >,
 ): AnswerOf {
-  return async (question, signal) => {
+  return async (query, signal) => {
     const { answerOf } = await import("./control/queries/answer-of.ts");
-    return answerOf(question, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
+    return answerOf(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }
 
@@ -255,7 +255,7 @@ function limitMemory(
   if (limitBytes === undefined) return undefined;
   fitSlotsTo(limitBytes);
   const rssBytes = () => process.memoryUsage.rss();
-  const fullBytes = fullReadingBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
+  const fullBytes = fullBudgetBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
   logger.info({ limitBytes, readingBytes: fullBytes }, "memory is limited");
   const onBudget = (bytes: number) => {
     chunks.resize(Math.min(CHUNK_POOL_BYTES, bytes));
@@ -268,11 +268,11 @@ function limitMemory(
 
 async function drain(
   parts: readonly Pick<Supervisor, "close">[],
-  options: { readonly drainMs: number; readonly hurry: AbortSignal; readonly log: Logger },
+  options: { readonly drainMs: number; readonly force: AbortSignal; readonly log: Logger },
 ): Promise<void> {
-  const { drainMs, hurry, log } = options;
+  const { drainMs, force, log } = options;
   const timeout = AbortSignal.timeout(drainMs);
-  for (const part of parts) await part.close({ signal: AbortSignal.any([timeout, hurry]) });
+  for (const part of parts) await part.close({ signal: AbortSignal.any([timeout, force]) });
   if (timeout.aborted)
     log.warn({ drainMs }, "not everything was acknowledged in time, the rest is sent again");
 }

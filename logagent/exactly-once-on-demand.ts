@@ -6,7 +6,7 @@ import type { Entry, FileEntry } from "../conf/collect/entry.ts";
 import { isExactlyOnce } from "../conf/collect/inputs/file.ts";
 import type { Condition } from "./control/status/agent-view.ts";
 import type { TransactionalSink } from "./outputs/transactional-port.ts";
-import type { Sender, TailDeps, TailTask } from "./runtime/types.ts";
+import type { InputTask, Sender, TailDeps } from "./runtime/types.ts";
 import type { Beginning } from "./state/positions/beginning.ts";
 import type { Beginnings } from "./state/positions/beginnings.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/exactly-once.ts";
@@ -14,7 +14,7 @@ import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/ex
 /** Stored in the checkpoint folder until checkpoints supersede it. Older agents ignore it. */
 export const BEGINNINGS_FILE = "beginnings.json";
 
-export interface OnDemandDeps
+export interface LazyExactlyOnceDeps
   extends Omit<ExactlyOnceDeps, "openSink" | "isExactlyOnce" | "whenNoTaskStops"> {
   readonly loadSink: () => Promise<ExactlyOnceDeps["openSink"]>;
   readonly disk: Disk;
@@ -24,8 +24,8 @@ export interface OnDemandDeps
  * Tracks which entries ship exactly once, and loads the transactional sink and {@link ExactlyOnce} when the first of
  * them starts.
  */
-export class ExactlyOnceOnDemand {
-  readonly #deps: OnDemandDeps;
+export class LazyExactlyOnce {
+  readonly #deps: LazyExactlyOnceDeps;
   #entries: readonly Entry[] = [];
   #modes: ReadonlyMap<string, boolean> | undefined;
   #whenNoTaskStops: ExactlyOnceDeps["whenNoTaskStops"];
@@ -34,7 +34,7 @@ export class ExactlyOnceOnDemand {
   #opening: Promise<Beginnings> | undefined;
   #loaded: ExactlyOnce | undefined;
 
-  constructor(deps: OnDemandDeps) {
+  constructor(deps: LazyExactlyOnceDeps) {
     this.#deps = deps;
   }
 
@@ -53,7 +53,7 @@ export class ExactlyOnceOnDemand {
   }
 
   /** Call with the full list before any of its tasks starts or stops. */
-  follow(entries: readonly Entry[], whenNoTaskStops?: () => Promise<void>): void {
+  setEntries(entries: readonly Entry[], whenNoTaskStops?: () => Promise<void>): void {
     this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
@@ -81,7 +81,7 @@ export class ExactlyOnceOnDemand {
     return this.#beginnings?.enter(entry, deps);
   }
 
-  async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => TailTask> {
+  async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => InputTask> {
     const [{ ExactlyOnce }, openSink] = await Promise.all([
       import("./state/positions/exactly-once.ts"),
       this.#deps.loadSink(),

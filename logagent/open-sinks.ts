@@ -2,7 +2,7 @@ import { systemClock as clock } from "../base/async/clock.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
-import { ExactlyOnceOnDemand, type OnDemandDeps } from "./exactly-once-on-demand.ts";
+import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "./exactly-once-on-demand.ts";
 import type { BatchedSink } from "./outputs/batched-sink.ts";
 import { openSink } from "./outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
@@ -21,17 +21,17 @@ export function openAgentSink(
 export function openExactlyOnce(
   config: AgentConfig,
   host: BatchedSink,
-  deps: Pick<OnDemandDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
-): ExactlyOnceOnDemand {
+  deps: Pick<LazyExactlyOnceDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
+): LazyExactlyOnce {
   const loadSink = async () => {
     const { openTransactions } = await import("./outputs/transactions/open-transactions.ts");
     return (identity: string) => openTransactions(sinkOptionsOf(config), { host, identity });
   };
-  return new ExactlyOnceOnDemand({ ...deps, clock, random, disk, loadSink });
+  return new LazyExactlyOnce({ ...deps, clock, random, disk, loadSink });
 }
 
 /** Topic status across both sinks. Transaction errors are shown only for topics of exactly-once tasks. */
-export function topicsOfBoth(sink: BatchedSink, exactlyOnce: ExactlyOnceOnDemand): Pick<Sink, "topic"> {
+export function combinedTopicStatus(sink: BatchedSink, exactlyOnce: LazyExactlyOnce): Pick<Sink, "topic"> {
   return {
     topic(name) {
       const status = sink.topic(name);

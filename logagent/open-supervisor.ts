@@ -5,7 +5,7 @@ import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
 import { isFileEntry } from "../conf/collect/entry.ts";
 import type { Taps } from "./control/queries/taps.ts";
-import type { ExactlyOnceOnDemand } from "./exactly-once-on-demand.ts";
+import type { LazyExactlyOnce } from "./exactly-once-on-demand.ts";
 import { compileAllowList } from "./inputs/file/disk/allow-list.ts";
 import { followPaths } from "./inputs/file/follow-paths.ts";
 import type { ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
@@ -32,7 +32,7 @@ export function openSupervisor(
   config: AgentConfig,
   parts: {
     readonly sink: TailDeps["sink"];
-    readonly exactlyOnce: ExactlyOnceOnDemand;
+    readonly exactlyOnce: LazyExactlyOnce;
     readonly taps: Taps;
     readonly claims: FileClaims;
     readonly checkpoints: CheckpointStore;
@@ -73,13 +73,13 @@ export function openSupervisor(
   const supervisor: Supervisor = new Supervisor({
     startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, scheduler),
     onConfig: (entries) => {
-      parts.own.noteEntries(entries);
-      parts.exactlyOnce.follow(entries, () => supervisor.settled());
+      parts.own.setEntries(entries);
+      parts.exactlyOnce.setEntries(entries, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);
     },
     onClose: () => leftFiles.close(),
     onClosed: () => leftFiles.sayAbandoned(),
-    remains: syslog,
+    detachedWork: syslog,
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,

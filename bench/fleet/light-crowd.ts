@@ -13,7 +13,7 @@ import { Session } from "../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
-import type { TailTask } from "../../logagent/runtime/types.ts";
+import type { InputTask } from "../../logagent/runtime/types.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 
@@ -80,7 +80,7 @@ function ownClock(): Clock {
 }
 
 /** It ships a line each millisecond, and is always a line behind. So the status names it. */
-function busyTask(entry: Entry): TailTask {
+function busyTask(entry: Entry): InputTask {
   const startMs = Date.now();
   return {
     entry,

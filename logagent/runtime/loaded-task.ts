@@ -4,21 +4,21 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
 import { newTotals } from "../inputs/file/context/totals.ts";
-import type { StartTask, TailDeps, TailTask, TaskStatus } from "./types.ts";
+import type { InputTask, StartTask, TailDeps, TaskStatus } from "./types.ts";
 
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 
 /** Starts a task once its code is loaded, retrying on failure. If it is stopped first, it never starts. */
-export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
+export function startLazyTask<Kind extends Entry, Deps extends Pick<TailDeps, "logger" | "clock">>(
   entry: Kind,
   deps: Deps,
   load: (options: { readonly signal: AbortSignal }) => Promise<StartTask<Kind, Deps>>,
-): TailTask {
-  let task: TailTask | undefined;
-  let status = idleStatus(entry);
+): InputTask {
+  let task: InputTask | undefined;
+  let status = initialStatus(entry);
   const stopping = new AbortController();
   const { signal } = stopping;
-  async function keepStarting(): Promise<void> {
+  async function startWithRetries(): Promise<void> {
     for (let failures = 0; !signal.aborted; failures++) {
       try {
         const start = await load({ signal });
@@ -35,7 +35,7 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
       }
     }
   }
-  const loaded = keepStarting();
+  const loaded = startWithRetries();
   return {
     entry,
     get status() {
@@ -52,7 +52,7 @@ export function startLoadedTask<Kind extends Entry, Deps extends Pick<TailDeps, 
 }
 
 /** The status of a task that has done nothing yet. */
-export function idleStatus({ path, topic }: Entry): TaskStatus {
+export function initialStatus({ path, topic }: Entry): TaskStatus {
   return {
     path,
     topic,

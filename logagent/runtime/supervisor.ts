@@ -4,18 +4,18 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
-import type { Sender, TailTask, TaskStatus } from "./types.ts";
+import type { InputTask, Sender, TaskStatus } from "./types.ts";
 
 export interface SupervisorDeps {
   /** Returns immediately. The task retries its own errors. */
-  readonly startTask: (entry: Entry, sender: Sender) => TailTask;
+  readonly startTask: (entry: Entry, sender: Sender) => InputTask;
   /** Called with the full list before any task starts or stops. */
   readonly onConfig: (entries: readonly Entry[]) => void;
   /** Called at shutdown, before the tasks are stopped. */
   readonly onClose: () => void;
   /** Called at shutdown, after all tasks have stopped. */
   readonly onClosed: () => void;
-  readonly remains?: Remains;
+  readonly detachedWork?: DetachedWork;
   /** How long a replaced or removed task may wait for acks. Unacknowledged data is resent later. */
   readonly drainMs: number;
   readonly clock: Clock;
@@ -23,12 +23,12 @@ export interface SupervisorDeps {
 }
 
 /** Work that outlives its entry, such as draining a syslog buffer that holds the only copy of its messages. */
-export interface Remains {
+export interface DetachedWork {
   readonly statuses: readonly TaskStatus[];
   /** Counters of work that is no longer in `statuses`. */
   readonly endedCounts: TaskCounts;
   /** Called with the full list before any task starts or stops. */
-  follow(entries: readonly Entry[], sender: Sender): void;
+  setEntries(entries: readonly Entry[], sender: Sender): void;
   /** See {@link Supervisor.renewIds}. */
   renewIds(): void;
   /** Called at shutdown, before the tasks are stopped. Never rejects. */
@@ -40,7 +40,7 @@ interface Slot {
   /** Undefined if the entry was removed. */
   desired: Entry | undefined;
   /** Running or stopping. */
-  task: TailTask | undefined;
+  task: InputTask | undefined;
   /** The identity that the task was started with. */
   sender?: Sender;
   stopping: Promise<void> | undefined;
@@ -54,7 +54,7 @@ export class Supervisor {
   readonly #deps: SupervisorDeps;
   readonly #slots = new Map<string, Slot>();
   /** Aborts all drains. */
-  readonly #hurry = new AbortController();
+  readonly #abortDrains = new AbortController();
   #sender: Sender | undefined;
   #isClosed = false;
   #endedCounts = NO_COUNTS;
@@ -64,18 +64,18 @@ export class Supervisor {
   }
 
   /** Running and stopping tasks, in start order. */
-  get tasks(): readonly TailTask[] {
+  get tasks(): readonly InputTask[] {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
   }
 
   /** Includes detached work. */
   get statuses(): readonly TaskStatus[] {
-    return [...this.tasks.map((task) => task.status), ...(this.#deps.remains?.statuses ?? [])];
+    return [...this.tasks.map((task) => task.status), ...(this.#deps.detachedWork?.statuses ?? [])];
   }
 
   /** Counters of everything that is no longer in {@link Supervisor.statuses}. */
   get endedCounts(): TaskCounts {
-    return addCounts(this.#endedCounts, this.#deps.remains?.endedCounts ?? NO_COUNTS);
+    return addCounts(this.#endedCounts, this.#deps.detachedWork?.endedCounts ?? NO_COUNTS);
   }
 
   /** The total since the agent started. */
@@ -91,23 +91,23 @@ export class Supervisor {
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
     this.#deps.onConfig(entries);
-    this.#deps.remains?.follow(entries, sender);
-    for (const entry of diff.stop) this.#want(entry.path, undefined);
-    for (const { to } of diff.replace) this.#want(to.path, to);
-    for (const entry of diff.start) this.#want(entry.path, entry);
-    if (isOtherSender) for (const [path, slot] of this.#slots) this.#advance(path, slot);
+    this.#deps.detachedWork?.setEntries(entries, sender);
+    for (const entry of diff.stop) this.#setDesired(entry.path, undefined);
+    for (const { to } of diff.replace) this.#setDesired(to.path, to);
+    for (const entry of diff.start) this.#setDesired(entry.path, entry);
+    if (isOtherSender) for (const [path, slot] of this.#slots) this.#reconcile(path, slot);
     const counts = { start: diff.start.length, replace: diff.replace.length, stop: diff.stop.length };
     this.#deps.log.info({ ...counts, entries: entries.length }, "tasks changed");
   }
 
   /** Begins to stop every task. The next `apply()` starts them again. */
   stopAll(): void {
-    for (const path of [...this.#slots.keys()]) this.#want(path, undefined);
+    for (const path of [...this.#slots.keys()]) this.#setDesired(path, undefined);
   }
 
   /** Call when the running machine was cloned, so that detached work stops using the original's IDs. */
   renewIds(): void {
-    this.#deps.remains?.renewIds();
+    this.#deps.detachedWork?.renewIds();
   }
 
   /** Resolves when no task is stopping. */
@@ -122,25 +122,25 @@ export class Supervisor {
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     this.#isClosed = true;
     this.#deps.onClose();
-    const hurry = () => this.#hurry.abort(options.signal.reason);
-    if (options.signal.aborted) hurry();
-    options.signal.addEventListener("abort", hurry, { once: true });
-    const remainsClosed = this.#deps.remains?.close(options);
+    const abortDrains = () => this.#abortDrains.abort(options.signal.reason);
+    if (options.signal.aborted) abortDrains();
+    options.signal.addEventListener("abort", abortDrains, { once: true });
+    const detachedClosed = this.#deps.detachedWork?.close(options);
     this.stopAll();
     await this.settled();
-    await remainsClosed;
-    options.signal.removeEventListener("abort", hurry);
+    await detachedClosed;
+    options.signal.removeEventListener("abort", abortDrains);
     this.#deps.onClosed();
   }
 
-  #want(path: string, desired: Entry | undefined): void {
+  #setDesired(path: string, desired: Entry | undefined): void {
     const slot = this.#slots.get(path) ?? { desired, task: undefined, stopping: undefined };
     this.#slots.set(path, slot);
     slot.desired = desired;
-    this.#advance(path, slot);
+    this.#reconcile(path, slot);
   }
 
-  #advance(path: string, slot: Slot): void {
+  #reconcile(path: string, slot: Slot): void {
     if (slot.stopping !== undefined) return;
     const { task, desired } = slot;
     if (task === undefined) {
@@ -156,15 +156,15 @@ export class Supervisor {
       slot.stopping = undefined;
       slot.task = undefined;
       this.#endedCounts = addCounts(this.#endedCounts, task.status);
-      this.#advance(path, slot);
+      this.#reconcile(path, slot);
     });
   }
 
-  async #stop(task: TailTask): Promise<void> {
+  async #stop(task: InputTask): Promise<void> {
     const { clock, drainMs, log } = this.#deps;
     const limit = new AbortController();
     const stopped = new AbortController();
-    const signal = AbortSignal.any([limit.signal, this.#hurry.signal]);
+    const signal = AbortSignal.any([limit.signal, this.#abortDrains.signal]);
     // At shutdown, one timeout covers all tasks.
     const timer = this.#isClosed
       ? undefined

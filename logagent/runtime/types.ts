@@ -10,7 +10,7 @@ export type { TailDeps };
 export type TaskDeps = TailDeps & Sender & { readonly config: AgentConfig };
 
 /** Returns immediately. Errors are reported in the task's status. */
-export type StartTask<Kind extends Entry, Deps = TaskDeps> = (entry: Kind, deps: Deps) => TailTask;
+export type StartTask<Kind extends Entry, Deps = TaskDeps> = (entry: Kind, deps: Deps) => InputTask;
 
 /** The identity under which a task ships. */
 export interface Sender {
@@ -21,7 +21,7 @@ export interface Sender {
 }
 
 /** A running entry of the collect config. It never fails permanently: errors are shown in its status and retried. */
-export interface TailTask {
+export interface InputTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
   /** The progress of each file. Absent for inputs without files. */

@@ -6,7 +6,7 @@ import { withConfig } from "./config-option.ts";
 import { loadConfig } from "./load-config.ts";
 
 /** After a second signal, the process exits within this time even if something hangs. */
-const HURRY_MS = 2_000;
+const FORCE_EXIT_MS = 2_000;
 
 /** `logagent run`: runs the agent until SIGTERM or SIGINT. */
 export function runCommand(): Command {
@@ -23,26 +23,26 @@ async function run(path: string): Promise<void> {
   // Imported lazily, so that help and config errors don't load the whole agent.
   const { runAgent } = await import("../../agent.ts");
   const stop = new AbortController();
-  const hurry = new AbortController();
-  const forget = onStopRequest((request) => stopOrHurry(request, { stop, hurry, log }));
+  const force = new AbortController();
+  const unsubscribe = onStopRequest((request) => stopOrForce(request, { stop, force, log }));
   try {
-    await runAgent(config, log, { stop: stop.signal, hurry: hurry.signal }, { systemd });
+    await runAgent(config, log, { stop: stop.signal, force: force.signal }, { systemd });
   } finally {
-    forget();
+    unsubscribe();
   }
 }
 
-function stopOrHurry(
+function stopOrForce(
   signal: StopRequest,
-  parts: { readonly stop: AbortController; readonly hurry: AbortController; readonly log: Logger },
+  parts: { readonly stop: AbortController; readonly force: AbortController; readonly log: Logger },
 ): void {
-  const { stop, hurry, log } = parts;
+  const { stop, force, log } = parts;
   if (!stop.signal.aborted) {
     log.info({ signal }, "stopping");
     stop.abort(new Error(`stopped by ${signal}`));
     return;
   }
   log.warn({ signal }, "stopping at once");
-  hurry.abort(new Error(`stopped by a second ${signal}`));
-  setTimeout(() => process.exit(1), HURRY_MS).unref();
+  force.abort(new Error(`stopped by a second ${signal}`));
+  setTimeout(() => process.exit(1), FORCE_EXIT_MS).unref();
 }

@@ -8,7 +8,7 @@ import {
 } from "../../../conf/fleet/tasks-query.ts";
 import { isOfJournal } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/port.ts";
-import type { TailTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../runtime/types.ts";
 import { problemsOf } from "../status/build-status.ts";
 
 const PROBLEMS_OF_TASK_MAX = 5;
@@ -17,7 +17,7 @@ const FRAME_BYTES = 128;
 
 /** The stats of as many tasks as fit in a response, worst first. Does no I/O. */
 export function tasksAnswer(
-  tasks: readonly Pick<TailTask, "status" | "files" | "rotatedFiles">[],
+  tasks: readonly Pick<InputTask, "status" | "files" | "rotatedFiles">[],
   { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
 ): TasksAnswer {
   const worstFirst = tasks

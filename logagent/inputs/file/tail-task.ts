@@ -3,7 +3,7 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { type ScheduledTask, Scheduler } from "../../runtime/pulse.ts";
-import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, TailDeps, TaskStatus } from "../../runtime/types.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { Hint, HintTarget } from "./disk/folder-hints.ts";
 import { TailSource } from "./tail-source.ts";
@@ -15,11 +15,11 @@ export function startTailTask(
   deps: TailDeps,
   /** Shared by all file tasks of an agent. */
   scheduler: Scheduler = new Scheduler(deps),
-): TailTask {
+): InputTask {
   return new RunningTailTask(entry, deps, scheduler);
 }
 
-class RunningTailTask implements TailTask, ScheduledTask, HintTarget {
+class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
   readonly entry: FileEntry;
   readonly #context: SourceContext;
   readonly #source: TailSource;

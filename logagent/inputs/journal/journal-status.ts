@@ -1,4 +1,4 @@
-import type { TailTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../runtime/types.ts";
 import type { JournalLoss } from "../../state/checkpoints/lost-entries.ts";
 
 /** These count all journal entries, including those that the filters exclude. */
@@ -11,7 +11,7 @@ export interface JournalFigures {
 }
 
 export type JournalStatus = TaskStatus & { readonly journal: JournalFigures };
-export type JournalTask = TailTask & { readonly status: JournalStatus };
+export type JournalTask = InputTask & { readonly status: JournalStatus };
 
 export function isOfJournal(status: TaskStatus): status is JournalStatus {
   return "journal" in status;

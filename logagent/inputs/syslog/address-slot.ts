@@ -1,9 +1,9 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { idleStatus } from "../../runtime/loaded-task.ts";
+import { initialStatus } from "../../runtime/loaded-task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import type { Sender, TailTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
 import { type LeftBuffer, mayHaveFiles } from "./buffer-folders.ts";
 import { BufferShipper } from "./buffer-shipper.ts";
 import { SyslogPort } from "./syslog-port.ts";
@@ -61,7 +61,7 @@ export class AddressSlot {
   }
 
   /** The previous task must have stopped. Throws PatternError. */
-  startTask(entry: SyslogEntry, sender: Sender): TailTask {
+  startTask(entry: SyslogEntry, sender: Sender): InputTask {
     const shipper = new BufferShipper(entry, { ...this.#deps, ...sender });
     this.#hasTask = true;
     void this.#step(async () => {
@@ -90,7 +90,7 @@ export class AddressSlot {
           { code: left.problem.code, problem: left.problem.message },
           "syslog buffer is not shipped",
         );
-        this.#stranded = { ...idleStatus(left.entry), state: "waiting", problems: [left.problem] };
+        this.#stranded = { ...initialStatus(left.entry), state: "waiting", problems: [left.problem] };
       }
       await this.#followWish();
     });

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Entry, SyslogEntry } from "../../../conf/collect/entry.ts";
-import type { Remains } from "../../runtime/supervisor.ts";
+import type { DetachedWork } from "../../runtime/supervisor.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/types.ts";
 import type { Wish } from "./address-slot.ts";
@@ -9,7 +9,7 @@ import type { SyslogSources } from "./syslog-sources.ts";
 import type { SyslogDeps } from "./types.ts";
 
 /** Tracks the desired state of the syslog inputs. Loads their code only if an entry needs it or a buffer is on disk. */
-export class SyslogOnDemand implements Remains {
+export class SyslogOnDemand implements DetachedWork {
   readonly #deps: SyslogDeps;
   #paths: ReadonlySet<string> = new Set();
   /** The desired state of addresses that are not in `#paths`. */
@@ -29,7 +29,7 @@ export class SyslogOnDemand implements Remains {
     return this.#sources?.endedCounts ?? NO_COUNTS;
   }
 
-  follow(entries: readonly Entry[], sender: Sender): void {
+  setEntries(entries: readonly Entry[], sender: Sender): void {
     this.#paths = new Set(entries.flatMap(({ syslog, path }) => (syslog === undefined ? [] : [path])));
     this.#otherwise = { kind: "ship the rest", sender };
     if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#review();

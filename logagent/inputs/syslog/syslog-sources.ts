@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import type { Sender, TailTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
 import { AddressSlot, type Wish } from "./address-slot.ts";
 import { leftBuffers } from "./buffer-folders.ts";
 import type { SyslogDeps } from "./types.ts";
@@ -29,7 +29,7 @@ export class SyslogSources {
     return this.#endedCounts;
   }
 
-  startTask(entry: SyslogEntry, { ip, partitionBy }: Sender): TailTask {
+  startTask(entry: SyslogEntry, { ip, partitionBy }: Sender): InputTask {
     return this.#slotOf(entry.path).startTask(entry, { ip, partitionBy });
   }
 

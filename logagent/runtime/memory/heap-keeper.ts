@@ -1,27 +1,27 @@
 import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 
-export const HEAP_LOOK_MS = 1_000;
+export const HEAP_SAMPLE_MS = 1_000;
 /** A burst is over when CPU usage stays below this share of a core for QUIET_SAMPLES samples in a row. */
-const CALM_CORE_SHARE = 0.1;
-export const CALM_LOOKS = 5;
+const QUIET_CORE_SHARE = 0.1;
+export const QUIET_SAMPLES = 5;
 /** Reached only with thousands of files. Every GC visits them all, so a small heap would make a burst twice as slow. */
 export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
 const BUSY_CORE_SHARE = 0.5;
 /** The heap is shrunk again after growing by this much. Shrinking blocks the event loop, so it is rate-limited. */
 const GROWTH_BYTES = 12 * 1024 * 1024;
-export const SHRINK_AGAIN_MS = 60_000;
+export const SHRINK_EVERY_MS = 60_000;
 /** An idle agent uses less than this share of a core. */
 export const IDLE_CORE_SHARE = 0.005;
 /** CPU time above the idle share that justifies enabling the JIT compilers. Startup uses less. */
 export const WORK_MS_MIN = 500;
 
-export interface HeapKeeperDeps {
+export interface HeapTunerDeps {
   readonly clock: Clock;
   /** Cumulative CPU time of the process. */
   readonly cpuMs: () => number;
   readonly heapBytes: () => number;
   /** Lets the heap grow freely, or keeps it small again. Undefined if the agent has a memory limit. */
-  readonly setRoomy: ((isRoomy: boolean) => void) | undefined;
+  readonly setBurstMode: ((isBurst: boolean) => void) | undefined;
   readonly shrink: () => void;
   /** Called once, when the agent first has real work. */
   readonly startCompilers: () => void;
@@ -31,17 +31,17 @@ export interface HeapKeeperDeps {
  * Lets a large heap grow during a burst, and returns the garbage to the kernel afterwards. V8 collects only under
  * allocation pressure, so an idle agent would keep it. Also enables the JIT compilers on demand. Runs until aborted.
  */
-export async function keepHeap(
-  { clock, cpuMs, heapBytes, setRoomy, shrink, startCompilers }: HeapKeeperDeps,
+export async function tuneHeap(
+  { clock, cpuMs, heapBytes, setBurstMode, shrink, startCompilers }: HeapTunerDeps,
   signal: AbortSignal,
 ): Promise<void> {
   let shrunk = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
-  let calmLooks = 0;
-  let wasRoomy = false;
+  let quietSamples = 0;
+  let wasBurst = false;
   let workMs = 0;
   for (;;) {
     const beforeMs = cpuMs();
-    const sleepMs = untilGridMs(clock, HEAP_LOOK_MS);
+    const sleepMs = untilGridMs(clock, HEAP_SAMPLE_MS);
     await sleepUnlessAborted(clock, sleepMs, { signal });
     if (signal.aborted) return;
     const coreShare = (cpuMs() - beforeMs) / sleepMs;
@@ -49,13 +49,13 @@ export async function keepHeap(
       workMs = Math.max(0, workMs + (coreShare - IDLE_CORE_SHARE) * sleepMs);
       if (workMs >= WORK_MS_MIN) startCompilers();
     }
-    const isRoomy = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
-    if (isRoomy !== wasRoomy) setRoomy?.(isRoomy);
-    wasRoomy = isRoomy;
-    calmLooks = coreShare < CALM_CORE_SHARE ? calmLooks + 1 : 0;
-    if (calmLooks < CALM_LOOKS) continue;
-    calmLooks = 0;
-    if (clock.monotonicMs() - shrunk.atMs < SHRINK_AGAIN_MS || heapBytes() < shrunk.bytes + GROWTH_BYTES)
+    const isBurst = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
+    if (isBurst !== wasBurst) setBurstMode?.(isBurst);
+    wasBurst = isBurst;
+    quietSamples = coreShare < QUIET_CORE_SHARE ? quietSamples + 1 : 0;
+    if (quietSamples < QUIET_SAMPLES) continue;
+    quietSamples = 0;
+    if (clock.monotonicMs() - shrunk.atMs < SHRINK_EVERY_MS || heapBytes() < shrunk.bytes + GROWTH_BYTES)
       continue;
     shrink();
     shrunk = { bytes: heapBytes(), atMs: clock.monotonicMs() };

@@ -1,6 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { HeapKeeperDeps } from "./heap-keeper.ts";
+import type { HeapTunerDeps } from "./heap-keeper.ts";
 
 /**
  * V8 sizes the heap by the machine's memory: the young generation grows to about 100 MiB, and the old one to several
@@ -19,7 +19,7 @@ const SMALL_HEAP_FLAGS = [
   "--no-parallel-scavenge",
 ];
 
-const ROOMY_HEAP_FLAGS = [
+const BURST_HEAP_FLAGS = [
   "--semi-space-growth-factor=2",
   "--heap-growing-percent=100",
   "--incremental-marking-hard-trigger=0",
@@ -49,14 +49,14 @@ export function garbageCollector(): NodeJS.GCFunction {
   return runInNewContext("gc") as NodeJS.GCFunction;
 }
 
-export const ownHeap: Omit<HeapKeeperDeps, "clock"> = {
+export const processHeap: Omit<HeapTunerDeps, "clock"> = {
   cpuMs: () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   },
   heapBytes: () => getHeapStatistics().total_physical_size,
-  setRoomy: (isRoomy) => {
-    for (const flag of isRoomy ? ROOMY_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
+  setBurstMode: (isBurst) => {
+    for (const flag of isBurst ? BURST_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
   },
   startCompilers: () => allowCompilers(true),
   // Only a last-resort GC compacts the heap and returns free pages to the kernel.

@@ -1,10 +1,10 @@
 import { CodedError } from "../../../base/errors.ts";
-import { READING_BYTES_MIN } from "./reading.ts";
+import { BUDGET_BYTES_MIN } from "./reading.ts";
 
 /** Share of the cgroup limit to use. The kernel also charges page cache and socket buffers to the cgroup. */
 export const CGROUP_SHARE = 0.85;
 /** Share of the headroom at startup that goes to unacknowledged data. Chunks and requests each need as much. */
-const READING_SHARE = 1 / 4;
+const BUDGET_SHARE = 1 / 4;
 
 /** The RSS limit in bytes, or undefined if there is none. */
 export function memoryLimitBytes(given: {
@@ -21,19 +21,19 @@ export function memoryLimitBytes(given: {
 }
 
 /** The full read budget. Throws CodedError "EMEMORY" if the limit leaves too little above the current RSS. */
-export function fullReadingBytes(given: {
+export function fullBudgetBytes(given: {
   readonly limitBytes: number;
   readonly rssBytes: number;
   /** `memory.maxInFlightBytes`. */
   readonly maxInFlightBytes: number;
 }): number {
   const { limitBytes, rssBytes, maxInFlightBytes } = given;
-  const neededBytes = rssBytes + READING_BYTES_MIN / READING_SHARE;
+  const neededBytes = rssBytes + BUDGET_BYTES_MIN / BUDGET_SHARE;
   if (limitBytes < neededBytes) {
     throw new CodedError(
       "EMEMORY",
       `Cannot keep memory.max: it is ${limitBytes} bytes, expected at least ${neededBytes}: the agent takes ${rssBytes} bytes before it reads anything`,
     );
   }
-  return Math.min(maxInFlightBytes, Math.floor((limitBytes - rssBytes) * READING_SHARE));
+  return Math.min(maxInFlightBytes, Math.floor((limitBytes - rssBytes) * BUDGET_SHARE));
 }

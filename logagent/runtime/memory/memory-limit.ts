@@ -1,6 +1,12 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { FIRST_READING, nextReading, REDUCE_ABOVE, type Reading, readingBytes } from "./reading.ts";
+import {
+  type BudgetState,
+  budgetBytes,
+  INITIAL_BUDGET_STATE,
+  nextBudgetState,
+  REDUCE_ABOVE,
+} from "./reading.ts";
 
 /** How often the RSS is sampled. */
 export const SAMPLE_MS = 250;
@@ -9,12 +15,12 @@ export const COLLECT_ABOVE_MS = 5_000;
 export const COLLECT_NEAR_MS = 60_000;
 
 /** Each state is logged at most this often, because the RSS may flap around a threshold. */
-export const SAY_AGAIN_MS = 60_000;
+export const LOG_EVERY_MS = 60_000;
 
 export interface MemoryState {
   readonly limitBytes: number;
   readonly rssBytes: number;
-  readonly reading: Reading["kind"];
+  readonly reading: BudgetState["kind"];
   /** The usable fraction of the full read budget, from 0 to 1. */
   readonly readingShare: number;
 }
@@ -37,10 +43,10 @@ export class MemoryLimit implements AsyncDisposable {
   readonly #options: MemoryLimitOptions;
   readonly #closing = new AbortController();
   readonly #running: Promise<void>;
-  #reading: Reading = FIRST_READING;
+  #budget: BudgetState = INITIAL_BUDGET_STATE;
   #rssBytes = 0;
   #collectedAtMs = Number.NEGATIVE_INFINITY;
-  readonly #saidAtMs = new Map<Reading["kind"], number>();
+  readonly #loggedAtMs = new Map<BudgetState["kind"], number>();
 
   private constructor(options: MemoryLimitOptions) {
     this.#options = options;
@@ -56,8 +62,8 @@ export class MemoryLimit implements AsyncDisposable {
     return {
       limitBytes,
       rssBytes: this.#rssBytes,
-      reading: this.#reading.kind,
-      readingShare: readingBytes(this.#reading, fullBytes) / fullBytes,
+      reading: this.#budget.kind,
+      readingShare: budgetBytes(this.#budget, fullBytes) / fullBytes,
     };
   }
 
@@ -68,7 +74,7 @@ export class MemoryLimit implements AsyncDisposable {
 
   async #run(): Promise<void> {
     const { clock, fullBytes, onBudget } = this.#options;
-    onBudget(readingBytes(this.#reading, fullBytes));
+    onBudget(budgetBytes(this.#budget, fullBytes));
     while (!this.#closing.signal.aborted) {
       this.#sample();
       await sleepUnlessAborted(clock, SAMPLE_MS, this.#closing);
@@ -80,11 +86,11 @@ export class MemoryLimit implements AsyncDisposable {
     const nowMs = clock.monotonicMs();
     this.#rssBytes = rssBytes();
     this.#collectIfDue(nowMs);
-    const before = this.#reading;
-    this.#reading = nextReading(before, { rssBytes: this.#rssBytes, limitBytes, nowMs });
-    const bytes = readingBytes(this.#reading, fullBytes);
-    if (bytes !== readingBytes(before, fullBytes)) onBudget(bytes);
-    if (this.#reading.kind !== before.kind) this.#say(nowMs);
+    const before = this.#budget;
+    this.#budget = nextBudgetState(before, { rssBytes: this.#rssBytes, limitBytes, nowMs });
+    const bytes = budgetBytes(this.#budget, fullBytes);
+    if (bytes !== budgetBytes(before, fullBytes)) onBudget(bytes);
+    if (this.#budget.kind !== before.kind) this.#logState(nowMs);
   }
 
   /** While reading is paused nothing is allocated, so V8 would never collect on its own. */
@@ -98,25 +104,25 @@ export class MemoryLimit implements AsyncDisposable {
     this.#rssBytes = rssBytes();
   }
 
-  #say(nowMs: number): void {
+  #logState(nowMs: number): void {
     const { limitBytes, logger } = this.#options;
-    const { kind } = this.#reading;
-    if (nowMs - (this.#saidAtMs.get(kind) ?? Number.NEGATIVE_INFINITY) < SAY_AGAIN_MS) return;
-    this.#saidAtMs.set(kind, nowMs);
-    const figures = { rssBytes: this.#rssBytes, limitBytes };
+    const { kind } = this.#budget;
+    if (nowMs - (this.#loggedAtMs.get(kind) ?? Number.NEGATIVE_INFINITY) < LOG_EVERY_MS) return;
+    this.#loggedAtMs.set(kind, nowMs);
+    const fields = { rssBytes: this.#rssBytes, limitBytes };
     switch (kind) {
       case "growing":
-        logger.info(figures, "memory is well below its limit again, reading has all of its budget");
+        logger.info(fields, "memory is well below its limit again, reading has all of its budget");
         return;
       case "reduced":
-        logger.info(figures, "memory is near its limit, less is read at a time");
+        logger.info(fields, "memory is near its limit, less is read at a time");
         return;
       case "stopped":
-        logger.warn(figures, "memory is above its limit, nothing is read until it is below");
+        logger.warn(fields, "memory is above its limit, nothing is read until it is below");
         return;
       case "least":
         logger.error(
-          figures,
+          fields,
           "memory stays above its limit though nothing was read; reading goes on at its least",
         );
         return;

@@ -8,12 +8,12 @@ import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 
 /** A subfolder of a file sink's folder, with one manifest for each agent that writes there. */
-export const NOTES_FOLDER = ".logagent-output";
-const NOTES_MAX = 64;
+export const MANIFESTS_FOLDER = ".logagent-output";
+const MANIFESTS_MAX = 64;
 /** Larger files are ignored. */
-const NOTE_BYTES_MAX = 4n * 1024n * 1024n;
+const MANIFEST_BYTES_MAX = 4n * 1024n * 1024n;
 
-const noteSchema = z.object({
+const manifestSchema = z.object({
   version: z.literal(1),
   /** Names of the files that the sink writes or has written. */
   files: z.array(z.string()),
@@ -22,25 +22,25 @@ const noteSchema = z.object({
 });
 
 /** Lists what an agent writes and reads, so that its next run and other agents can detect feedback loops. */
-export type OutputNote = Readonly<Omit<z.output<typeof noteSchema>, "version">>;
+export type OutputManifest = Readonly<Omit<z.output<typeof manifestSchema>, "version">>;
 
 /** Each agent's manifest is named by a hash of its data folder. */
-export function notePath({
+export function manifestPath({
   sinkFolder,
   dataDir,
 }: {
   readonly sinkFolder: string;
   readonly dataDir: string;
 }): string {
-  return join(sinkFolder, NOTES_FOLDER, `.${hash("sha256", dataDir).slice(0, 16)}`);
+  return join(sinkFolder, MANIFESTS_FOLDER, `.${hash("sha256", dataDir).slice(0, 16)}`);
 }
 
 /** The manifests of all agents that write to a folder. */
-export function notesIn(sinkFolder: string): readonly OutputNote[] {
-  const folder = join(sinkFolder, NOTES_FOLDER);
+export function manifestsIn(sinkFolder: string): readonly OutputManifest[] {
+  const folder = join(sinkFolder, MANIFESTS_FOLDER);
   try {
-    const names = statOf(folder) === undefined ? [] : readdirSync(folder).slice(0, NOTES_MAX);
-    return names.flatMap((name) => readNote(join(folder, name)) ?? []);
+    const names = statOf(folder) === undefined ? [] : readdirSync(folder).slice(0, MANIFESTS_MAX);
+    return names.flatMap((name) => readManifest(join(folder, name)) ?? []);
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
     return [];
@@ -48,21 +48,21 @@ export function notesIn(sinkFolder: string): readonly OutputNote[] {
 }
 
 /** Returns undefined if the manifest is missing or invalid. */
-export function readNote(path: string): OutputNote | undefined {
+export function readManifest(path: string): OutputManifest | undefined {
   const stats = statOf(path);
-  if (stats?.isFile() !== true || stats.size > NOTE_BYTES_MAX) return undefined;
+  if (stats?.isFile() !== true || stats.size > MANIFEST_BYTES_MAX) return undefined;
   try {
-    return noteSchema.parse(JSON.parse(readFileSync(path, "utf8")));
+    return manifestSchema.parse(JSON.parse(readFileSync(path, "utf8")));
   } catch {
     return undefined;
   }
 }
 
 /** Returns false on an I/O error. The sink itself creates the parent folder and reports problems with it. */
-export function writeNote(path: string, note: OutputNote): boolean {
+export function writeManifest(path: string, manifest: OutputManifest): boolean {
   try {
     if (statOf(dirname(path)) === undefined) mkdirSync(dirname(path));
-    writeFileSync(`${path}.tmp`, JSON.stringify({ version: 1, ...note }));
+    writeFileSync(`${path}.tmp`, JSON.stringify({ version: 1, ...manifest }));
     renameSync(`${path}.tmp`, path);
     return true;
   } catch (error) {
@@ -72,7 +72,7 @@ export function writeNote(path: string, note: OutputNote): boolean {
 }
 
 /** Whether the manifest's agent reads any of these paths. */
-export function readsAny({ reads }: OutputNote, paths: readonly string[]): boolean {
+export function readsAny({ reads }: OutputManifest, paths: readonly string[]): boolean {
   return reads.some((entry) => {
     try {
       const [globs, excluded] = [compileGlob(entry.path), excludedPaths(entry)];

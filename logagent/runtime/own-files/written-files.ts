@@ -10,14 +10,21 @@ import { outputFileName } from "../../outputs/topic-file-name.ts";
 import type { FileIdentity } from "../../state/checkpoints/record.ts";
 import { keyOf } from "../../state/checkpoints/record.ts";
 import { DATA_FILES } from "./data-files.ts";
-import type { OutputNote } from "./output-note.ts";
-import { NOTES_FOLDER, notePath, notesIn, readNote, readsAny, writeNote } from "./output-note.ts";
+import type { OutputManifest } from "./output-note.ts";
+import {
+  MANIFESTS_FOLDER,
+  manifestPath,
+  manifestsIn,
+  readManifest,
+  readsAny,
+  writeManifest,
+} from "./output-note.ts";
 
 /** Only these names are excluded in the data folder, because it may also contain logs. */
 const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);
 /** Above this many files, manifest writes are batched for BATCH_DELAY_MS. */
-const NOTED_AT_ONCE_MAX = 100;
-const GATHER_MS = 1_000;
+const UNBATCHED_FILES_MAX = 100;
+const BATCH_DELAY_MS = 1_000;
 /** How many output files are tracked. The oldest are evicted. */
 const OUTPUT_FILES_MAX = 20_000;
 const STDOUT = 1;
@@ -38,9 +45,9 @@ export class WrittenFiles implements OwnFiles {
   readonly #sinkFolder: string | undefined;
   readonly #streams: readonly Stream[];
   readonly #outputs: Set<string>;
-  #reads: OutputNote["reads"] = [];
-  #gathering: NodeJS.Timeout | undefined;
-  #isNoted = false;
+  #reads: OutputManifest["reads"] = [];
+  #writeTimer: NodeJS.Timeout | undefined;
+  #isManifestCurrent = false;
   #version = 0;
 
   private constructor({ dataDir, sink }: Config, streams: readonly Stream[], outputs: readonly string[]) {
@@ -54,13 +61,14 @@ export class WrittenFiles implements OwnFiles {
   static open(config: Config, { isAgent }: { readonly isAgent: boolean }): WrittenFiles {
     const { type, path } = config.sink;
     const streams = [
-      ...fileBehind(STDERR, "this agent's own log"),
-      ...(type === "stdout" ? fileBehind(STDOUT, "this agent's own output") : []),
+      ...redirectedStream(STDERR, "this agent's own log"),
+      ...(type === "stdout" ? redirectedStream(STDOUT, "this agent's own output") : []),
     ];
     return new WrittenFiles(
       config,
       isAgent ? streams : [],
-      (type === "file" && readNote(notePath({ sinkFolder: path, dataDir: config.dataDir }))?.files) || [],
+      (type === "file" && readManifest(manifestPath({ sinkFolder: path, dataDir: config.dataDir }))?.files) ||
+        [],
     );
   }
 
@@ -74,34 +82,34 @@ export class WrittenFiles implements OwnFiles {
       (one.path !== undefined && path.startsWith(one.path) && withRotated(path).includes(one.path));
     const stream = this.#streams.find(isStream);
     if (stream !== undefined) return stream.what;
-    return this.#isData(path) ? "in this agent's data folder" : this.#whoseOutput(path);
+    return this.#isData(path) ? "in this agent's data folder" : this.#describeOutput(path);
   }
 
   /** Call before the tasks of a config start. */
-  noteEntries(entries: readonly Entry[]): void {
+  setEntries(entries: readonly Entry[]): void {
     this.#reads = entries
       .filter(isFileEntry)
       .map(({ path, excludePaths = [] }) => ({ path, excludePaths: [...excludePaths] }));
-    this.#isNoted = false;
-    this.noteTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
+    this.#isManifestCurrent = false;
+    this.addTopics(entries.filter(({ pathPattern }) => pathPattern === undefined).map(({ topic }) => topic));
   }
 
   /** Call before the sink writes to these topics. */
-  noteTopics(topics: readonly string[]): void {
+  addTopics(topics: readonly string[]): void {
     if (this.#sinkFolder === undefined) return;
     const added = topics.map(outputFileName).filter((name) => !this.#outputs.has(name));
-    if (added.length === 0 && this.#isNoted) return;
+    if (added.length === 0 && this.#isManifestCurrent) return;
     for (const name of added) this.#outputs.add(name);
     for (const oldest of this.#outputs)
       if (this.#outputs.size > OUTPUT_FILES_MAX) this.#outputs.delete(oldest);
     this.#version += 1;
-    const path = notePath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir });
+    const path = manifestPath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir });
     const write = () => {
-      this.#gathering = undefined;
-      this.#isNoted = writeNote(path, { files: [...this.#outputs], reads: this.#reads });
+      this.#writeTimer = undefined;
+      this.#isManifestCurrent = writeManifest(path, { files: [...this.#outputs], reads: this.#reads });
     };
-    if (this.#outputs.size <= NOTED_AT_ONCE_MAX) write();
-    else this.#gathering ??= setTimeout(write, GATHER_MS);
+    if (this.#outputs.size <= UNBATCHED_FILES_MAX) write();
+    else this.#writeTimer ??= setTimeout(write, BATCH_DELAY_MS);
   }
 
   #isData(path: string): boolean {
@@ -111,19 +119,21 @@ export class WrittenFiles implements OwnFiles {
     );
   }
 
-  #whoseOutput(path: string): string | undefined {
+  #describeOutput(path: string): string | undefined {
     const sinkFolder = this.#sinkFolder;
     if (sinkFolder === undefined) return undefined;
-    if (basename(dirname(path)) === NOTES_FOLDER) return "the note of a file sink";
+    if (basename(dirname(path)) === MANIFESTS_FOLDER) return "the note of a file sink";
     const names = withRotated(path).map((one) => basename(one));
     if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
       return "this agent's own output";
 
     // Shipping another agent's output is fine, unless that agent also reads ours.
-    const writers = notesIn(dirname(path)).filter(({ files }) => names.some((name) => files.includes(name)));
-    const isReadBack = writers.some((note) =>
+    const writers = manifestsIn(dirname(path)).filter(({ files }) =>
+      names.some((name) => files.includes(name)),
+    );
+    const isReadBack = writers.some((manifest) =>
       readsAny(
-        note,
+        manifest,
         [...this.#outputs].map((name) => join(sinkFolder, name)),
       ),
     );
@@ -131,7 +141,7 @@ export class WrittenFiles implements OwnFiles {
   }
 }
 
-function fileBehind(fd: number, what: string): readonly Stream[] {
+function redirectedStream(fd: number, what: string): readonly Stream[] {
   const stats = fstatSync(fd, { bigint: true });
   return stats.isFile() ? [{ what, key: keyOf(stats), path: presentPath(fd) }] : [];
 }

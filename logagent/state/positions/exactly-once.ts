@@ -1,7 +1,7 @@
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import type { TransactionalSink } from "../../outputs/transactional-port.ts";
-import type { Sender, TailDeps, TailTask } from "../../runtime/types.ts";
+import type { InputTask, Sender, TailDeps } from "../../runtime/types.ts";
 import { Sessions, type SessionsDeps } from "./sessions.ts";
 
 export interface ExactlyOnceDeps extends Omit<SessionsDeps, "identity" | "sink"> {
@@ -10,7 +10,7 @@ export interface ExactlyOnceDeps extends Omit<SessionsDeps, "identity" | "sink">
 }
 
 /** Starts a tail task for an entry on the given sink. */
-export type StartOn = (sink: TailDeps["sink"]) => TailTask;
+export type StartOn = (sink: TailDeps["sink"]) => InputTask;
 
 interface Shipper {
   readonly sender: Sender;
@@ -42,7 +42,7 @@ export class ExactlyOnce {
     return this.#shipper?.sessions.shipsTo(topic) === true;
   }
 
-  startTask(entry: FileEntry, sender: Sender, start: StartOn): TailTask {
+  startTask(entry: FileEntry, sender: Sender, start: StartOn): InputTask {
     if (this.#shipper?.sender !== sender) {
       const before = this.#shipper;
       this.#retired = this.#retired.then(async () => {

@@ -2,8 +2,8 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { newTotals, type TailTotals } from "../../inputs/file/context/totals.ts";
-import { idleStatus } from "../../runtime/loaded-task.ts";
-import type { TailDeps, TailTask, TaskStatus } from "../../runtime/types.ts";
+import { initialStatus } from "../../runtime/loaded-task.ts";
+import type { InputTask, TailDeps, TaskStatus } from "../../runtime/types.ts";
 
 /** A session as its tasks see it. */
 export interface TaskSession {
@@ -13,7 +13,7 @@ export interface TaskSession {
 }
 
 export interface SessionTaskDeps {
-  readonly start: (sink: TailDeps["sink"]) => TailTask;
+  readonly start: (sink: TailDeps["sink"]) => InputTask;
   /** Why no session is open. Undefined if one is open, or is opening without errors. */
   readonly whyWaiting: () => Problem | undefined;
   readonly onStopped: () => void;
@@ -22,12 +22,12 @@ export interface SessionTaskDeps {
 const COUNTERS = Object.keys(newTotals()) as (keyof TailTotals)[];
 
 /** The task of an exactly-once entry. It starts a new tail task per session, from the positions in the topic. */
-export class SessionTask implements TailTask {
+export class SessionTask implements InputTask {
   readonly entry: FileEntry;
   readonly #deps: SessionTaskDeps;
   /** Totals of the tail tasks that have ended. */
   readonly #totals = newTotals();
-  #running: { readonly task: TailTask; readonly session: TaskSession } | undefined;
+  #running: { readonly task: InputTask; readonly session: TaskSession } | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(entry: FileEntry, deps: SessionTaskDeps) {
@@ -36,7 +36,7 @@ export class SessionTask implements TailTask {
   }
 
   get status(): TaskStatus {
-    const status = { ...(this.#running?.task.status ?? idleStatus(this.entry)) };
+    const status = { ...(this.#running?.task.status ?? initialStatus(this.entry)) };
     for (const counter of COUNTERS) status[counter] += this.#totals[counter];
     if (this.#stopped !== undefined) return { ...status, state: "stopped" };
     const why = this.#deps.whyWaiting();

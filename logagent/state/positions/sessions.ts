@@ -16,7 +16,7 @@ import {
   type SessionLoss,
   type TransactionalSink,
 } from "../../outputs/transactional-port.ts";
-import type { TailDeps, TailTask } from "../../runtime/types.ts";
+import type { InputTask, TailDeps } from "../../runtime/types.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { decodePosition } from "./format.ts";
 import { mergePositions } from "./merge.ts";
@@ -79,7 +79,7 @@ export class Sessions {
   }
 
   /** `start` is called once per session, to start a tail task on that session's sink. */
-  startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => TailTask): TailTask {
+  startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => InputTask): InputTask {
     const task: SessionTask = new SessionTask(entry, {
       start,
       whyWaiting: () => this.#whyWaiting(),

@@ -6,14 +6,14 @@ import { systemClock } from "../../../base/async/clock.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { SMALL_CHUNK_BYTES } from "../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { startTailTask } from "../../../logagent/inputs/file/tail-task.ts";
-import type { TailTask } from "../../../logagent/runtime/types.ts";
+import type { InputTask } from "../../../logagent/runtime/types.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 const NEVER = new AbortController().signal;
 const WAIT_MS = 10_000;
 
 /** Tasks run on the machine's clock. */
-function start(fixture: SourceFixture, fields: Parameters<SourceFixture["entry"]>[0]): TailTask {
+function start(fixture: SourceFixture, fields: Parameters<SourceFixture["entry"]>[0]): InputTask {
   return startTailTask(fixture.entry(fields), { ...fixture.deps, clock: systemClock });
 }
 

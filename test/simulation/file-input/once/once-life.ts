@@ -1,8 +1,8 @@
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
 import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
-import { idleStatus } from "../../../../logagent/runtime/loaded-task.ts";
-import type { TailDeps, TailTask } from "../../../../logagent/runtime/types.ts";
+import { initialStatus } from "../../../../logagent/runtime/loaded-task.ts";
+import type { InputTask, TailDeps } from "../../../../logagent/runtime/types.ts";
 import { Sessions } from "../../../../logagent/state/positions/sessions.ts";
 import type { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";
@@ -26,7 +26,7 @@ export interface OnceLifeParts {
 export class OnceLife {
   readonly parts: OnceLifeParts;
   readonly #sessions: Sessions;
-  #task: TailTask | undefined;
+  #task: InputTask | undefined;
   #hasEntry = false;
 
   constructor(parts: OnceLifeParts) {
@@ -67,7 +67,7 @@ export class OnceLife {
   }
 
   /** The model polls the source itself, so this task has no pulse. */
-  #tailTask(entry: FileEntry, sink: TailDeps["sink"]): TailTask {
+  #tailTask(entry: FileEntry, sink: TailDeps["sink"]): InputTask {
     const { life, facts, onSource } = this.parts;
     onSource();
     const source = life.startSource(entry, sink);
@@ -81,6 +81,6 @@ export class OnceLife {
       life.source = undefined;
       await life.checkpoints.persisted();
     };
-    return { entry, status: idleStatus(entry), stop: () => (stopped ??= stop()) };
+    return { entry, status: initialStatus(entry), stop: () => (stopped ??= stop()) };
   }
 }

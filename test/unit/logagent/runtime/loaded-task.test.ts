@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../conf/diagnostics/problems.ts";
-import { idleStatus, startLoadedTask } from "../../../../logagent/runtime/loaded-task.ts";
-import type { TailTask } from "../../../../logagent/runtime/types.ts";
+import { initialStatus, startLazyTask } from "../../../../logagent/runtime/loaded-task.ts";
+import type { InputTask } from "../../../../logagent/runtime/types.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 
@@ -13,19 +13,19 @@ const STOP = { drain: true, signal: new AbortController().signal };
 /** A task whose code comes when the test says so. */
 function loading({ failures = 0 } = {}) {
   const events: string[] = [];
-  const start = (entry: Entry): TailTask => {
+  const start = (entry: Entry): InputTask => {
     if (failures-- > 0) throw new Error("a bug");
     events.push("start");
     return {
       entry,
-      status: { ...idleStatus(entry), state: "running" },
+      status: { ...initialStatus(entry), state: "running" },
       stop: async () => void events.push("stop"),
     };
   };
   const code = Promise.withResolvers<typeof start>();
   const entry: Entry = entrySchema.parse({ path: "/a", topic: "t" });
   const clock = new ManualClock();
-  const task = startLoadedTask(entry, { clock, logger: pino({ level: "silent" }) }, () => code.promise);
+  const task = startLazyTask(entry, { clock, logger: pino({ level: "silent" }) }, () => code.promise);
   return { task, events, clock, load: () => code.resolve(start), fail: code.reject };
 }
 

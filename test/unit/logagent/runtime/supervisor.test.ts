@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
-import type { TailTask, TaskStatus } from "../../../../logagent/runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../../../logagent/runtime/types.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 import { taskStatus } from "../control/status/task-status.ts";
@@ -15,7 +15,7 @@ const DRAIN_MS = 1_000;
 const entry = (path: string, topic = "t"): Entry => entrySchema.parse({ path, topic });
 
 /** A task that stops when the test says so, or when its drain is cut short. */
-class FakeTask implements TailTask {
+class FakeTask implements InputTask {
   readonly entry: Entry;
   readonly status: TaskStatus;
   isStopping = false;

@@ -13,7 +13,7 @@ import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool
 import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
 import { SyslogOnDemand } from "../../../../../logagent/inputs/syslog/syslog-on-demand.ts";
 import type { SyslogDeps } from "../../../../../logagent/inputs/syslog/types.ts";
-import { startLoadedTask } from "../../../../../logagent/runtime/loaded-task.ts";
+import { startLazyTask } from "../../../../../logagent/runtime/loaded-task.ts";
 import { Supervisor } from "../../../../../logagent/runtime/supervisor.ts";
 import type { TaskStatus } from "../../../../../logagent/runtime/types.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
@@ -100,9 +100,9 @@ export class SyslogFixture implements AsyncDisposable {
     const nothing = () => undefined;
     const supervisor = new Supervisor({
       startTask: (entry, sender) =>
-        startLoadedTask(entry as SyslogEntry, { ...shared, ...sender }, () => remains.load()),
+        startLazyTask(entry as SyslogEntry, { ...shared, ...sender }, () => remains.load()),
       ...{ onConfig: nothing, onClose: nothing, onClosed: nothing },
-      remains,
+      detachedWork: remains,
       drainMs: 500,
       clock: systemClock,
       log: shared.logger,

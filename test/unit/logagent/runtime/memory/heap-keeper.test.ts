@@ -2,43 +2,43 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
-  CALM_LOOKS,
-  HEAP_LOOK_MS,
+  HEAP_SAMPLE_MS,
   IDLE_CORE_SHARE,
-  keepHeap,
   LARGE_HEAP_BYTES,
-  SHRINK_AGAIN_MS,
+  QUIET_SAMPLES,
+  SHRINK_EVERY_MS,
+  tuneHeap,
 } from "../../../../../logagent/runtime/memory/heap-keeper.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
 
-const CALM_MS = CALM_LOOKS * HEAP_LOOK_MS;
+const CALM_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;
 
 test("keepHeap() shrinks the heap once after each burst, and never during one", async () => {
   const { heap, after } = start();
-  assert.equal((await after(SHRINK_AGAIN_MS, { coreShare: 0.5 })).shrinks, 0);
-  assert.equal((await after(3 * SHRINK_AGAIN_MS)).shrinks, 1);
+  assert.equal((await after(SHRINK_EVERY_MS, { coreShare: 0.5 })).shrinks, 0);
+  assert.equal((await after(3 * SHRINK_EVERY_MS)).shrinks, 1);
   heap.bytes = LARGE_HEAP_BYTES;
   assert.equal((await after(CALM_MS)).shrinks, 2);
   heap.bytes = LARGE_HEAP_BYTES;
-  assert.equal((await after(SHRINK_AGAIN_MS - CALM_MS)).shrinks, 2);
+  assert.equal((await after(SHRINK_EVERY_MS - CALM_MS)).shrinks, 2);
   assert.equal((await after(CALM_MS)).shrinks, 3);
 });
 
 test("keepHeap() gives room only to a large heap, and only while the agent is busy", async () => {
   const { heap, after } = start();
-  assert.equal((await after(HEAP_LOOK_MS, { coreShare: 1 })).isRoomy, false);
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isRoomy, false);
   heap.bytes = 2 * LARGE_HEAP_BYTES;
-  assert.equal((await after(HEAP_LOOK_MS, { coreShare: 1 })).isRoomy, true);
-  assert.equal((await after(HEAP_LOOK_MS)).isRoomy, false);
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isRoomy, true);
+  assert.equal((await after(HEAP_SAMPLE_MS)).isRoomy, false);
 });
 
 test("keepHeap() starts the compilers once, for real work, and not for a start or idling", async () => {
   const { after } = start();
-  await after(HEAP_LOOK_MS, { coreShare: 0.3 });
-  assert.equal((await after(600 * HEAP_LOOK_MS, { coreShare: IDLE_CORE_SHARE / 2 })).compilerStarts, 0);
-  assert.equal((await after(HEAP_LOOK_MS, { coreShare: 0.3 })).compilerStarts, 0);
-  assert.equal((await after(20 * HEAP_LOOK_MS, { coreShare: 0.02 })).compilerStarts, 1);
-  assert.equal((await after(5 * HEAP_LOOK_MS, { coreShare: 1 })).compilerStarts, 1);
+  await after(HEAP_SAMPLE_MS, { coreShare: 0.3 });
+  assert.equal((await after(600 * HEAP_SAMPLE_MS, { coreShare: IDLE_CORE_SHARE / 2 })).compilerStarts, 0);
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 0.3 })).compilerStarts, 0);
+  assert.equal((await after(20 * HEAP_SAMPLE_MS, { coreShare: 0.02 })).compilerStarts, 1);
+  assert.equal((await after(5 * HEAP_SAMPLE_MS, { coreShare: 1 })).compilerStarts, 1);
 });
 
 function start() {
@@ -47,14 +47,21 @@ function start() {
   const shrink = () => void Object.assign(heap, { bytes: 100, shrinks: heap.shrinks + 1 });
   const setRoomy = (isRoomy: boolean) => void Object.assign(heap, { isRoomy });
   const startCompilers = () => void Object.assign(heap, { compilerStarts: heap.compilerStarts + 1 });
-  void keepHeap(
-    { clock, cpuMs: () => heap.cpuMs, heapBytes: () => heap.bytes, shrink, setRoomy, startCompilers },
+  void tuneHeap(
+    {
+      clock,
+      cpuMs: () => heap.cpuMs,
+      heapBytes: () => heap.bytes,
+      shrink,
+      setBurstMode: setRoomy,
+      startCompilers,
+    },
     new AbortController().signal,
   );
   const after = async (ms: number, { coreShare } = { coreShare: 0 }) => {
-    for (let passed = 0; passed < ms; passed += HEAP_LOOK_MS) {
-      heap.cpuMs += HEAP_LOOK_MS * coreShare;
-      clock.advance(HEAP_LOOK_MS);
+    for (let passed = 0; passed < ms; passed += HEAP_SAMPLE_MS) {
+      heap.cpuMs += HEAP_SAMPLE_MS * coreShare;
+      clock.advance(HEAP_SAMPLE_MS);
       await nextTurn();
     }
     return heap;

@@ -3,14 +3,14 @@ import { suite, test } from "node:test";
 import { pino } from "pino";
 import {
   COLLECT_ABOVE_MS,
+  LOG_EVERY_MS,
   MemoryLimit,
   type MemoryLimitOptions,
   SAMPLE_MS,
-  SAY_AGAIN_MS,
 } from "../../../../../logagent/runtime/memory/memory-limit.ts";
 import {
+  BUDGET_BYTES_MIN,
   HALVINGS_MAX,
-  READING_BYTES_MIN,
   STOPPED_MAX_MS,
 } from "../../../../../logagent/runtime/memory/reading.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
@@ -46,7 +46,7 @@ function fixture() {
 suite("MemoryLimit", () => {
   test("gives reading little at first, and twice as much each sample while there is room", async () => {
     const { clock, world, limit } = fixture();
-    assert.deepEqual(world.budgets, [READING_BYTES_MIN]);
+    assert.deepEqual(world.budgets, [BUDGET_BYTES_MIN]);
     await clock.advance(SAMPLE_MS * HALVINGS_MAX);
     assert.deepEqual(
       world.budgets,
@@ -84,7 +84,7 @@ suite("MemoryLimit", () => {
     }
     assert.equal(world.logged.length, 2);
     world.rssBytes = 1_001;
-    await clock.advance(SAY_AGAIN_MS);
+    await clock.advance(LOG_EVERY_MS);
     assert.ok(world.logged.length > 2);
     await limit[Symbol.asyncDispose]();
   });
@@ -93,7 +93,7 @@ suite("MemoryLimit", () => {
     const { clock, world, limit } = fixture();
     world.rssBytes = 2_000;
     await clock.advance(STOPPED_MAX_MS * 3);
-    assert.deepEqual([world.budgets.at(-1), limit.state.reading], [READING_BYTES_MIN, "least"]);
+    assert.deepEqual([world.budgets.at(-1), limit.state.reading], [BUDGET_BYTES_MIN, "least"]);
     assert.equal(world.logged.filter((msg) => msg.startsWith("memory stays above")).length, 1);
     await limit[Symbol.asyncDispose]();
   });

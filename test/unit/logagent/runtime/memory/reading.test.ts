@@ -2,44 +2,44 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
   CGROUP_SHARE,
-  fullReadingBytes,
+  fullBudgetBytes,
   memoryLimitBytes,
 } from "../../../../../logagent/runtime/memory/limit-bytes.ts";
 import {
-  FIRST_READING,
+  BUDGET_BYTES_MIN,
+  type BudgetState,
+  budgetBytes,
   GROW_BELOW,
   HALVINGS_MAX,
-  nextReading,
-  READING_BYTES_MIN,
+  INITIAL_BUDGET_STATE,
+  nextBudgetState,
   REDUCE_ABOVE,
   RESUME_BELOW,
-  type Reading,
-  readingBytes,
   STOPPED_MAX_MS,
 } from "../../../../../logagent/runtime/memory/reading.ts";
 
 const MIB = 1024 * 1024;
 const LIMIT = 1_000;
-const next = (reading: Reading, share: number, nowMs = 0) =>
-  nextReading(reading, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
+const next = (reading: BudgetState, share: number, nowMs = 0) =>
+  nextBudgetState(reading, { rssBytes: share * LIMIT, limitBytes: LIMIT, nowMs });
 
 suite("nextReading()", () => {
   test("begins with little, and has all of its budget after as many samples as there are steps", () => {
-    let reading = FIRST_READING;
-    assert.equal(readingBytes(reading, 1024 * MIB), 16 * MIB);
+    let reading = INITIAL_BUDGET_STATE;
+    assert.equal(budgetBytes(reading, 1024 * MIB), 16 * MIB);
     for (let i = 0; i < HALVINGS_MAX; i++) reading = next(reading, GROW_BELOW - 0.01);
     assert.deepEqual(reading, { kind: "growing", halvings: 0 });
-    assert.equal(readingBytes(reading, 1024 * MIB), 1024 * MIB);
+    assert.equal(budgetBytes(reading, 1024 * MIB), 1024 * MIB);
   });
 
   test("halves step by step while memory is near its limit, and stays between the two marks", () => {
-    let reading: Reading = { kind: "growing", halvings: 0 };
+    let reading: BudgetState = { kind: "growing", halvings: 0 };
     reading = next(reading, REDUCE_ABOVE + 0.01);
     assert.deepEqual(reading, { kind: "reduced", halvings: 1 });
     assert.equal(next(reading, (REDUCE_ABOVE + GROW_BELOW) / 2), reading);
     for (let i = 0; i < 20; i++) reading = next(reading, REDUCE_ABOVE + 0.01);
     assert.deepEqual(reading, { kind: "reduced", halvings: HALVINGS_MAX });
-    assert.equal(readingBytes(reading, 10 * MIB), READING_BYTES_MIN);
+    assert.equal(budgetBytes(reading, 10 * MIB), BUDGET_BYTES_MIN);
     for (let i = 1; i < HALVINGS_MAX; i++) reading = next(reading, GROW_BELOW - 0.01);
     assert.deepEqual(reading, { kind: "reduced", halvings: 1 });
     assert.deepEqual(next(reading, GROW_BELOW - 0.01), { kind: "growing", halvings: 0 });
@@ -48,7 +48,7 @@ suite("nextReading()", () => {
   test("stops above the limit, and goes on at its least when there is room again", () => {
     let reading = next({ kind: "growing", halvings: 0 }, 1.01, 7);
     assert.deepEqual(reading, { kind: "stopped", sinceMs: 7 });
-    assert.equal(readingBytes(reading, 64 * MIB), 0);
+    assert.equal(budgetBytes(reading, 64 * MIB), 0);
     reading = next(reading, (1 + RESUME_BELOW) / 2, 8);
     assert.equal(reading.kind, "stopped");
     assert.deepEqual(next(reading, RESUME_BELOW - 0.01, 9), { kind: "reduced", halvings: HALVINGS_MAX });
@@ -60,7 +60,7 @@ suite("nextReading()", () => {
     assert.equal(reading.kind, "stopped");
     reading = next(reading, 1.5, STOPPED_MAX_MS);
     assert.deepEqual(reading, { kind: "least" });
-    assert.equal(readingBytes(reading, 64 * MIB), READING_BYTES_MIN);
+    assert.equal(budgetBytes(reading, 64 * MIB), BUDGET_BYTES_MIN);
     assert.equal(next(reading, 1.5, STOPPED_MAX_MS * 9), reading);
     assert.deepEqual(next(reading, 0.9), { kind: "reduced", halvings: HALVINGS_MAX });
   });
@@ -68,7 +68,7 @@ suite("nextReading()", () => {
 
 suite("readingBytes()", () => {
   test("is never more than the budget, also where that is less than the least", () => {
-    assert.equal(readingBytes(FIRST_READING, 1_000), 1_000);
+    assert.equal(budgetBytes(INITIAL_BUDGET_STATE, 1_000), 1_000);
   });
 });
 
@@ -87,13 +87,13 @@ suite("memoryLimitBytes()", () => {
 suite("fullReadingBytes()", () => {
   test("leaves the most of what is free to what reading brings along", () => {
     const given = { limitBytes: 228 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
-    assert.equal(fullReadingBytes(given), 32 * MIB);
-    assert.equal(fullReadingBytes({ ...given, limitBytes: 4096 * MIB }), 64 * MIB);
+    assert.equal(fullBudgetBytes(given), 32 * MIB);
+    assert.equal(fullBudgetBytes({ ...given, limitBytes: 4096 * MIB }), 64 * MIB);
   });
 
   test("refuses a limit that leaves nothing to read with, naming both sizes", () => {
     const given = { limitBytes: 110 * MIB, rssBytes: 100 * MIB, maxInFlightBytes: 64 * MIB };
-    assert.throws(() => fullReadingBytes(given), {
+    assert.throws(() => fullBudgetBytes(given), {
       code: "EMEMORY",
       message: `Cannot keep memory.max: it is ${110 * MIB} bytes, expected at least ${116 * MIB}: the agent takes ${100 * MIB} bytes before it reads anything`,
     });

@@ -13,7 +13,7 @@ import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { Taps } from "../../../../../logagent/control/queries/taps.ts";
-import { ExactlyOnceOnDemand } from "../../../../../logagent/exactly-once-on-demand.ts";
+import { LazyExactlyOnce } from "../../../../../logagent/exactly-once-on-demand.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { FileClaims } from "../../../../../logagent/inputs/file/shared/file-claims.ts";
 import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
@@ -104,7 +104,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
     const checkpoints = await CheckpointStore.open({ ...deps, folder, disk, folders: scans.folders });
     const limits = { lingerMs: 1, bytes: 1 << 20 };
     const world = { isAlone: false, sender: { ip: IDENTITY, partitionBy: IDENTITY } };
-    const exactlyOnce = new ExactlyOnceOnDemand({
+    const exactlyOnce = new LazyExactlyOnce({
       ...deps,
       clock: hurriedClock,
       disk,
