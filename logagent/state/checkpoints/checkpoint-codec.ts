@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { accountOfOld, fullAccount, newRemovedSums, type RemovedSums, shortAccount } from "./account.ts";
-import type { Grave } from "./graves.ts";
+import type { Tombstone } from "./graves.ts";
 import type { Checkpoint } from "./record.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
@@ -11,7 +11,7 @@ export interface CheckpointContent {
   readonly entries: ReadonlyMap<string, number>;
   readonly removed: RemovedSums;
   /** Stored as `graves`, and omitted if empty. */
-  readonly graves?: readonly Grave[];
+  readonly graves?: readonly Tombstone[];
   /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
   /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
@@ -126,7 +126,7 @@ function parseHeader(line: Buffer, name: string): Header {
 function parseSums(line = "{}"): {
   readonly losses?: number;
   readonly removed?: Partial<RemovedSums>;
-  readonly graves?: readonly Grave[];
+  readonly graves?: readonly Tombstone[];
 } {
   return JSON.parse(line);
 }

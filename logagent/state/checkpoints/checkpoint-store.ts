@@ -8,7 +8,7 @@ import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { mintFileId } from "./file-id.ts";
 import { PendingCheckpoints } from "./fresh-records.ts";
-import { Graves } from "./graves.ts";
+import { Tombstones } from "./graves.ts";
 import { LongGone } from "./long-gone.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
@@ -37,7 +37,7 @@ export class CheckpointStore implements AsyncDisposable {
   readonly wereLeftOpen: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
-  readonly graves: Graves;
+  readonly tombstones: Tombstones;
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
@@ -53,7 +53,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#options = options;
     this.#losses = losses;
     this.#removed = { ...content.removed };
-    this.graves = new Graves(content.graves ?? [], this.#removed);
+    this.tombstones = new Tombstones(content.graves ?? [], this.#removed);
     this.lostEverything = isLost;
     this.wereLeftOpen = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
@@ -239,7 +239,7 @@ export class CheckpointStore implements AsyncDisposable {
   remove(checkpoint: Checkpoint): void {
     if (!this.#index.remove(checkpoint)) return;
     addRemoved(this.#removed, checkpoint.account);
-    this.graves.add(checkpoint);
+    this.tombstones.add(checkpoint);
     this.#pending.remove(checkpoint);
     this.touch(checkpoint);
   }
@@ -295,7 +295,7 @@ export class CheckpointStore implements AsyncDisposable {
       files: this.#index.all(),
       entries: this.#applied.all(),
       removed: this.#removed,
-      graves: this.graves.all(),
+      graves: this.tombstones.all(),
       losses: this.#losses.state.last,
       isClosed: how.isLast,
     });

@@ -1,27 +1,27 @@
 import { type FileAccount, type RemovedSums, takeFromRemoved } from "./account.ts";
 import type { Checkpoint } from "./record.ts";
 
-export type Grave = Pick<Checkpoint, "id" | "mirrored" | "account">;
+export type Tombstone = Pick<Checkpoint, "id" | "mirrored" | "account">;
 
 /**
  * Exactly-once delivery: marks removed checkpoints until the deletion of their positions is committed. Otherwise the
  * next session would restore them from the topic and report their losses twice.
  */
-export class Graves {
-  readonly #byId: Map<string, Grave>;
+export class Tombstones {
+  readonly #byId: Map<string, Tombstone>;
   readonly #removed: RemovedSums;
 
   /** `removed` already includes the accounts of all tombstones. */
-  constructor(graves: readonly Grave[], removed: RemovedSums) {
-    this.#byId = new Map(graves.map((grave) => [grave.id, grave]));
+  constructor(tombstones: readonly Tombstone[], removed: RemovedSums) {
+    this.#byId = new Map(tombstones.map((tombstone) => [tombstone.id, tombstone]));
     this.#removed = removed;
   }
 
-  all(): readonly Grave[] {
+  all(): readonly Tombstone[] {
     return [...this.#byId.values()];
   }
 
-  get(id: string): Grave | undefined {
+  get(id: string): Tombstone | undefined {
     return this.#byId.get(id);
   }
 
@@ -36,11 +36,11 @@ export class Graves {
   }
 
   /** Another run kept shipping the file. Returns its account, and subtracts it from the removed totals. */
-  reopen(id: string): FileAccount | undefined {
-    const grave = this.#byId.get(id);
-    if (grave === undefined) return undefined;
+  restore(id: string): FileAccount | undefined {
+    const tombstone = this.#byId.get(id);
+    if (tombstone === undefined) return undefined;
     this.#byId.delete(id);
-    takeFromRemoved(this.#removed, grave.account);
-    return { ...grave.account };
+    takeFromRemoved(this.#removed, tombstone.account);
+    return { ...tombstone.account };
   }
 }

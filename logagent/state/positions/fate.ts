@@ -3,7 +3,7 @@ import { type Checkpoint, isParted } from "../checkpoints/record.ts";
 import type { Stamp } from "./format.ts";
 
 /** What is known about a checkpoint that has no position in the topic. */
-export interface Circumstances {
+export interface MissingPositionFacts {
   readonly identity: string;
   /** Undefined if its entry is not in the config. */
   readonly isExactlyOnce: boolean | undefined;
@@ -18,28 +18,28 @@ export interface Circumstances {
 }
 
 /** "vanished": the checkpoint is kept, and the agent reports that the topic has lost its position. */
-export type Fate = "kept" | "forgotten" | "vanished";
+export type MergeDecision = "kept" | "forgotten" | "vanished";
 
 /** Decides what happens to a checkpoint that has no position in the topic. */
-export function fateOf(checkpoint: Checkpoint, known: Circumstances): Fate {
-  const { identity, isExactlyOnce, topicSerial, isCacheStale } = known;
+export function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
+  const { identity, isExactlyOnce, topicSerial, isCacheStale } = facts;
   // The topic does not cover files that ship at least once, or did until their entry was removed.
   if (!(isExactlyOnce ?? checkpoint.mirrored !== undefined)) return "kept";
   // The position was corrupted, not deleted.
-  if (known.isUnreadable) return "vanished";
+  if (facts.isUnreadable) return "vanished";
   // Never known to be committed. A later head means it was shipped and removed, or its content has another id.
   if (checkpoint.committed?.identity !== identity)
-    return isBehindHead(checkpoint, known) ? "forgotten" : "kept";
+    return isBehindHead(checkpoint, facts) ? "forgotten" : "kept";
   // Nothing was written after it, so no session can have deleted it.
   if (checkpoint.committed.serial >= topicSerial) return "vanished";
   // A later session deleted the position, or the last one did when the file disappeared.
-  if (isCacheStale || isParted(checkpoint) || !known.isAtItsPath()) return "forgotten";
+  if (isCacheStale || isParted(checkpoint) || !facts.isAtItsPath()) return "forgotten";
   // The file still exists, and would be shipped again without its checkpoint.
   return "vanished";
 }
 
 /** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
-function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: Circumstances): boolean {
+function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: MissingPositionFacts): boolean {
   const wasKnown = Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
   return wasKnown && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
 }

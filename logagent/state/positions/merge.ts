@@ -1,7 +1,7 @@
 import { newAccount } from "../checkpoints/account.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { type Checkpoint, isParted } from "../checkpoints/record.ts";
-import { fateOf } from "./fate.ts";
+import { decideMissing } from "./fate.ts";
 import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint } from "./format.ts";
 
 export interface MergeOptions {
@@ -39,7 +39,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const files = newestById(positions);
   const plain = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const { serial, vanished } = settleMissing(positions, files, options);
-  for (const { id } of checkpoints.graves.all()) if (!files.has(id)) checkpoints.graves.delete(id);
+  for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
     (a, b) => (a.checkpoint.foundAtMs ?? 0) - (b.checkpoint.foundAtMs ?? 0),
@@ -61,14 +61,14 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
   const cached = [...checkpoints.all()];
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
   const head = positions.find((one) => one.kind === "head");
-  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.graves.all()], files);
+  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.tombstones.all()], files);
   const unreadable = new Set(
     positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
   );
   const vanished: string[] = [];
   let serial = topicSerial;
   for (const checkpoint of cached.filter(({ id }) => !files.has(id))) {
-    const fate = fateOf(checkpoint, {
+    const decision = decideMissing(checkpoint, {
       identity,
       topicSerial,
       head,
@@ -79,10 +79,10 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
     });
     if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
     // The mirror restamps a kept checkpoint. A forgotten one needs no tombstone.
-    if (fate === "forgotten") delete checkpoint.mirrored;
+    if (decision === "forgotten") delete checkpoint.mirrored;
     delete checkpoint.committed;
-    if (fate === "forgotten") forget(checkpoint, checkpoints);
-    if (fate === "vanished") vanished.push(checkpoint.id);
+    if (decision === "forgotten") forget(checkpoint, checkpoints);
+    if (decision === "vanished") vanished.push(checkpoint.id);
   }
   return { serial, vanished };
 }
@@ -108,7 +108,7 @@ function mergeFile(position: FilePosition, { files, plain }: Sides, options: Mer
   const { checkpoints, identity, ownerOf } = options;
   const { checkpoint: shared, writer, serial } = position;
   // The checkpoint was removed after this position was written. The mirror will delete the position.
-  if ((checkpoints.graves.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
+  if ((checkpoints.tombstones.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let checkpoint = checkpoints.get(shared.id);
   if (checkpoint !== undefined && hasSeen(checkpoint, position)) advance(checkpoint, shared);
   else {
@@ -118,7 +118,7 @@ function mergeFile(position: FilePosition, { files, plain }: Sides, options: Mer
     if (checkpoint === undefined && rivals.some(wins)) return;
     for (const rival of rivals) forget(rival, checkpoints);
     if (checkpoint === undefined) {
-      checkpoint = { ...shared, account: checkpoints.graves.reopen(shared.id) ?? newAccount(0, 0) };
+      checkpoint = { ...shared, account: checkpoints.tombstones.restore(shared.id) ?? newAccount(0, 0) };
       settleAccount(checkpoint, 0);
       checkpoints.adopt(checkpoint);
     } else overwrite(checkpoint, shared, checkpoints);

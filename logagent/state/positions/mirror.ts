@@ -178,7 +178,7 @@ export class Mirror implements StagedChanges {
   #differs(id: string): boolean {
     const { checkpoints, isExactlyOnce } = this.#options;
     const [checkpoint, held] = [checkpoints.get(id), this.#held.get(id)];
-    if (checkpoint === undefined) return held !== undefined || checkpoints.graves.get(id) !== undefined;
+    if (checkpoint === undefined) return held !== undefined || checkpoints.tombstones.get(id) !== undefined;
     if (!(isExactlyOnce(checkpoint.entry) ?? (held ?? checkpoint.mirrored) !== undefined)) return false;
     return held === undefined || held.keys.size > 1 || held.gist !== gistOf(sharedOf(checkpoint));
   }
@@ -188,7 +188,7 @@ export class Mirror implements StagedChanges {
     if (checkpoint !== undefined) return this.put(checkpoint);
     const committed = () => {
       this.#held.delete(id);
-      this.#options.checkpoints.graves.delete(id);
+      this.#options.checkpoints.tombstones.delete(id);
     };
     return { writes: [...this.#heldOf(id).keys].map(deletion), committed };
   }
