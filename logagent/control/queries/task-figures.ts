@@ -6,7 +6,7 @@ import {
   type TaskFigures,
   type TasksAnswer,
 } from "../../../conf/fleet/tasks-query.ts";
-import { isOfJournal } from "../../inputs/journal/journal-status.ts";
+import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/port.ts";
 import type { InputTask, TaskStatus } from "../../runtime/types.ts";
 import { problemsOf } from "../status/build-status.ts";
@@ -68,7 +68,7 @@ function figuresOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> 
     state,
     isHeldByRate: status.isHeldByRate === true,
     bytesBehind,
-    ...(isOfJournal(status) && { entriesBehind: Math.round(status.journal.entriesBehind) }),
+    ...(isJournalStatus(status) && { entriesBehind: Math.round(status.journal.entriesBehind) }),
     oldestUnackedAgeMs: Math.round(status.oldestUnackedAgeMs),
     linesAcked,
     linesDropped,

@@ -12,7 +12,7 @@ import {
 import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
-import { isOfJournal } from "../../inputs/journal/journal-status.ts";
+import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
@@ -110,7 +110,7 @@ function shownConflict({ path, groups }: Conflict): { path: string; groups: [str
 /** Journal losses have no byte range. They are reported as of unknown extent, which every logctl version can show. */
 function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
   const ofJournals = tasks
-    .filter(isOfJournal)
+    .filter(isJournalStatus)
     .flatMap(({ path, journal }) =>
       journal.losses.map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
     );

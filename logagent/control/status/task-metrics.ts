@@ -1,4 +1,4 @@
-import { isOfJournal, type JournalStatus } from "../../inputs/journal/journal-status.ts";
+import { isJournalStatus, type JournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
 
 interface TaskFigure<Status = TaskStatus> {
@@ -124,7 +124,7 @@ const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
  * scrape for the labels of thousands of tasks.
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
-  const ofJournals = tasks.filter(isOfJournal);
+  const ofJournals = tasks.filter(isJournalStatus);
   const text = figuresText(TASK_FIGURES, tasks);
   return ofJournals.length === 0 ? text : `${text}\n${figuresText(JOURNAL_FIGURES, ofJournals)}`;
 }

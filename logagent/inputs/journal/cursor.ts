@@ -3,10 +3,10 @@ export interface Cursor {
   /** The form that `journalctl --cursor` accepts. */
   readonly text: string;
   /** Identifies the counter that `seqnum` comes from. On rotation, the new file inherits it. */
-  readonly series: string;
+  readonly seqnumId: string;
   readonly seqnum: number;
   /** Empty if unknown. */
-  readonly boot: string;
+  readonly bootId: string;
   /** The entry's CLOCK_REALTIME timestamp. */
   readonly timeUs: number;
 }
@@ -16,18 +16,18 @@ const CURSOR =
 
 /** Cursors are officially opaque, but have had these fields since 2012 and must stay valid. Throws if malformed. */
 export function parseCursor(text: string): Cursor {
-  const [, series, seqnum = "", boot = "", time = ""] = CURSOR.exec(text) ?? [];
-  if (series === undefined) throw new Error(`${JSON.stringify(text.slice(0, 200))} is no cursor`);
-  return { text, series, seqnum: Number.parseInt(seqnum, 16), boot, timeUs: Number.parseInt(time, 16) };
+  const [, seqnumId, seqnum = "", bootId = "", time = ""] = CURSOR.exec(text) ?? [];
+  if (seqnumId === undefined) throw new Error(`${JSON.stringify(text.slice(0, 200))} is no cursor`);
+  return { text, seqnumId, seqnum: Number.parseInt(seqnum, 16), bootId, timeUs: Number.parseInt(time, 16) };
 }
 
 /** Builds the cursor of an entry that is known only from a file header. */
 export function cursorAt(
-  { series, seqnum, timeUs }: Pick<Cursor, "series" | "seqnum" | "timeUs">,
-  since?: { readonly boot: string; readonly monotonicUs: number },
+  { seqnumId, seqnum, timeUs }: Pick<Cursor, "series" | "seqnum" | "timeUs">,
+  since?: { readonly bootId: string; readonly monotonicUs: number },
 ): Cursor {
-  const inBoot = since === undefined ? "" : `b=${since.boot};m=${since.monotonicUs.toString(16)};`;
-  return parseCursor(`s=${series};i=${seqnum.toString(16)};${inBoot}t=${timeUs.toString(16)}`);
+  const inBoot = since === undefined ? "" : `b=${since.bootId};m=${since.monotonicUs.toString(16)};`;
+  return parseCursor(`s=${seqnumId};i=${seqnum.toString(16)};${inBoot}t=${timeUs.toString(16)}`);
 }
 
 /** Cursor text that makes journalctl seek by timestamp only. */

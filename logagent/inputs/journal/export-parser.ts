@@ -8,10 +8,10 @@ export const FIELD_BYTES_MAX = 16 * 1024;
 const SHORT_FIELD_BYTES = 256;
 /** journald allows 64. */
 const NAME_BYTES_MAX = 256;
-const LEFT_OUT = "[truncated]";
+const TRUNCATED = "[truncated]";
 const [NEWLINE, EQUALS] = [10, 61];
 const SIZE_BYTES = 8;
-const NOTHING: Buffer = Buffer.alloc(0);
+const EMPTY: Buffer = Buffer.alloc(0);
 
 /** One journal entry, as exported by journalctl. */
 export interface JournalRecord {
@@ -34,7 +34,7 @@ interface OpenField {
 /** A streaming parser with bounded memory for the Journal Export Format (https://systemd.io/JOURNAL_EXPORT_FORMATS). */
 export class ExportParser {
   /** An incomplete field name or size, carried over to the next chunk. */
-  #rest = NOTHING;
+  #rest = EMPTY;
   #open: OpenField | undefined;
   #fields = new Map<string, string[]>();
   #fieldsBytes = 0;
@@ -45,7 +45,7 @@ export class ExportParser {
   /** Returns the entries completed by this chunk, which may alias it. Throws on malformed input. */
   push(chunk: Buffer): readonly JournalRecord[] {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
-    this.#rest = NOTHING;
+    this.#rest = EMPTY;
     for (let at = 0; at < bytes.length; )
       at = this.#open === undefined ? this.#field(bytes, at) : this.#value(this.#open, bytes, at);
     return this.#done.splice(0);
@@ -93,24 +93,24 @@ export class ExportParser {
   }
 
   #addToMessage(piece: Buffer): void {
-    const roomBytes = JOURNAL_MESSAGE_BYTES_MAX - this.#messageBytes;
-    if (roomBytes > 0) this.#message.push(piece.length > roomBytes ? piece.subarray(0, roomBytes) : piece);
+    const freeBytes = JOURNAL_MESSAGE_BYTES_MAX - this.#messageBytes;
+    if (freeBytes > 0) this.#message.push(piece.length > freeBytes ? piece.subarray(0, freeBytes) : piece);
     this.#messageBytes += piece.length;
   }
 
   /** The field count needs no limit here: journald allows 1,024 per entry. */
   #keep(name: string, valueBytes: number, value: string): void {
-    const hasRoom = valueBytes <= FIELD_BYTES_MAX && this.#fieldsBytes + valueBytes <= FIELDS_BYTES_MAX;
-    const isKept = hasRoom || valueBytes <= SHORT_FIELD_BYTES;
+    const fits = valueBytes <= FIELD_BYTES_MAX && this.#fieldsBytes + valueBytes <= FIELDS_BYTES_MAX;
+    const isKept = fits || valueBytes <= SHORT_FIELD_BYTES;
     if (isKept) this.#fieldsBytes += valueBytes;
     const values = this.#fields.get(name);
-    if (values === undefined) this.#fields.set(name, [isKept ? value : LEFT_OUT]);
-    else values.push(isKept ? value : LEFT_OUT);
+    if (values === undefined) this.#fields.set(name, [isKept ? value : TRUNCATED]);
+    else values.push(isKept ? value : TRUNCATED);
   }
 
   #endEntry(): void {
     if (this.#fields.size === 0) return;
-    const [first = NOTHING] = this.#message;
+    const [first = EMPTY] = this.#message;
     const message = this.#message.length > 1 ? Buffer.concat(this.#message) : first;
     this.#done.push({ message, skippedBytes: this.#messageBytes - message.length, fields: this.#fields });
     this.#fields = new Map();

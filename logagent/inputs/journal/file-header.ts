@@ -8,11 +8,11 @@ export interface JournalFile {
   readonly id: string;
   /** The `--directory` argument with which journalctl reads this file. */
   readonly directory: string;
-  readonly series: string;
+  readonly seqnumId: string;
   /** User journals share the system journal's seqnum counter, so both kinds of file have holes. */
-  readonly isOfUser: boolean;
+  readonly isUserJournal: boolean;
   /** Rotated, or renamed after a crash. It is never appended to. */
-  readonly isClosed: boolean;
+  readonly isArchived: boolean;
   readonly entries: number;
   /** The size of the entries and their indexes. */
   readonly bytes: number;
@@ -21,7 +21,7 @@ export interface JournalFile {
   readonly tail: {
     readonly seqnum: number;
     readonly timeUs: number;
-    readonly boot: string;
+    readonly bootId: string;
     readonly monotonicUs: number;
   };
 }
@@ -40,12 +40,12 @@ export function parseHeader(
   return {
     id: id(24),
     directory,
-    series: id(72),
-    isOfUser: name.startsWith("user-"),
-    isClosed: /@[0-9a-f-]{33,}\.journal~?$/.test(name),
+    seqnumId: id(72),
+    isUserJournal: name.startsWith("user-"),
+    isArchived: /@[0-9a-f-]{33,}\.journal~?$/.test(name),
     entries: number(152),
     bytes: Math.max(0, number(136) - hashTableEnd),
     head: { seqnum: number(168), timeUs: number(184) },
-    tail: { seqnum: number(160), timeUs: number(192), boot: id(56), monotonicUs: number(200) },
+    tail: { seqnum: number(160), timeUs: number(192), bootId: id(56), monotonicUs: number(200) },
   };
 }

@@ -1,6 +1,6 @@
 import type { Cursor } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
-import { lastOf, type Place } from "./place.ts";
+import { type JournalPosition, lastCursorOf } from "./place.ts";
 
 /**
  * Why seqnums are missing.
@@ -15,49 +15,63 @@ export type GapKind = "harmless" | "removed" | "not shown";
  * each user journal has its own seqnum ID. So a seqnum that was read under another seqnum ID in the same boot is not
  * missing.
  */
-export function missingBefore(place: Place, cursor: Cursor): number {
-  const own = lastOf(place, cursor.series);
+export function missingBefore(position: JournalPosition, cursor: Cursor): number {
+  const own = lastCursorOf(position, cursor.seqnumId);
   let readTo = own?.seqnum ?? 0;
   if (cursor.seqnum <= readTo + 1) return 0;
-  for (const other of [place.last, ...place.earlier.values()]) {
-    const isSameCounter = other !== undefined && (other.boot === cursor.boot || other.boot === own?.boot);
-    if (isSameCounter && other.boot !== "" && other.seqnum < cursor.seqnum)
+  for (const other of [position.last, ...position.lastBySeqnumId.values()]) {
+    const isSameCounter =
+      other !== undefined && (other.bootId === cursor.bootId || other.bootId === own?.bootId);
+    if (isSameCounter && other.bootId !== "" && other.seqnum < cursor.seqnum)
       readTo = Math.max(readTo, other.seqnum);
   }
   return cursor.seqnum - readTo - 1;
 }
 
 /** `files` must have been scanned after the entry was read. */
-export function kindOfGap(
-  place: Place,
+export function classifyGap(
+  position: JournalPosition,
   { cursor, missing }: { readonly cursor: Cursor; readonly missing: number },
   files: readonly JournalFile[],
 ): GapKind {
   const first = cursor.seqnum - missing;
   const filled = files.filter(({ entries }) => entries > 0);
-  const ofSeries = filled.filter(({ series }) => series === cursor.series);
-  if (ofSeries.every(({ head }) => first < head.seqnum))
-    return beginsLate(place, cursor, filled) ? "harmless" : "removed";
-  if (ofSeries.some((file) => surelyHas(file, first)) && !isMoved(place, cursor, files)) return "not shown";
-  const isHistory = cursor.seqnum <= (place.history.get(cursor.series) ?? 0);
-  if (isHistory || lastOf(place, cursor.series) === undefined) return "harmless";
+  const sameId = filled.filter(({ seqnumId }) => seqnumId === cursor.seqnumId);
+  if (sameId.every(({ head }) => first < head.seqnum))
+    return startsAboveOne(position, cursor, filled) ? "harmless" : "removed";
+  if (sameId.some((file) => surelyHas(file, first)) && !wasFlushed(position, cursor, files))
+    return "not shown";
+  const isHistory = cursor.seqnum <= (position.initialTails.get(cursor.seqnumId) ?? 0);
+  if (isHistory || lastCursorOf(position, cursor.seqnumId) === undefined) return "harmless";
   const holders = filled.filter(({ head, tail }) => head.seqnum <= first && first <= tail.seqnum);
   // When a file is full, the failed append consumes a seqnum, and the entry gets a new one in the next file.
-  const isFirstOfFile = ofSeries.some(({ head }) => head.seqnum === cursor.seqnum);
+  const isFirstOfFile = sameId.some(({ head }) => head.seqnum === cursor.seqnum);
   if (missing === 1 && isFirstOfFile && holders.some(({ tail }) => tail.seqnum === first)) return "harmless";
-  const isHeld = holders.some(({ series, isOfUser }) => !isOfUser && series === cursor.series);
-  if (isHeld && isMoved(place, cursor, files)) return "harmless";
-  return holders.some((file) => !file.isOfUser && !hasOrphanedHoles(file, filled)) ? "not shown" : "removed";
+  const isHeld = holders.some(
+    ({ seqnumId, isUserJournal }) => !isUserJournal && seqnumId === cursor.seqnumId,
+  );
+  if (isHeld && wasFlushed(position, cursor, files)) return "harmless";
+  return holders.some((file) => !file.isUserJournal && !hasOrphanedHoles(file, filled))
+    ? "not shown"
+    : "removed";
 }
 
 /** Whether the last entry's files vanished with their boot, as in /run. They may have held unread entries. */
-export function isCutOff({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
-  return last !== undefined && last.boot !== next.boot && !files.some(({ series }) => series === last.series);
+export function vanishedWithBoot(
+  { last }: JournalPosition,
+  next: Cursor,
+  files: readonly JournalFile[],
+): boolean {
+  return (
+    last !== undefined &&
+    last.bootId !== next.bootId &&
+    !files.some(({ seqnumId }) => seqnumId === last.seqnumId)
+  );
 }
 
 /** journald renumbers entries when it flushes /run to /var. They were already read under their old seqnums. */
-function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): boolean {
-  return last?.boot === next.boot && !files.some(({ series }) => series === last.series);
+function wasFlushed({ last }: JournalPosition, next: Cursor, files: readonly JournalFile[]): boolean {
+  return last?.bootId === next.bootId && !files.some(({ seqnumId }) => seqnumId === last.seqnumId);
 }
 
 /**
@@ -65,24 +79,25 @@ function isMoved({ last }: Place, next: Cursor, files: readonly JournalFile[]): 
  * first, so nothing of the new seqnum ID was removed as long as an archived file that starts before the last entry
  * still exists.
  */
-function beginsLate(place: Place, next: Cursor, files: readonly JournalFile[]): boolean {
-  const { last } = place;
-  if (last === undefined || lastOf(place, next.series) !== undefined) return false;
+function startsAboveOne(position: JournalPosition, next: Cursor, files: readonly JournalFile[]): boolean {
+  const { last } = position;
+  if (last === undefined || lastCursorOf(position, next.seqnumId) !== undefined) return false;
   return files.some(
-    ({ series, isClosed, head }) => series === last.series && isClosed && head.seqnum <= last.seqnum,
+    ({ seqnumId, isArchived, head }) =>
+      seqnumId === last.seqnumId && isArchived && head.seqnum <= last.seqnum,
   );
 }
 
 /** More holes than the user journals can fill mean that one was deleted. An archived file has one hole at its end. */
 function hasOrphanedHoles(
-  { head, tail, entries, isClosed }: JournalFile,
+  { head, tail, entries, isArchived }: JournalFile,
   files: readonly JournalFile[],
 ): boolean {
-  const beside = files.filter(
-    (file) => file.isOfUser && file.head.seqnum < tail.seqnum && file.tail.seqnum > head.seqnum,
+  const userJournals = files.filter(
+    (file) => file.isUserJournal && file.head.seqnum < tail.seqnum && file.tail.seqnum > head.seqnum,
   );
-  const holes = tail.seqnum - head.seqnum + 1 - entries - (isClosed ? 1 : 0);
-  return holes > beside.reduce((sum, file) => sum + file.entries, 0);
+  const holes = tail.seqnum - head.seqnum + 1 - entries - (isArchived ? 1 : 0);
+  return holes > userJournals.reduce((sum, file) => sum + file.entries, 0);
 }
 
 /** A file always has its head seqnum. It is known to have the others only if it has no holes. */

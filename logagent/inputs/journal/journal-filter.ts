@@ -42,7 +42,7 @@ export class JournalFilter {
       digits === undefined || priority === "debug" ? undefined : (digit) => digits.includes(digit);
   }
 
-  takes(record: JournalRecord): boolean {
+  matches(record: JournalRecord): boolean {
     return (
       (this.#isPriority === undefined || has(record, "PRIORITY", this.#isPriority)) &&
       (this.#isIdentifier === undefined || has(record, "SYSLOG_IDENTIFIER", this.#isIdentifier)) &&

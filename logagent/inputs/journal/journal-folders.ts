@@ -10,16 +10,16 @@ import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
 const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
 const JOURNAL_NAME = /\.journal~?$/;
 /** A file rotated during a scan may be missed under both names, so the scan is repeated up to this many times. */
-const LOOKS_MAX = 3;
+const SCAN_TRIES_MAX = 3;
 
-export interface JournalLook {
+export interface JournalScan {
   readonly files: readonly JournalFile[];
   /** The first error from opening a folder or file. journalctl would skip those silently. */
   readonly unreadable: unknown;
 }
 
 /** Lists the files that journalctl reads, and parses their headers. */
-export class JournalFolders {
+export class JournalScanner {
   readonly #directory: string | undefined;
   readonly #allow: AllowList;
   /** The files of the last scan, by path. Archived files are not reread. */
@@ -39,7 +39,7 @@ export class JournalFolders {
   }
 
   /** Throws if a file of the journal is outside `allow`. */
-  async look(): Promise<JournalLook> {
+  async scan(): Promise<JournalScan> {
     const failures: unknown[] = [];
     const known = new Map<string, JournalFile>();
     for (const directory of await this.#directories())
@@ -65,7 +65,7 @@ export class JournalFolders {
 
   async #filesIn(directory: string, failures: unknown[]): Promise<ReadonlyMap<string, JournalFile>> {
     let paths = await pathsBelow(directory, failures);
-    for (let looks = 1; ; looks++) {
+    for (let tries = 1; ; tries++) {
       const files = new Map<string, JournalFile>();
       for (const path of paths) {
         const file = await this.#fileAt({ directory, path }, failures);
@@ -73,7 +73,7 @@ export class JournalFolders {
       }
       const before = paths;
       if (paths.length > 0) paths = await pathsBelow(directory, failures);
-      if (looks === LOOKS_MAX || paths.join() === before.join()) return files;
+      if (tries === SCAN_TRIES_MAX || paths.join() === before.join()) return files;
     }
   }
 
@@ -82,7 +82,7 @@ export class JournalFolders {
     failures: unknown[],
   ): Promise<JournalFile | undefined> {
     const known = this.#known.get(path);
-    if (known?.isClosed) return known;
+    if (known?.isArchived) return known;
     try {
       // `allow` doesn't apply to the local journal, wherever journald stores it.
       const real = this.#directory === undefined ? undefined : await realpath(path);

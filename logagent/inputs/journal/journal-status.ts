@@ -2,7 +2,7 @@ import type { InputTask, TaskStatus } from "../../runtime/types.ts";
 import type { JournalLoss } from "../../state/checkpoints/lost-entries.ts";
 
 /** These count all journal entries, including those that the filters exclude. */
-export interface JournalFigures {
+export interface JournalStats {
   /** An estimate of the unread entries. */
   readonly entriesBehind: number;
   readonly entriesLost: number;
@@ -10,9 +10,9 @@ export interface JournalFigures {
   readonly losses: readonly JournalLoss[];
 }
 
-export type JournalStatus = TaskStatus & { readonly journal: JournalFigures };
+export type JournalStatus = TaskStatus & { readonly journal: JournalStats };
 export type JournalTask = InputTask & { readonly status: JournalStatus };
 
-export function isOfJournal(status: TaskStatus): status is JournalStatus {
+export function isJournalStatus(status: TaskStatus): status is JournalStatus {
   return "journal" in status;
 }

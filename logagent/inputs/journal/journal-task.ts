@@ -12,16 +12,16 @@ import { type JournalLoss, lossText, NO_LOSSES } from "../../state/checkpoints/l
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
 import type { JournalFile } from "./file-header.ts";
-import { JournalFolders, type JournalLook } from "./journal-folders.ts";
+import { type JournalScan, JournalScanner } from "./journal-folders.ts";
 import { JournalReader } from "./journal-reader.ts";
 import type { JournalStatus, JournalTask } from "./journal-status.ts";
-import { JournalWalk, type Placed, type WalkParts } from "./journal-walk.ts";
-import { backlogOf, firstPlace } from "./place.ts";
+import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-walk.ts";
+import { backlogOf, initialPosition } from "./place.ts";
 import type { JournalProgress } from "./progress-file.ts";
-import { ProgressKeeper } from "./progress-keeper.ts";
+import { JournalCheckpointer } from "./progress-keeper.ts";
 
 /** How often the file headers are read. */
-export const LOOK_EVERY_MS = 5_000;
+export const SCAN_EVERY_MS = 5_000;
 const RETRY = { baseMs: 500, maxMs: 10_000 };
 
 export type JournalDeps = MessageDeps &
@@ -38,17 +38,17 @@ class RunningJournalTask implements JournalTask {
   readonly entry: JournalEntry;
   readonly #deps: JournalDeps;
   readonly #shipper: MessageShipper<JournalProgress>;
-  readonly #keeper: ProgressKeeper;
-  readonly #folders: JournalFolders;
+  readonly #checkpointer: JournalCheckpointer;
+  readonly #scanner: JournalScanner;
   readonly #loops: Promise<unknown>;
   #files: readonly JournalFile[] = [];
   /** The progress until there is a position. */
-  #unplaced: JournalProgress | undefined;
-  #reading: { readonly walk: JournalWalk; readonly reader: JournalReader } | undefined;
+  #unpositioned: JournalProgress | undefined;
+  #reading: { readonly processor: JournalProcessor; readonly reader: JournalReader } | undefined;
   #isStarting = true;
   #failures = 0;
   #entriesLost = 0;
-  #linesNoted = 0;
+  #linesCheckpointed = 0;
   #stopped: Promise<void> | undefined;
 
   constructor(entry: JournalEntry, deps: JournalDeps) {
@@ -61,7 +61,7 @@ class RunningJournalTask implements JournalTask {
     });
     const { logger, problems, signal } = this.#shipper;
     const owner = { entry: entry.path, directory };
-    this.#keeper = new ProgressKeeper({
+    this.#checkpointer = new JournalCheckpointer({
       dataDir: deps.config.dataDir,
       owner,
       disk,
@@ -69,14 +69,14 @@ class RunningJournalTask implements JournalTask {
       logger,
       problems,
     });
-    this.#folders = new JournalFolders(directory, deps.allow);
-    this.#loops = Promise.all([this.#read(signal), this.#watch(signal), this.#keeper.run(signal)]);
+    this.#scanner = new JournalScanner(directory, deps.allow);
+    this.#loops = Promise.all([this.#read(signal), this.#watch(signal), this.#checkpointer.run(signal)]);
   }
 
   get status(): JournalStatus {
-    const progress = this.#reading?.walk.progress;
+    const progress = this.#reading?.processor.progress;
     const backlog =
-      progress === undefined ? { entries: 0, bytes: 0 } : backlogOf(progress.place, this.#files);
+      progress === undefined ? { entries: 0, bytes: 0 } : backlogOf(progress.position, this.#files);
     const losses = (progress?.losses.records ?? [])
       .slice(0, STATUS_LOSSES_MAX)
       .map((loss) => ({ ...loss, reason: lossText(loss) }));
@@ -93,7 +93,7 @@ class RunningJournalTask implements JournalTask {
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
-    await this.#keeper.write();
+    await this.#checkpointer.write();
   }
 
   async #read(signal: AbortSignal): Promise<void> {
@@ -101,11 +101,11 @@ class RunningJournalTask implements JournalTask {
       try {
         const { reader } = this.#reading ?? (await this.#begin());
         // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
-        if (this.#isStarting && !(await this.#keeper.write()))
+        if (this.#isStarting && !(await this.#checkpointer.write()))
           throw new Error("its first cursor is not on disk");
-        const look = await this.#look();
+        const scan = await this.#scan();
         this.#isStarting = false;
-        await reader.follow(look);
+        await reader.follow(scan);
       } catch (error) {
         if (signal.aborted) return;
         this.#shipper.problems.set("reading", problem("journal-unreadable", { reason: errorMessage(error) }));
@@ -123,65 +123,72 @@ class RunningJournalTask implements JournalTask {
     const shipper = this.#shipper;
     const own = await ownProcess(entry, this.#deps);
     const parts = { entry, own, usesAttributes: shipper.usesAttributes, wallMs: () => clock.wallMs() };
-    const walk = new JournalWalk(
+    const processor = new JournalProcessor(
       { ...parts, onLoss: (loss, isNew) => this.#lost(loss, isNew) },
-      await this.#placed(),
+      await this.#loadProgress(),
     );
     const reader = new JournalReader({
-      walk,
+      processor,
       shipper,
-      look: async () => (await this.#look()).files,
+      scan: async () => (await this.#scan()).files,
       onProgress: () => this.#recovered(),
       clock,
     });
-    this.#reading = { walk, reader };
+    this.#reading = { processor, reader };
     return this.#reading;
   }
 
-  async #placed(): Promise<Placed> {
-    const known = this.#unplaced ?? (await this.#keeper.read());
-    if (known?.place !== undefined) return { ...known, place: known.place };
+  async #loadProgress(): Promise<PositionedProgress> {
+    const known = this.#unpositioned ?? (await this.#checkpointer.read());
+    if (known?.position !== undefined) return { ...known, position: known.position };
     const { from } = this.entry;
     const nowUs = this.#deps.clock.wallMs() * 1000;
-    const look = await this.#folders.look().catch((error): JournalLook => ({ files: [], unreadable: error }));
-    const isEndHidden = from === "end" && look.files.length === 0 && look.unreadable !== undefined;
-    const progress = known ?? { place: undefined, notBeforeUs: isEndHidden ? nowUs : 0, losses: NO_LOSSES };
-    if (look.files.length > 0) {
-      const placed = { ...progress, place: firstPlace(look.files, known === undefined ? from : "beginning") };
-      this.#keeper.note(placed, { hasShipped: true });
-      return placed;
+    const scan = await this.#scanner.scan().catch((error): JournalScan => ({ files: [], unreadable: error }));
+    const isEndHidden = from === "end" && scan.files.length === 0 && scan.unreadable !== undefined;
+    const progress = known ?? {
+      position: undefined,
+      notBeforeUs: isEndHidden ? nowUs : 0,
+      losses: NO_LOSSES,
+    };
+    if (scan.files.length > 0) {
+      const positioned = {
+        ...progress,
+        place: initialPosition(scan.files, known === undefined ? from : "beginning"),
+      };
+      this.#checkpointer.update(positioned, { hasShipped: true });
+      return positioned;
     }
-    this.#unplaced = progress;
-    this.#keeper.note(progress, { hasShipped: true });
-    await this.#keeper.write();
-    throw this.#noFiles(look);
+    this.#unpositioned = progress;
+    this.#checkpointer.update(progress, { hasShipped: true });
+    await this.#checkpointer.write();
+    throw this.#noFiles(scan);
   }
 
   /** Throws if no file can be read. */
-  async #look(): Promise<JournalLook> {
+  async #scan(): Promise<JournalScan> {
     const { problems } = this.#shipper;
-    const look = await this.#folders.look();
-    this.#files = look.files;
-    if (look.unreadable === undefined || look.files.length === 0) problems.clear("files");
-    else problems.set("files", problem("journal-partly-unreadable", { reason: withAdvice(look.unreadable) }));
-    if (look.files.length === 0) throw this.#noFiles(look);
-    return look;
+    const scan = await this.#scanner.scan();
+    this.#files = scan.files;
+    if (scan.unreadable === undefined || scan.files.length === 0) problems.clear("files");
+    else problems.set("files", problem("journal-partly-unreadable", { reason: withAdvice(scan.unreadable) }));
+    if (scan.files.length === 0) throw this.#noFiles(scan);
+    return scan;
   }
 
-  #noFiles({ unreadable }: JournalLook): Error {
+  #noFiles({ unreadable }: JournalScan): Error {
     return new Error(
-      unreadable === undefined ? `there is no journal file in ${this.#folders.name}` : withAdvice(unreadable),
+      unreadable === undefined ? `there is no journal file in ${this.#scanner.name}` : withAdvice(unreadable),
     );
   }
 
   async #watch(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     for (;;) {
-      await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal });
+      await sleepUnlessAborted(clock, untilGridMs(clock, SCAN_EVERY_MS), { signal });
       if (signal.aborted) return;
       const reader = this.#reading?.reader;
       try {
-        if (reader?.check((await this.#look()).files)) this.#recovered();
+        if (reader?.check((await this.#scan()).files)) this.#recovered();
       } catch (error) {
         reader?.fail(error);
       }
@@ -197,9 +204,9 @@ class RunningJournalTask implements JournalTask {
     const { linesAcked, linesRejected } = this.#shipper.totals;
     const lines = linesAcked + linesRejected;
     // An out-of-order ack is counted before its mark arrives, so every mark is urgent while deliveries are in flight.
-    const isUnderWay = progress !== this.#reading?.walk.progress;
-    this.#keeper.note(progress, { hasShipped: lines > this.#linesNoted });
-    if (!isUnderWay) this.#linesNoted = lines;
+    const isUnderWay = progress !== this.#reading?.processor.progress;
+    this.#checkpointer.update(progress, { hasShipped: lines > this.#linesCheckpointed });
+    if (!isUnderWay) this.#linesCheckpointed = lines;
   }
 
   #lost(loss: JournalLoss, isNew: boolean): void {
@@ -218,8 +225,8 @@ function withAdvice(failure: unknown): string {
 }
 
 /** The process whose entries are excluded. An explicit filter may match the agent's log, unless the sink is stdout. */
-async function ownProcess({ journal }: JournalEntry, { config }: JournalDeps): Promise<WalkParts["own"]> {
+async function ownProcess({ journal }: JournalEntry, { config }: JournalDeps): Promise<ProcessorDeps["own"]> {
   if ((journal.units ?? journal.identifiers) !== undefined && config.sink.type !== "stdout") return undefined;
-  const boot = await readFile("/proc/sys/kernel/random/boot_id", "latin1").catch(() => "");
-  return { pid: String(process.pid), boot: boot.trim().replaceAll("-", "") };
+  const bootId = await readFile("/proc/sys/kernel/random/boot_id", "latin1").catch(() => "");
+  return { pid: String(process.pid), bootId: bootId.trim().replaceAll("-", "") };
 }

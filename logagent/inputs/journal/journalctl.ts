@@ -11,7 +11,7 @@ const STDERR_CHARACTERS_MAX = 1000;
 const ALL_BOOTS_VERSION_MIN = 242;
 const PATH_DEFAULT = "/usr/local/bin:/usr/bin:/bin";
 
-export interface Following {
+export interface FollowOptions {
   /** Always explicit, because `--merge` would otherwise include the journals of other machines. */
   readonly directory: string;
   /** The first entry to output. Undefined starts at the head of the journal. */
@@ -26,7 +26,7 @@ export interface Following {
  * Streams the journal from the cursor in the export format, with backpressure. journalctl is killed when iteration
  * stops. Unless `isOnce` is set, it ends only by throwing: why journalctl exited, or the signal's reason.
  */
-export async function* followJournal(following: Following, options: Abortable): AsyncGenerator<Buffer> {
+export async function* followJournal(following: FollowOptions, options: Abortable): AsyncGenerator<Buffer> {
   let printed = "";
   for await (const chunk of outputOf(["--version"], options)) printed ||= chunk.toString();
   yield* outputOf(followArguments(following, Number(/^systemd (\d+)/.exec(printed)?.[1])), options);
@@ -35,7 +35,7 @@ export async function* followJournal(following: Following, options: Abortable): 
 
 /** Avoids `--after-cursor`: older releases skip the first entry found, even if the cursor's own entry is gone. */
 function followArguments(
-  { directory, cursor, fields, isOnce }: Following,
+  { directory, cursor, fields, isOnce }: FollowOptions,
   version: number,
 ): readonly string[] {
   return [

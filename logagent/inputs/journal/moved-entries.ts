@@ -6,7 +6,7 @@ import type { JournalFile } from "./file-header.ts";
 const HELD_ENTRIES_MAX = 32_768;
 
 /** A journal entry with its parsed cursor. */
-export interface ShownEntry {
+export interface ParsedEntry {
   readonly record: JournalRecord;
   readonly cursor: Cursor;
   /** This is the last entry that was read, renumbered by a flush. */
@@ -18,10 +18,10 @@ export interface ShownEntry {
  * journalctl has to seek by time. Lines that journald read together share a timestamp, and journalctl starts at the
  * first of them. Everything before the copy of the last read entry is therefore a duplicate.
  */
-export class MovedEntries {
+export class FlushDeduplicator {
   /** Undefined once the search is over. */
   #last: Cursor | undefined;
-  readonly #held: ShownEntry[] = [];
+  readonly #held: ParsedEntry[] = [];
 
   /** `last` is the entry whose copy is expected, if any. */
   constructor(last: Cursor | undefined) {
@@ -29,7 +29,7 @@ export class MovedEntries {
   }
 
   /** Filters the output of one journalctl run. If the copy never appears, the entries held back are yielded too. */
-  *unread(records: readonly JournalRecord[]): Generator<ShownEntry> {
+  *unread(records: readonly JournalRecord[]): Generator<ParsedEntry> {
     for (const record of records) {
       const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
       const entry = { record, cursor, isCopy: this.#last !== undefined && isCopyOf(this.#last, cursor) };
@@ -46,18 +46,19 @@ export class MovedEntries {
 }
 
 /** Whether the entry is gone and a file may hold its flushed copy. Only systemd 254 keeps the seqnum ID on a flush. */
-export function mayBeMoved(last: Cursor, files: readonly JournalFile[]): boolean {
+export function mayBeFlushed(last: Cursor, files: readonly JournalFile[]): boolean {
   const filled = files.filter(({ entries }) => entries > 0);
-  if (filled.some(({ series, head }) => series === last.series && head.seqnum <= last.seqnum)) return false;
+  if (filled.some(({ seqnumId, head }) => seqnumId === last.seqnumId && head.seqnum <= last.seqnum))
+    return false;
   return filled.some(
-    ({ series, head, tail }) =>
+    ({ seqnumId, head, tail }) =>
       last.timeUs <= tail.timeUs &&
-      (series === last.series ? head.timeUs < last.timeUs : head.timeUs <= last.timeUs),
+      (seqnumId === last.seqnumId ? head.timeUs < last.timeUs : head.timeUs <= last.timeUs),
   );
 }
 
-export function isAtSameTime(last: Cursor | undefined, { boot, timeUs }: Cursor): boolean {
-  return last?.timeUs === timeUs && last.boot === boot;
+export function isAtSameTime(last: Cursor | undefined, { bootId, timeUs }: Cursor): boolean {
+  return last?.timeUs === timeUs && last.bootId === bootId;
 }
 
 /** A prefix match, because a cursor built from a file header lacks the trailing entry hash. */

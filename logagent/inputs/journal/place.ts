@@ -2,95 +2,106 @@ import { type Cursor, cursorAt } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
 
 /** How far a task has read the journal. Immutable. */
-export interface Place {
+export interface JournalPosition {
   /** The last entry read, if any. */
   readonly last: Cursor | undefined;
   /** The last entry read for each seqnum ID. For its own seqnum ID, `last` takes precedence. */
-  readonly earlier: ReadonlyMap<string, Cursor>;
+  readonly lastBySeqnumId: ReadonlyMap<string, Cursor>;
   /** The tail seqnum of each seqnum ID when the task first started. Holes below it predate the task. */
-  readonly history: ReadonlyMap<string, number>;
+  readonly initialTails: ReadonlyMap<string, number>;
   /** The `tailKeyOf()` keys of files that journalctl can't read to the end. Their loss is already recorded. */
-  readonly givenUp: readonly string[];
+  readonly abandoned: readonly string[];
 }
 
 /** The start position of a newly configured entry. */
-export function firstPlace(files: readonly JournalFile[], from: "beginning" | "end"): Place {
-  const earlier = new Map<string, Cursor>();
-  const history = new Map<string, number>();
-  for (const [series, ofSeries] of Map.groupBy(files, (file) => file.series)) {
-    const { tail } = ofSeries.reduce((a, b) => ((b.tail.seqnum - a.tail.seqnum || b.entries) > 0 ? b : a));
-    const [oldest] = ofSeries
+export function initialPosition(files: readonly JournalFile[], from: "beginning" | "end"): JournalPosition {
+  const lastBySeqnumId = new Map<string, Cursor>();
+  const initialTails = new Map<string, number>();
+  for (const [seqnumId, sameId] of Map.groupBy(files, (file) => file.seqnumId)) {
+    const { tail } = sameId.reduce((a, b) => ((b.tail.seqnum - a.tail.seqnum || b.entries) > 0 ? b : a));
+    const [oldest] = sameId
       .filter(({ entries }) => entries > 0)
       .sort((a, b) => a.head.seqnum - b.head.seqnum);
-    history.set(series, tail.seqnum);
-    earlier.set(
-      series,
-      from === "end" || oldest === undefined ? cursorAt({ series, ...tail }, tail) : before(oldest),
+    initialTails.set(seqnumId, tail.seqnum);
+    lastBySeqnumId.set(
+      seqnumId,
+      from === "end" || oldest === undefined ? cursorAt({ seqnumId, ...tail }, tail) : cursorBefore(oldest),
     );
   }
-  const [newest] = [...earlier.values()]
+  const [newest] = [...lastBySeqnumId.values()]
     .filter(({ timeUs }) => timeUs > 0)
     .sort((a, b) => b.timeUs - a.timeUs);
-  return { last: from === "end" ? newest : undefined, earlier, history, givenUp: [] };
+  return { last: from === "end" ? newest : undefined, lastBySeqnumId, initialTails, abandoned: [] };
 }
 
-export function lastOf({ last, earlier }: Place, series: string): Cursor | undefined {
-  return last?.series === series ? last : earlier.get(series);
+export function lastCursorOf(
+  { last, lastBySeqnumId }: JournalPosition,
+  seqnumId: string,
+): Cursor | undefined {
+  return last?.seqnumId === seqnumId ? last : lastBySeqnumId.get(seqnumId);
 }
 
-export function movedTo(place: Place, cursor: Cursor): Place {
-  const { last, history, givenUp } = place;
-  const isSame = last === undefined || last.series === cursor.series;
-  const earlier = isSame ? place.earlier : new Map(place.earlier).set(last.series, last);
-  return { last: cursor, earlier, history, givenUp };
+export function advancedTo(position: JournalPosition, cursor: Cursor): JournalPosition {
+  const { last, initialTails, abandoned } = position;
+  const isSame = last === undefined || last.seqnumId === cursor.seqnumId;
+  const lastBySeqnumId = isSame
+    ? position.lastBySeqnumId
+    : new Map(position.lastBySeqnumId).set(last.seqnumId, last);
+  return { last: cursor, lastBySeqnumId, initialTails, abandoned };
 }
 
 /** Whether the entry was already read. After a power loss, journald may reuse a seqnum in a later boot. */
-export function isBehind(place: Place, cursor: Cursor): boolean {
-  const last = lastOf(place, cursor.series);
+export function wasRead(position: JournalPosition, cursor: Cursor): boolean {
+  const last = lastCursorOf(position, cursor.seqnumId);
   if (last === undefined || cursor.seqnum > last.seqnum) return false;
-  return cursor.boot === last.boot || cursor.timeUs <= last.timeUs;
+  return cursor.bootId === last.bootId || cursor.timeUs <= last.timeUs;
 }
 
 /** Whether the last entry read was written after `files` was scanned. */
-export function isBeyond({ last }: Place, files: readonly JournalFile[]): boolean {
+export function isPastFiles({ last }: JournalPosition, files: readonly JournalFile[]): boolean {
   return (
     last !== undefined &&
-    files.every(({ series, tail }) => series !== last.series || tail.seqnum < last.seqnum)
+    files.every(({ seqnumId, tail }) => seqnumId !== last.seqnumId || tail.seqnum < last.seqnum)
   );
 }
 
 /** Drops the state of deleted files, so that the position doesn't grow without bound. */
-export function pruned(place: Place, files: readonly JournalFile[]): Place {
-  const present = new Set(files.flatMap((file) => [endOf(file), file.series]));
+export function pruned(position: JournalPosition, files: readonly JournalFile[]): JournalPosition {
+  const present = new Set(files.flatMap((file) => [tailKeyOf(file), file.seqnumId]));
   return {
-    last: place.last,
-    earlier: new Map([...place.earlier].filter(([series]) => present.has(series))),
-    history: new Map([...place.history].filter(([series]) => present.has(series))),
-    givenUp: place.givenUp.filter((end) => present.has(end)),
+    last: position.last,
+    lastBySeqnumId: new Map([...position.lastBySeqnumId].filter(([seqnumId]) => present.has(seqnumId))),
+    initialTails: new Map([...position.initialTails].filter(([seqnumId]) => present.has(seqnumId))),
+    abandoned: position.abandoned.filter((end) => present.has(end)),
   };
 }
 
 /** The files that have entries after the position. */
-export function unreadFiles(place: Place, files: readonly JournalFile[]): readonly JournalFile[] {
+export function unreadFiles(
+  position: JournalPosition,
+  files: readonly JournalFile[],
+): readonly JournalFile[] {
   return files.filter(
     (file) =>
       file.entries > 0 &&
-      file.tail.seqnum > (lastOf(place, file.series)?.seqnum ?? 0) &&
-      !place.givenUp.includes(endOf(file)),
+      file.tail.seqnum > (lastCursorOf(position, file.seqnumId)?.seqnum ?? 0) &&
+      !position.abandoned.includes(tailKeyOf(file)),
   );
 }
 
 /** Includes the tail seqnum, so that an abandoned file is read again when it grows. */
-export function endOf({ id, tail }: JournalFile): string {
+export function tailKeyOf({ id, tail }: JournalFile): string {
   return `${id}:${tail.seqnum}`;
 }
 
 /** The unread entries and bytes, interpolated within a file. */
-export function backlogOf(place: Place, files: readonly JournalFile[]): { entries: number; bytes: number } {
+export function backlogOf(
+  position: JournalPosition,
+  files: readonly JournalFile[],
+): { entries: number; bytes: number } {
   const backlog = { entries: 0, bytes: 0 };
-  for (const { series, entries, bytes, head, tail } of unreadFiles(place, files)) {
-    const readTo = Math.max(head.seqnum - 1, lastOf(place, series)?.seqnum ?? 0);
+  for (const { seqnumId, entries, bytes, head, tail } of unreadFiles(position, files)) {
+    const readTo = Math.max(head.seqnum - 1, lastCursorOf(position, seqnumId)?.seqnum ?? 0);
     const share = (tail.seqnum - readTo) / Math.max(1, tail.seqnum - head.seqnum + 1);
     backlog.entries += Math.max(1, Math.round(entries * share));
     backlog.bytes += Math.max(1, Math.round(bytes * share));
@@ -103,12 +114,15 @@ export function backlogOf(place: Place, files: readonly JournalFile[]): { entrie
  * by wall clock, and would skip those whose clock was behind. So start at the earliest seqnum ID that has unread
  * entries.
  */
-export function startOf(place: Place, files: readonly JournalFile[]): Cursor | undefined {
-  const { last } = place;
+export function startCursorOf(position: JournalPosition, files: readonly JournalFile[]): Cursor | undefined {
+  const { last } = position;
   if (last === undefined) return undefined;
-  return unreadFiles(place, files)
-    .filter(({ series, isOfUser, tail }) => series !== last.series && !isOfUser && tail.boot !== last.boot)
-    .map((file) => lastOf(place, file.series) ?? before(file))
+  return unreadFiles(position, files)
+    .filter(
+      ({ seqnumId, isUserJournal, tail }) =>
+        seqnumId !== last.seqnumId && !isUserJournal && tail.bootId !== last.bootId,
+    )
+    .map((file) => lastCursorOf(position, file.seqnumId) ?? cursorBefore(file))
     .reduce((a, b) => (b.timeUs < a.timeUs ? b : a), last);
 }
 
@@ -116,18 +130,23 @@ export function startOf(place: Place, files: readonly JournalFile[]): Cursor | u
  * The files for the next journalctl run. It accepts one directory, but the local journal has two. Picks the first with
  * unread entries, or else the one that held the last entry.
  */
-export function filesToFollow(place: Place, files: readonly JournalFile[]): readonly JournalFile[] {
+export function filesToFollow(
+  position: JournalPosition,
+  files: readonly JournalFile[],
+): readonly JournalFile[] {
   const chosen =
-    unreadFiles(place, files)[0] ?? files.find(({ series }) => series === place.last?.series) ?? files.at(-1);
+    unreadFiles(position, files)[0] ??
+    files.find(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
+    files.at(-1);
   return files.filter(({ directory }) => directory === chosen?.directory);
 }
 
 /** Whether a power loss rolled the counter back below this seqnum. Seeking to it finds nothing, or a later entry. */
-export function isTakenBack({ series, seqnum }: Cursor, files: readonly JournalFile[]): boolean {
-  const ofSeries = files.filter((file) => file.series === series);
-  return ofSeries.length > 0 && ofSeries.every(({ tail }) => tail.seqnum < seqnum);
+export function isSeqnumRolledBack({ seqnumId, seqnum }: Cursor, files: readonly JournalFile[]): boolean {
+  const sameId = files.filter((file) => file.seqnumId === seqnumId);
+  return sameId.length > 0 && sameId.every(({ tail }) => tail.seqnum < seqnum);
 }
 
-function before({ series, head }: JournalFile): Cursor {
-  return cursorAt({ series, seqnum: Math.max(0, head.seqnum - 1), timeUs: head.timeUs });
+function cursorBefore({ seqnumId, head }: JournalFile): Cursor {
+  return cursorAt({ seqnumId, seqnum: Math.max(0, head.seqnum - 1), timeUs: head.timeUs });
 }

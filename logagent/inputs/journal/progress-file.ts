@@ -6,12 +6,12 @@ import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
 import { parseCursor } from "./cursor.ts";
-import type { Place } from "./place.ts";
+import type { JournalPosition } from "./place.ts";
 
 /** A task's checkpoint. Position and losses are written atomically, so a crash can't drop or double-count a loss. */
 export interface JournalProgress {
   /** Undefined until a journal file could be read. */
-  readonly place: Place | undefined;
+  readonly position: JournalPosition | undefined;
   /** With `"from": "end"` on a journal that was unreadable at first, entries older than this are skipped. Otherwise 0. */
   readonly notBeforeUs: number;
   readonly losses: JournalLosses;
@@ -41,23 +41,36 @@ export function progressFile(disk: Disk, path: string): VersionedFile<Owner & Jo
   };
 }
 
-function encoded({ place, ...rest }: Owner & JournalProgress): StoredCursor {
-  if (place === undefined) return rest;
-  const { last, givenUp } = place;
+function encoded({ position, ...rest }: Owner & JournalProgress): StoredCursor {
+  if (position === undefined) return rest;
+  const { last, abandoned } = position;
   const at = last && new Date(last.timeUs / 1000).toISOString();
-  const earlier = [...place.earlier.values()].map(({ text }) => text);
+  const lastBySeqnumId = [...position.lastBySeqnumId.values()].map(({ text }) => text);
   return {
     ...rest,
-    place: { cursor: last?.text, at, earlier, history: Object.fromEntries(place.history), givenUp },
+    place: {
+      cursor: last?.text,
+      at,
+      earlier: lastBySeqnumId,
+      history: Object.fromEntries(position.initialTails),
+      givenUp: abandoned,
+    },
   };
 }
 
-function decoded({ place, ...rest }: StoredCursor): Owner & JournalProgress {
-  if (place === undefined) return { ...rest, place };
-  const last = place.cursor === undefined ? undefined : parseCursor(place.cursor);
-  const earlier = new Map(place.earlier.map(parseCursor).map((cursor) => [cursor.series, cursor]));
+function decoded({ place: position, ...rest }: StoredCursor): Owner & JournalProgress {
+  if (position === undefined) return { ...rest, position };
+  const last = position.cursor === undefined ? undefined : parseCursor(position.cursor);
+  const lastBySeqnumId = new Map(
+    position.earlier.map(parseCursor).map((cursor) => [cursor.seqnumId, cursor]),
+  );
   return {
     ...rest,
-    place: { last, earlier, history: new Map(Object.entries(place.history)), givenUp: place.givenUp },
+    position: {
+      last,
+      lastBySeqnumId,
+      initialTails: new Map(Object.entries(position.history)),
+      abandoned: position.givenUp,
+    },
   };
 }

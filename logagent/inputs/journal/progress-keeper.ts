@@ -15,7 +15,7 @@ export const WRITE_EVERY_MS = 1_000;
 /** While all entries are filtered out, a checkpoint only saves rereading them. */
 const QUIET_WRITE_EVERY_MS = 30_000;
 
-interface KeeperParts {
+interface CheckpointerDeps {
   readonly dataDir: string;
   readonly owner: Owner;
   readonly disk: Disk;
@@ -25,8 +25,8 @@ interface KeeperParts {
 }
 
 /** Persists the acknowledged progress of one task. */
-export class ProgressKeeper {
-  readonly #parts: KeeperParts;
+export class JournalCheckpointer {
+  readonly #deps: CheckpointerDeps;
   readonly #file: VersionedFile<Owner & JournalProgress>;
   #acked: JournalProgress | undefined;
   #written: JournalProgress | undefined;
@@ -34,30 +34,30 @@ export class ProgressKeeper {
   #writing: Promise<unknown> = Promise.resolve();
   #wake = Promise.withResolvers<void>();
 
-  constructor(parts: KeeperParts) {
-    this.#parts = parts;
-    this.#file = progressFile(parts.disk, progressPath(parts.dataDir, parts.owner.entry));
+  constructor(deps: CheckpointerDeps) {
+    this.#deps = deps;
+    this.#file = progressFile(deps.disk, progressPath(deps.dataDir, deps.owner.entry));
   }
 
   /** Returns undefined if there is no checkpoint for this journal. Throws if it is unreadable or from a newer agent. */
   async read(): Promise<JournalProgress | undefined> {
     try {
       const found = await this.#file.read();
-      return found?.directory === this.#parts.owner.directory ? found : undefined;
+      return found?.directory === this.#deps.owner.directory ? found : undefined;
     } catch (error) {
       if (errorCode(error) !== "EDAMAGED") throw error;
-      this.#parts.logger.error(
+      this.#deps.logger.error(
         { reason: errorMessage(error) },
         "cursor is damaged; the journal is sent again from its beginning",
       );
-      return { place: undefined, notBeforeUs: 0, losses: NO_LOSSES };
+      return { position: undefined, notBeforeUs: 0, losses: NO_LOSSES };
     }
   }
 
   /** Sets the acknowledged progress. `hasShipped` means that it covers newly shipped records. */
-  note(progress: JournalProgress, { hasShipped }: { readonly hasShipped: boolean }): void {
+  update(progress: JournalProgress, { hasShipped }: { readonly hasShipped: boolean }): void {
     const isUrgent = hasShipped || progress.losses !== this.#acked?.losses;
-    const dueMs = this.#parts.clock.monotonicMs() + (isUrgent ? 0 : QUIET_WRITE_EVERY_MS);
+    const dueMs = this.#deps.clock.monotonicMs() + (isUrgent ? 0 : QUIET_WRITE_EVERY_MS);
     this.#acked = progress;
     this.#dueMs = Math.min(this.#dueMs, dueMs);
     this.#wake.resolve();
@@ -65,7 +65,7 @@ export class ProgressKeeper {
 
   /** Writes updates periodically until the signal is aborted. Has no timer while there are none. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     signal.addEventListener("abort", () => this.#wake.resolve(), { once: true });
     while (!signal.aborted) {
       if (this.#acked === this.#written) await this.#wake.promise;
@@ -83,7 +83,7 @@ export class ProgressKeeper {
   }
 
   async #write(): Promise<boolean> {
-    const { disk, owner, problems } = this.#parts;
+    const { disk, owner, problems } = this.#deps;
     const progress = this.#acked;
     if (progress === undefined || progress === this.#written) return true;
     this.#dueMs = Number.POSITIVE_INFINITY;

@@ -1,10 +1,10 @@
 import { type Cursor, withoutSeqnum } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
-import { isAtSameTime, mayBeMoved } from "./moved-entries.ts";
-import { isTakenBack, type Place, startOf } from "./place.ts";
+import { isAtSameTime, mayBeFlushed } from "./moved-entries.ts";
+import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./place.ts";
 
 /** Where a journalctl run starts. */
-export interface Start {
+export interface Seek {
   /** Undefined for the head of the journal. */
   readonly cursor: Cursor | undefined;
   /** For `--cursor`. */
@@ -15,28 +15,28 @@ export interface Start {
 }
 
 /** Chooses where each journalctl run starts, and remembers the seeks that turned out wrong. */
-export class Starts {
+export class Seeker {
   /** A cursor whose seqnum was reused by a later entry. */
   #renumbered: Cursor | undefined;
   /** A cursor whose entry has no flushed copy. */
-  #notMoved: Cursor | undefined;
+  #notFlushed: Cursor | undefined;
 
   /** `followed` is the subset of `files` that this run reads. */
   next(
-    place: Place,
+    position: JournalPosition,
     { files, followed }: Readonly<Record<"files" | "followed", readonly JournalFile[]>>,
-  ): Start {
-    const { last } = place;
-    const needsCopy = last !== undefined && last !== this.#notMoved && mayBeMoved(last, followed);
-    const cursor = needsCopy ? last : startOf(place, followed);
+  ): Seek {
+    const { last } = position;
+    const needsCopy = last !== undefined && last !== this.#notFlushed && mayBeFlushed(last, followed);
+    const cursor = needsCopy ? last : startCursorOf(position, followed);
     const isByTime =
-      cursor !== undefined && (needsCopy || cursor === this.#renumbered || isTakenBack(cursor, files));
+      cursor !== undefined && (needsCopy || cursor === this.#renumbered || isSeqnumRolledBack(cursor, files));
     return { cursor, text: isByTime ? withoutSeqnum(cursor) : cursor?.text, isByTime, needsCopy };
   }
 
   /** Checks the seek against the first entry output, if any. Returns false if the next run must seek differently. */
-  confirm({ cursor, isByTime, needsCopy }: Start, first: Cursor | undefined): boolean {
-    if (needsCopy && (first === undefined || !isAtSameTime(cursor, first))) this.#notMoved = cursor;
+  confirm({ cursor, isByTime, needsCopy }: Seek, first: Cursor | undefined): boolean {
+    if (needsCopy && (first === undefined || !isAtSameTime(cursor, first))) this.#notFlushed = cursor;
     else if (!isByTime && first !== undefined && isRenumbered(cursor, first)) this.#renumbered = cursor;
     else return true;
     return false;
@@ -44,6 +44,6 @@ export class Starts {
 }
 
 function isRenumbered(start: Cursor | undefined, first: Cursor): boolean {
-  if (start?.series !== first.series || start.seqnum !== first.seqnum) return false;
-  return start.boot !== first.boot && start.timeUs < first.timeUs;
+  if (start?.seqnumId !== first.seqnumId || start.seqnum !== first.seqnum) return false;
+  return start.bootId !== first.bootId && start.timeUs < first.timeUs;
 }

@@ -97,7 +97,7 @@ test("the cursor on disk moves only over what is acknowledged, and a resent entr
   journal.write(["c"]);
   await first.ships(["a", "b", "c"]);
   while (first.sink.unackedDeliveries > 1) first.sink.ack(0);
-  await later(async () => assert.equal((await stored())?.place?.last?.seqnum, 2));
+  await later(async () => assert.equal((await stored())?.position?.last?.seqnum, 2));
   await first.stop();
   const second = start({ topic: "other" });
   await second.ships(["c"]);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cursorAt } from "../../../../../logagent/inputs/journal/cursor.ts";
 import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
-import { kindOfGap, missingBefore } from "../../../../../logagent/inputs/journal/gaps.ts";
-import { firstPlace, movedTo } from "../../../../../logagent/inputs/journal/place.ts";
+import { classifyGap, missingBefore } from "../../../../../logagent/inputs/journal/gaps.ts";
+import { advancedTo, initialPosition } from "../../../../../logagent/inputs/journal/place.ts";
 
 const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 
@@ -12,13 +12,13 @@ function file(series: string, numbers: readonly number[], isOfUser = series === 
   return {
     id: `${series}${head}`,
     directory: "/journal",
-    series,
-    isOfUser,
-    isClosed: false,
+    seqnumId: series,
+    isUserJournal: isOfUser,
+    isArchived: false,
     entries: numbers.length,
     bytes: 0,
     head: { seqnum: head, timeUs: head },
-    tail: { seqnum: tail, timeUs: tail, boot: BOOT, monotonicUs: tail },
+    tail: { seqnum: tail, timeUs: tail, bootId: BOOT, monotonicUs: tail },
   };
 }
 
@@ -28,12 +28,15 @@ function gapsOf(
   files: readonly JournalFile[],
   shown: readonly (readonly [string, number])[],
 ): string[] {
-  let place = firstPlace(before, "end");
+  let place = initialPosition(before, "end");
   return shown.flatMap(([series, seqnum]) => {
-    const cursor = cursorAt({ series, seqnum, timeUs: seqnum }, { boot: BOOT, monotonicUs: seqnum });
+    const cursor = cursorAt(
+      { seqnumId: series, seqnum, timeUs: seqnum },
+      { bootId: BOOT, monotonicUs: seqnum },
+    );
     const missing = missingBefore(place, cursor);
-    const kind = missing === 0 ? "harmless" : kindOfGap(place, { cursor, missing }, files);
-    place = movedTo(place, cursor);
+    const kind = missing === 0 ? "harmless" : classifyGap(place, { cursor, missing }, files);
+    place = advancedTo(place, cursor);
     return kind === "harmless" ? [] : [`${missing} ${kind}`];
   });
 }

@@ -6,7 +6,7 @@ import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { compileAllowList } from "../../../../../logagent/inputs/file/disk/allow-list.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { LOOK_EVERY_MS, startJournalTask } from "../../../../../logagent/inputs/journal/journal-task.ts";
+import { SCAN_EVERY_MS, startJournalTask } from "../../../../../logagent/inputs/journal/journal-task.ts";
 import { progressFile, progressPath } from "../../../../../logagent/inputs/journal/progress-file.ts";
 import { setJournalctl, TestJournal } from "../../../../support/journal.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
@@ -72,7 +72,7 @@ export function journalFixture(
     later: (assertion: () => unknown) =>
       eventually(
         () => {
-          clock.advance(LOOK_EVERY_MS);
+          clock.advance(SCAN_EVERY_MS);
           return assertion();
         },
         { ...PATIENCE, intervalMs: 50 },
