@@ -1,12 +1,12 @@
 import {
   addAccount,
   type FileAccount,
-  newRemovedSums,
-  type RemovedSums,
+  newRemovedTotals,
+  type RemovedTotals,
 } from "../../state/checkpoints/account.ts";
 import type { JournaledLoss } from "../../state/checkpoints/loss-line.ts";
 import { weightOf } from "../../state/checkpoints/loss-line.ts";
-import { type Checkpoint, lastingKeyOf } from "../../state/checkpoints/record.ts";
+import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/record.ts";
 import type { FilePlace } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import { type PortAccount, portAccounts } from "./port-accounts.ts";
@@ -38,9 +38,9 @@ export interface AuditRow extends FileAccount {
 export interface Audit {
   readonly rows: readonly AuditRow[];
   /** Sums for the files that no longer have a checkpoint. */
-  readonly removed: RemovedSums;
+  readonly removed: RemovedTotals;
   /** `rows` plus `removed`. */
-  readonly totals: RemovedSums & { readonly held: number };
+  readonly totals: RemovedTotals & { readonly held: number };
   /** Loss records that are newer than the checkpoints, or whose agent crashed before it checkpointed them. */
   readonly unaccounted: { readonly records: number; readonly bytes: number; readonly unknown: number };
   /** The systemd journal entries. They have no byte counts, so they are not in the totals. */
@@ -62,9 +62,9 @@ export interface Surroundings {
 export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundings): Audit {
   const { files: records, removed } = written.checkpoints;
   // All contents of a file share its identity, and the last one created is current.
-  const current = new Map(records.map((record) => [lastingKeyOf(record), record]));
-  const rows = records.map((record) => rowOf(record, places.get(record), current.get(lastingKeyOf(record))));
-  const totals = { ...newRemovedSums(), held: 0 };
+  const current = new Map(records.map((record) => [stableKeyOf(record), record]));
+  const rows = records.map((record) => rowOf(record, places.get(record), current.get(stableKeyOf(record))));
+  const totals = { ...newRemovedTotals(), held: 0 };
   for (const account of [removed, ...rows]) addAccount(totals, account);
   for (const { held } of rows) totals.held += held;
   totals.files = removed.files + rows.length;

@@ -1,8 +1,8 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
-import { newRemovedSums } from "../../state/checkpoints/account.ts";
-import { cannotRead } from "../../state/checkpoints/cannot-read.ts";
+import { newRemovedTotals } from "../../state/checkpoints/account.ts";
+import { readError } from "../../state/checkpoints/cannot-read.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
 import { decodeJournal, type JournalFile } from "../../state/checkpoints/decode-journal.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/checkpoints/loss-journal.ts";
@@ -55,7 +55,7 @@ async function readCheckpoints(folder: string, damaged: string[]) {
       return { checkpoints: decodeCheckpoints(await readFile(path), path), writtenAtMs };
     } catch (error) {
       if (errorCode(error) === "ENOENT") continue;
-      if (errorCode(error) !== "ECHECKPOINT_DAMAGED") throw cannotRead("checkpoints", path, error);
+      if (errorCode(error) !== "ECHECKPOINT_DAMAGED") throw readError("checkpoints", path, error);
       // The current file is tried twice.
       if (!damaged.includes(errorMessage(error))) damaged.push(errorMessage(error));
     }
@@ -73,7 +73,7 @@ async function noCheckpointsYet(
   const checkpoints = {
     records: [],
     entries: new Map(),
-    removed: newRemovedSums(),
+    removed: newRemovedTotals(),
     losses: 0,
     isClosed: false,
   };
@@ -89,6 +89,6 @@ async function readIfThere(path: string): Promise<JournalFile> {
     return { path, bytes: await readFile(path) };
   } catch (error) {
     if (errorCode(error) === "ENOENT") return { path, bytes: Buffer.alloc(0) };
-    throw cannotRead("loss records", path, error);
+    throw readError("loss records", path, error);
   }
 }

@@ -2,7 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { cannotRead } from "../../state/checkpoints/cannot-read.ts";
+import { readError } from "../../state/checkpoints/cannot-read.ts";
 import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
 
@@ -26,7 +26,7 @@ export async function readCursors(folder: string, damaged: string[]): Promise<re
       const { entry, place, losses } = stored;
       accounts.push({ entry, cursor: place?.cursor, ackedTo: place?.at, losses });
     } catch (error) {
-      if (errorCode(error) !== "EDAMAGED") throw cannotRead("checkpoints", path, error);
+      if (errorCode(error) !== "EDAMAGED") throw readError("checkpoints", path, error);
       damaged.push(errorMessage(error));
     }
   }

@@ -15,7 +15,7 @@ import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { LOOK_MS } from "../../inputs/file/held/look-times.ts";
 import { TailSource } from "../../inputs/file/tail-source.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
-import { forgetfulDisk } from "../../state/checkpoints/forgetful-disk.ts";
+import { nullDisk } from "../../state/checkpoints/forgetful-disk.ts";
 import { dryDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";
 import { loadConfig } from "./load-config.ts";
@@ -84,7 +84,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     logger,
     allow,
     networkMounts,
-    disk: forgetfulDisk,
+    disk: nullDisk,
     folder: "/",
   });
   const how = { follow: flags.follow ?? false, signal: ending.signal };

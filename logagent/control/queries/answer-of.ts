@@ -19,7 +19,7 @@ export async function answerOf(question: Uint8Array, deps: AnswerDeps): Promise<
   const { supervisor, sink, checkpoints, clock } = deps;
   if (isTasksQuestion(question)) {
     const answer = tasksAnswer(supervisor.tasks, { sink, atMs: clock.monotonicMs() });
-    return JSON.stringify({ ...answer, ...(checkpoints.wereLeftOpen && { followsUncleanStop: true }) });
+    return JSON.stringify({ ...answer, ...(checkpoints.hadUncleanShutdown && { followsUncleanStop: true }) });
   }
   const tail = readTailQuestion(question);
   if (tail === undefined) return await matchFiles(question, deps);

@@ -30,8 +30,8 @@ export async function followPaths(
       else if (heir !== undefined) {
         checkpoints.assign(record, { entry: heir.path, topic: topicOfFile(heir, record.path) });
         if (wasLeftOut) {
-          checkpoints.note(record, { kind: "seen", atMs: clock.wallMs() });
-          checkpoints.note(record, { kind: "gap closed" });
+          checkpoints.apply(record, { kind: "seen", atMs: clock.wallMs() });
+          checkpoints.apply(record, { kind: "gap closed" });
         }
       }
       if (slice.isOver) await slice.giveTurn();

@@ -20,8 +20,8 @@ export function recordLoss(
 ): LossRecord {
   const seen = from + (bytes ?? 0);
   const noFile = { dev: 0n, ino: 0n, birthtimeNs: 0n, fingerprint: NO_BYTES, tail: NO_BYTES, seenAtMs: 0 };
-  const record = checkpoints.mint({ ...noFile, path, entry: path, topic, offset: from, seen });
-  const loss = checkpoints.lost(record, { from, to: bytes === undefined ? "unknown" : seen, reason });
+  const record = checkpoints.create({ ...noFile, path, entry: path, topic, offset: from, seen });
+  const loss = checkpoints.recordLoss(record, { from, to: bytes === undefined ? "unknown" : seen, reason });
   checkpoints.remove(record);
   return loss;
 }

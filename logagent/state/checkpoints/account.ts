@@ -24,58 +24,58 @@ export interface FileAccount {
 }
 
 /** Totals over the checkpoints that have been removed. */
-export interface RemovedSums extends FileAccount {
+export interface RemovedTotals extends FileAccount {
   files: number;
 }
 
 /** An account for a file of `seen` bytes that is read from `offset`. */
 export function newAccount(seen: number, offset: number): FileAccount {
-  return { ...NOTHING, seen: seen - offset };
+  return { ...ZERO_ACCOUNT, seen: seen - offset };
 }
 
 /** Format version 1 has no accounts, so assume that the file was read from the start. */
-export function accountOfOld({
+export function accountFromV1({
   seen,
   offset,
 }: {
   readonly seen: number;
   readonly offset: number;
 }): FileAccount {
-  return { ...NOTHING, seen, read: offset, framed: offset, acked: offset };
+  return { ...ZERO_ACCOUNT, seen, read: offset, framed: offset, acked: offset };
 }
 
 /** Restores the zero counters that {@link shortAccount} omits. */
 export function fullAccount(written: Partial<FileAccount>): FileAccount {
-  return { ...NOTHING, ...written };
+  return { ...ZERO_ACCOUNT, ...written };
 }
 
-export function newRemovedSums(): RemovedSums {
-  return { ...NOTHING, files: 0 };
+export function newRemovedTotals(): RemovedTotals {
+  return { ...ZERO_ACCOUNT, files: 0 };
 }
 
-export function addRemoved(removed: RemovedSums, account: FileAccount): void {
+export function addRemoved(removed: RemovedTotals, account: FileAccount): void {
   addAccount(removed, account);
   removed.files += 1;
 }
 
 /** Undoes {@link addRemoved}. */
-export function takeFromRemoved(removed: RemovedSums, account: FileAccount): void {
-  for (const figure of FIGURES) removed[figure] -= account[figure];
+export function subtractRemoved(removed: RemovedTotals, account: FileAccount): void {
+  for (const counter of COUNTERS) removed[counter] -= account[counter];
   removed.files -= 1;
 }
 
 export function addAccount(to: FileAccount, other: FileAccount): void {
-  for (const figure of FIGURES) to[figure] += other[figure];
+  for (const counter of COUNTERS) to[counter] += other[counter];
 }
 
 /** Omits the counters that are 0. */
 export function shortAccount<Account extends FileAccount>(account: Account): Partial<Account> {
   const short: Partial<Account> = {};
-  for (const figure in account) if (account[figure] !== 0) short[figure] = account[figure];
+  for (const counter in account) if (account[counter] !== 0) short[counter] = account[counter];
   return short;
 }
 
-const NOTHING: FileAccount = {
+const ZERO_ACCOUNT: FileAccount = {
   seen: 0,
   read: 0,
   framed: 0,
@@ -87,4 +87,4 @@ const NOTHING: FileAccount = {
   bytesRefused: 0,
 };
 
-const FIGURES = Object.keys(NOTHING) as (keyof FileAccount)[];
+const COUNTERS = Object.keys(ZERO_ACCOUNT) as (keyof FileAccount)[];

@@ -1,7 +1,7 @@
 import { CodedError, fileProblem } from "../../../base/errors.ts";
 
 /** Wraps an I/O error (not corruption) with the path and kind of the file, which the system error lacks. */
-export function cannotRead(
+export function readError(
   what: "checkpoints" | "loss records",
   path: string,
   error: unknown,

@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { accountOfOld, fullAccount, newRemovedSums, type RemovedSums, shortAccount } from "./account.ts";
+import { accountFromV1, fullAccount, newRemovedTotals, type RemovedTotals, shortAccount } from "./account.ts";
 import type { Tombstone } from "./graves.ts";
 import type { Checkpoint } from "./record.ts";
 
@@ -9,7 +9,7 @@ export interface CheckpointContent {
   readonly files: readonly Checkpoint[];
   /** Entry `path` → when it was last applied, in milliseconds since the Unix epoch. */
   readonly entries: ReadonlyMap<string, number>;
-  readonly removed: RemovedSums;
+  readonly removed: RemovedTotals;
   /** Stored as `graves`, and omitted if empty. */
   readonly graves?: readonly Tombstone[];
   /** Number of the last loss record that the accounts include; 0 if there is none. */
@@ -47,8 +47,8 @@ export function snapshotOf(
  */
 export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
   const { losses, removed, files, entries, isClosed, graves = [] } = content;
-  const sums = { losses, removed: shortAccount(removed), ...(graves.length > 0 && { graves }) };
-  const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(sums)])];
+  const totals = { losses, removed: shortAccount(removed), ...(graves.length > 0 && { graves }) };
+  const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
     parts.push(linesOf(files.slice(from, from + LINES_PER_STEP).map(encodeCheckpoint)));
     yield;
@@ -64,7 +64,7 @@ function linesOf(lines: readonly string[]): Buffer {
 
 function encodeCheckpoint(checkpoint: Checkpoint): string {
   const { dev, ino, birthtimeNs } = checkpoint;
-  const seen = Math.min(checkpoint.seen, toldTo(checkpoint));
+  const seen = Math.min(checkpoint.seen, verifiableEnd(checkpoint));
   // Bytes that no hash covers are counted by the next run, when it sees them.
   const account = shortAccount({
     ...checkpoint.account,
@@ -81,7 +81,7 @@ function encodeCheckpoint(checkpoint: Checkpoint): string {
 }
 
 /** The offset up to which a later run can verify, by the stored hashes, that the file is unchanged. */
-export function toldTo({ offset, fingerprint, furthest }: Checkpoint): number {
+export function verifiableEnd({ offset, fingerprint, furthest }: Checkpoint): number {
   return Math.max(offset, fingerprint.length, furthest?.to ?? 0);
 }
 
@@ -102,13 +102,13 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
   const actual = crc32(body);
   if (actual !== header.crc32) throw damaged(name, `CRC ${actual}, expected ${header.crc32}`);
   const [entries = "{}", ...lines] = body.toString("utf8").trimEnd().split("\n");
-  const sums = header.version === 1 ? {} : parseSums(lines.shift());
+  const totals = header.version === 1 ? {} : parseTotals(lines.shift());
   return {
     entries: new Map(Object.entries(JSON.parse(entries) as Record<string, number>)),
     files: lines.map(parseCheckpoint),
-    removed: { ...newRemovedSums(), ...sums.removed },
-    ...(sums.graves !== undefined && { graves: sums.graves }),
-    losses: sums.losses ?? 0,
+    removed: { ...newRemovedTotals(), ...totals.removed },
+    ...(totals.graves !== undefined && { graves: totals.graves }),
+    losses: totals.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };
 }
@@ -123,9 +123,9 @@ function parseHeader(line: Buffer, name: string): Header {
   throw damaged(name, `its first line is no header, expected format "${FORMAT}"`);
 }
 
-function parseSums(line = "{}"): {
+function parseTotals(line = "{}"): {
   readonly losses?: number;
-  readonly removed?: Partial<RemovedSums>;
+  readonly removed?: Partial<RemovedTotals>;
   readonly graves?: readonly Tombstone[];
 } {
   return JSON.parse(line);
@@ -134,7 +134,7 @@ function parseSums(line = "{}"): {
 function parseCheckpoint(line: string): Checkpoint {
   const raw = JSON.parse(line) as Checkpoint & Record<"dev" | "ino" | "birthtimeNs", string>;
   // Format version 1 has no accounts.
-  const account = raw.account === undefined ? accountOfOld(raw) : fullAccount(raw.account);
+  const account = raw.account === undefined ? accountFromV1(raw) : fullAccount(raw.account);
   return {
     ...raw,
     account,

@@ -17,11 +17,11 @@ export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
 const NEW_ID_FREE_BYTES = 1024 * 1024;
 
 /** Rate limits checkpoint writes, based on the size of the last one. */
-export class CheckpointPace {
+export class WriteRateLimiter {
   readonly #clock: Clock;
   #bytes = 0;
   /** Earliest start of the next write of any kind, in monotonic milliseconds. */
-  #restsUntilMs = 0;
+  #nextWriteAtMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -39,13 +39,13 @@ export class CheckpointPace {
 
   wrote(bytes: number): void {
     this.#bytes = bytes;
-    const restMs = this.isSmall ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
-    this.#restsUntilMs = this.#clock.monotonicMs() + Math.ceil(restMs);
+    const delayMs = this.isSmall ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
+    this.#nextWriteAtMs = this.#clock.monotonicMs() + Math.ceil(delayMs);
   }
 
   /** Resolves when the next write may start, or when the signal is aborted. */
-  async rest(options: { readonly signal: AbortSignal }): Promise<void> {
-    const waitMs = this.#restsUntilMs - this.#clock.monotonicMs();
+  async wait(options: { readonly signal: AbortSignal }): Promise<void> {
+    const waitMs = this.#nextWriteAtMs - this.#clock.monotonicMs();
     if (waitMs > 0) await sleepUnlessAborted(this.#clock, waitMs, options);
   }
 }

@@ -2,21 +2,30 @@ import { join } from "node:path";
 import { systemLater } from "../../../base/async/clock.ts";
 import { runInSlices } from "../../../base/async/steps.ts";
 import { ignoreDiskFull } from "../../../base/errors.ts";
-import { addRemoved, newAccount, type RemovedSums } from "./account.ts";
+import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
-import { mintFileId } from "./file-id.ts";
+import { newFileId } from "./file-id.ts";
 import { PendingCheckpoints } from "./fresh-records.ts";
 import { Tombstones } from "./graves.ts";
-import { LongGone } from "./long-gone.ts";
+import { Pruner } from "./long-gone.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import { LossJournal } from "./loss-journal.ts";
 import { CURRENT_FILE, readNewest } from "./read-newest.ts";
 import type { BytesHash, Checkpoint, FileIdentity } from "./record.ts";
-import { changeFolder, cutBack, doubt, passOver, reach, renewId, see, unsee } from "./record-changes.ts";
+import {
+  advanceFurthest,
+  lowerSeen,
+  noteUnverifiedSize,
+  raiseSeen,
+  renewId,
+  rewindFurthest,
+  setFolder,
+  skipSeen,
+} from "./record-changes.ts";
 import { CheckpointIndex } from "./record-index.ts";
-import type { LifeEvent } from "./record-life.ts";
+import type { LifecycleEvent } from "./record-life.ts";
 import { applyEvent } from "./record-life.ts";
 import type { CheckpointStoreOptions } from "./store-options.ts";
 import { writeNewest } from "./write-newest.ts";
@@ -34,14 +43,14 @@ export class CheckpointStore implements AsyncDisposable {
   /** Checkpoint files existed, but all were corrupt. Every file is then read from the start, even with `from: end`. */
   readonly lostEverything: boolean;
   /** The previous run did not shut down cleanly. */
-  readonly wereLeftOpen: boolean;
+  readonly hadUncleanShutdown: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
   readonly tombstones: Tombstones;
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
-  readonly #removed: RemovedSums;
+  readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
   readonly #writer: CheckpointWriter;
@@ -55,9 +64,9 @@ export class CheckpointStore implements AsyncDisposable {
     this.#removed = { ...content.removed };
     this.tombstones = new Tombstones(content.graves ?? [], this.#removed);
     this.lostEverything = isLost;
-    this.wereLeftOpen = !content.isClosed;
+    this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
-    const longGone = new LongGone(options);
+    const pruner = new Pruner(options);
     for (const checkpoint of content.files) {
       if (!content.isClosed) checkpoint.isUnsure = true;
       this.#index.add(checkpoint);
@@ -66,9 +75,9 @@ export class CheckpointStore implements AsyncDisposable {
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
       logger: options.logger,
-      prepare: () => longGone.removeFrom(this),
+      prepare: () => pruner.prune(this),
       write: (how) => this.#write(how),
-      ended: (version) => this.#pending.written(version),
+      onFinished: (version) => this.#pending.written(version),
     });
   }
 
@@ -128,10 +137,10 @@ export class CheckpointStore implements AsyncDisposable {
    * Adds a checkpoint with a new id. Send nothing under that id until `isDurable()`. A large store defers the write
    * until `writeNewIds()`.
    */
-  mint(fields: Omit<Checkpoint, "id" | "account">): Checkpoint {
+  create(fields: Omit<Checkpoint, "id" | "account">): Checkpoint {
     const account = newAccount(fields.seen, fields.offset);
     const checkpoint = {
-      id: mintFileId(this.#options.random),
+      id: newFileId(this.#options.random),
       ...fields,
       account,
       foundAtMs: fields.foundAtMs ?? this.#options.clock.wallMs(),
@@ -139,7 +148,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#index.add(checkpoint);
     this.touch(checkpoint);
     this.#pending.add(checkpoint, this.#writer.version);
-    this.#writer.hurry();
+    this.#writer.writeIfSmall();
     return checkpoint;
   }
 
@@ -160,49 +169,49 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch(checkpoint);
   }
 
-  note(checkpoint: Checkpoint, event: LifeEvent): void {
+  apply(checkpoint: Checkpoint, event: LifecycleEvent): void {
     if (applyEvent(checkpoint, event)) this.touch(checkpoint);
   }
 
-  saw(checkpoint: Checkpoint, size: number): void {
-    if (see(checkpoint, size)) this.touch(checkpoint);
+  raiseSeen(checkpoint: Checkpoint, size: number): void {
+    if (raiseSeen(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Lowers the seen size, because the bytes after `size` are preallocated and not written yet. */
-  unwritten(checkpoint: Checkpoint, size: number): void {
-    if (unsee(checkpoint, size)) this.touch(checkpoint);
+  lowerSeen(checkpoint: Checkpoint, size: number): void {
+    if (lowerSeen(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Moves the offset past all seen bytes without shipping them. `tail` is the hash of the last ones. */
-  passOver(checkpoint: Checkpoint, tail: BytesHash): void {
-    passOver(checkpoint, tail);
+  skipSeen(checkpoint: Checkpoint, tail: BytesHash): void {
+    skipSeen(checkpoint, tail);
     this.touch(checkpoint);
   }
 
   /** Stores a size that was observed while the content could not be verified. */
-  doubted(checkpoint: Checkpoint, size: number): void {
-    if (doubt(checkpoint, size)) this.touch(checkpoint);
+  noteUnverifiedSize(checkpoint: Checkpoint, size: number): void {
+    if (noteUnverifiedSize(checkpoint, size)) this.touch(checkpoint);
   }
 
   /** Counts the unverified size as seen. Call this when the file is gone. */
-  believe(checkpoint: Checkpoint): void {
-    this.saw(checkpoint, checkpoint.doubted ?? 0);
+  acceptUnverifiedSize(checkpoint: Checkpoint): void {
+    this.raiseSeen(checkpoint, checkpoint.doubted ?? 0);
     delete checkpoint.doubted;
   }
 
   /** Stores the folder in which the file was found, under any name. */
-  foundIn(checkpoint: Checkpoint, folder: string): void {
-    if (changeFolder(checkpoint, folder)) this.touch(checkpoint);
+  setFolder(checkpoint: Checkpoint, folder: string): void {
+    if (setFolder(checkpoint, folder)) this.touch(checkpoint);
   }
 
   /** The file was sent or seen up to `to`. `tail` is the hash of the bytes before that offset. */
-  reached(checkpoint: Checkpoint, to: number, tail: BytesHash): void {
-    if (reach(checkpoint, to, tail)) this.touch(checkpoint);
+  advanceFurthest(checkpoint: Checkpoint, to: number, tail: BytesHash): void {
+    if (advanceFurthest(checkpoint, to, tail)) this.touch(checkpoint);
   }
 
   /** The file was truncated to `size`. The bytes up to `read` are unchanged. */
-  cutBack(checkpoint: Checkpoint, size: number, read: Pick<Checkpoint, "offset" | "tail">): void {
-    if (cutBack(checkpoint, size, read)) this.touch(checkpoint);
+  rewindFurthest(checkpoint: Checkpoint, size: number, read: Pick<Checkpoint, "offset" | "tail">): void {
+    if (rewindFurthest(checkpoint, size, read)) this.touch(checkpoint);
   }
 
   /** The last few losses, newest first. */
@@ -211,16 +220,16 @@ export class CheckpointStore implements AsyncDisposable {
   }
 
   /** The loss record reaches the disk before any checkpoint that counts it. */
-  lost(checkpoint: Checkpoint, loss: Loss): LossRecord {
+  recordLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
     this.touch(checkpoint);
-    return this.#losses.note(checkpoint, loss, this.#options.clock.wallMs());
+    return this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
   }
 
   /** Like {@link recordLoss}, for a file that no task owns. No task counts such a loss, so the store does. */
-  lostWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord {
+  recordLossWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord {
     this.lossesWithoutTask.bytesLost += lostBytes(loss);
     if (loss.to === "unknown") this.lossesWithoutTask.lossesUnknown += 1;
-    return this.lost(checkpoint, loss);
+    return this.recordLoss(checkpoint, loss);
   }
 
   /** Hides a checkpoint from `find` while its replaced content waits for acknowledgements. */
@@ -246,7 +255,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Gives every checkpoint a new id, and keeps the offsets. No task may be running. */
   renewIds(): void {
-    this.#index.rekey((checkpoint) => renewId(checkpoint, mintFileId(this.#options.random), this.#removed));
+    this.#index.rekey((checkpoint) => renewId(checkpoint, newFileId(this.#options.random), this.#removed));
     this.touch();
   }
 
@@ -289,7 +298,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.close();
   }
 
-  async #write(how: { readonly isLast: boolean; readonly isRepeated: boolean }): Promise<number> {
+  async #write(how: { readonly isLast: boolean; readonly isRetry: boolean }): Promise<number> {
     const { folder, disk, clock } = this.#options;
     const content = snapshotOf({
       files: this.#index.all(),
@@ -301,7 +310,7 @@ export class CheckpointStore implements AsyncDisposable {
     });
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content));
     // The folder may have been deleted while the agent was running.
-    if (how.isRepeated) await disk.makeFolder(folder);
+    if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();
     return await writeNewest(disk, folder, parts);
   }

@@ -1,7 +1,7 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { CHECKPOINT_RETRY_MS, CheckpointPace } from "./checkpoint-pace.ts";
+import { CHECKPOINT_RETRY_MS, WriteRateLimiter } from "./checkpoint-pace.ts";
 
 export interface CheckpointWriterOptions {
   /** For messages only. */
@@ -14,9 +14,9 @@ export interface CheckpointWriterOptions {
    * Writes the current state and returns its size in bytes. `isLast`: the writer is closing. `isRetry`: the previous
    * write failed. Throws on I/O errors.
    */
-  readonly write: (how: { readonly isLast: boolean; readonly isRepeated: boolean }) => Promise<number>;
+  readonly write: (how: { readonly isLast: boolean; readonly isRetry: boolean }) => Promise<number>;
   /** Called when the write of this version has finished or failed. */
-  readonly ended: (version: number) => void;
+  readonly onFinished: (version: number) => void;
 }
 
 /**
@@ -25,7 +25,7 @@ export interface CheckpointWriterOptions {
  */
 export class CheckpointWriter {
   readonly #options: CheckpointWriterOptions;
-  readonly #pace: CheckpointPace;
+  readonly #limiter: WriteRateLimiter;
   readonly #closing = new AbortController();
   #version = 0;
   #durableVersion = 0;
@@ -38,7 +38,7 @@ export class CheckpointWriter {
 
   constructor(options: CheckpointWriterOptions) {
     this.#options = options;
-    this.#pace = new CheckpointPace(options.clock);
+    this.#limiter = new WriteRateLimiter(options.clock);
   }
 
   /** Incremented by every change. */
@@ -54,12 +54,12 @@ export class CheckpointWriter {
   /** Schedules a write within a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
-    void this.#schedule(this.#failure === undefined ? this.#pace.intervalMs : CHECKPOINT_RETRY_MS);
+    void this.#schedule(this.#failure === undefined ? this.#limiter.intervalMs : CHECKPOINT_RETRY_MS);
   }
 
   /** Writes now if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
-  hurry(): void {
-    if (this.#pace.isSmall) void this.persisted();
+  writeIfSmall(): void {
+    if (this.#limiter.isSmall) void this.persisted();
   }
 
   /** Resolves when a version is durable, or its write has failed (see `failure`). Never rejects. */
@@ -89,26 +89,26 @@ export class CheckpointWriter {
 
   async #writeNext(): Promise<void> {
     await this.#running;
-    await this.#pace.rest(this.#closing);
+    await this.#limiter.wait(this.#closing);
     this.#queued = undefined;
     this.#running = this.#write();
     await this.#running;
   }
 
   async #write(): Promise<void> {
-    const { path, logger, prepare, write, ended } = this.#options;
+    const { path, logger, prepare, write, onFinished } = this.#options;
     await prepare();
     const version = this.#version;
     this.#writingVersion = version;
-    const isRepeated = this.#failure !== undefined;
+    const isRetry = this.#failure !== undefined;
     try {
-      this.#pace.wrote(await write({ isLast: this.#closing.signal.aborted, isRepeated }));
+      this.#limiter.wrote(await write({ isLast: this.#closing.signal.aborted, isRetry }));
       this.#durableVersion = version;
-      if (isRepeated) logger.info({ path }, "checkpoints are written again");
+      if (isRetry) logger.info({ path }, "checkpoints are written again");
       this.#failure = undefined;
     } catch (error) {
       const failure = `Cannot write checkpoints ${path}: ${errorMessage(error)}`;
-      if (!isRepeated) {
+      if (!isRetry) {
         logger.error({ path, err: error }, "checkpoints cannot be written; a restart would send lines again");
       }
       this.#failure = failure;
@@ -116,6 +116,6 @@ export class CheckpointWriter {
     }
     this.#writingVersion = 0;
     // Even after a failure: shipping continues, at the cost of different ids after a crash.
-    ended(version);
+    onFinished(version);
   }
 }

@@ -33,7 +33,7 @@ export function decodeJournal(
   const damaged = [...older.damaged, ...newer.damaged].filter((one) => !torn.includes(one));
   return {
     losses: [...older.losses, ...newer.losses],
-    damaged: damaged.map(({ sentence }) => sentence),
+    damaged: damaged.map(({ message }) => message),
     tornFrom: torn[0]?.from,
   };
 }

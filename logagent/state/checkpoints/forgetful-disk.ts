@@ -3,7 +3,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
 /** Discards all writes, like /dev/null. For runs that must not persist checkpoints. */
-export const forgetfulDisk: Disk = {
+export const nullDisk: Disk = {
   open: async (path, { create }) => {
     if (!create) throw new CodedError("ENOENT", `Cannot open ${path}: nothing is kept here`);
     return fileWith(Buffer.alloc(0));
@@ -17,7 +17,7 @@ export const forgetfulDisk: Disk = {
 
 /** Reads the real files and discards writes. For inspecting the data folder of an agent that may be running. */
 export const readOnlyDisk: Disk = {
-  ...forgetfulDisk,
+  ...nullDisk,
   open: async (path, { create }) => fileWith(create ? Buffer.alloc(0) : await readFile(path)),
 };
 

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import type { FolderInodes, Folders, FoundInode } from "./inodes-in.ts";
 import type { Checkpoint } from "./record.ts";
-import { isParted } from "./record.ts";
+import { isDetached } from "./record.ts";
 
 /** The folders in which the checkpoint's file has been found. */
 export function foldersOf({ path, folder }: Checkpoint): readonly string[] {
@@ -18,18 +18,19 @@ export async function goneCheckpoints(
 ): Promise<readonly Checkpoint[]> {
   const gone = new Set(checkpoints);
   const byFolder = new Map<string, FolderInodes>();
-  for (const checkpoint of checkpoints.filter((one) => !isParted(one))) {
+  for (const checkpoint of checkpoints.filter((one) => !isDetached(one))) {
     for (const folder of foldersOf(checkpoint)) {
       const inodes = byFolder.get(folder) ?? (await folders.list(folder));
       byFolder.set(folder, inodes);
       const file = inodes.files.get(checkpoint.ino);
-      if (!inodes.isComplete || (file !== undefined && mayBe(file, checkpoint))) gone.delete(checkpoint);
+      if (!inodes.isComplete || (file !== undefined && btimeMatches(file, checkpoint)))
+        gone.delete(checkpoint);
     }
   }
   return [...gone];
 }
 
 /** A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile. */
-function mayBe(file: FoundInode, { birthtimeNs }: Checkpoint): boolean {
+function btimeMatches(file: FoundInode, { birthtimeNs }: Checkpoint): boolean {
   return file.birthtimeNs === birthtimeNs || file.birthtimeNs === 0n || birthtimeNs === 0n;
 }

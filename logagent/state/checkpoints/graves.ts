@@ -1,4 +1,4 @@
-import { type FileAccount, type RemovedSums, takeFromRemoved } from "./account.ts";
+import { type FileAccount, type RemovedTotals, subtractRemoved } from "./account.ts";
 import type { Checkpoint } from "./record.ts";
 
 export type Tombstone = Pick<Checkpoint, "id" | "mirrored" | "account">;
@@ -9,10 +9,10 @@ export type Tombstone = Pick<Checkpoint, "id" | "mirrored" | "account">;
  */
 export class Tombstones {
   readonly #byId: Map<string, Tombstone>;
-  readonly #removed: RemovedSums;
+  readonly #removed: RemovedTotals;
 
   /** `removed` already includes the accounts of all tombstones. */
-  constructor(tombstones: readonly Tombstone[], removed: RemovedSums) {
+  constructor(tombstones: readonly Tombstone[], removed: RemovedTotals) {
     this.#byId = new Map(tombstones.map((tombstone) => [tombstone.id, tombstone]));
     this.#removed = removed;
   }
@@ -40,7 +40,7 @@ export class Tombstones {
     const tombstone = this.#byId.get(id);
     if (tombstone === undefined) return undefined;
     this.#byId.delete(id);
-    takeFromRemoved(this.#removed, tombstone.account);
+    subtractRemoved(this.#removed, tombstone.account);
     return { ...tombstone.account };
   }
 }

@@ -41,14 +41,14 @@ export interface Folders {
  * Lists a folder's files by inode. A missing folder is empty. The listing is repeated if the folder changes meanwhile,
  * because a concurrent rename can hide a file from it.
  */
-export async function inodesIn(folder: string, options: LookOptions = {}): Promise<FolderInodes> {
+export async function listInodes(folder: string, options: ListOptions = {}): Promise<FolderInodes> {
   for (let tries = 1; ; tries += 1) {
     const { hasChanged, ...inodes } = await readOnce(folder, options);
     if (!hasChanged || tries === TRIES_MAX) return inodes;
   }
 }
 
-export interface LookOptions {
+export interface ListOptions {
   /** Decides whether to follow a symlink. By default all are followed. */
   readonly mayFollow?: (path: string) => boolean;
   /** Defaults to NAMES_PER_FOLDER_MAX. */
@@ -57,12 +57,12 @@ export interface LookOptions {
 
 async function readOnce(
   folder: string,
-  { mayFollow, namesMax = NAMES_PER_FOLDER_MAX }: LookOptions,
+  { mayFollow, namesMax = NAMES_PER_FOLDER_MAX }: ListOptions,
 ): Promise<FolderInodes & { readonly hasChanged: boolean }> {
   const files = new Map<bigint, FoundInode>();
   const folders: string[] = [];
   const vanished: string[] = [];
-  const changedNs = namesChangedAt(folder);
+  const changedNs = folderMtimeNs(folder);
   const names = await namesIn(folder, namesMax);
   if (names === undefined) return { files, folders, isComplete: false, hasChanged: false };
   let isComplete = names.length <= namesMax;
@@ -75,7 +75,7 @@ async function readOnce(
     if (entry.isDirectory()) continue;
     try {
       const stats = statFile(path);
-      if (stats?.isFile()) files.set(stats.ino, foundAgain(files.get(stats.ino), path, stats));
+      if (stats?.isFile()) files.set(stats.ino, withPath(files.get(stats.ino), path, stats));
       else if (stats?.isDirectory()) folders.push(path);
       else if (stats === undefined && !entry.isSymbolicLink()) vanished.push(path);
     } catch (error) {
@@ -84,11 +84,11 @@ async function readOnce(
       isComplete = false;
     }
   }
-  const hasChanged = vanished.length > 0 || namesChangedAt(folder) !== changedNs;
+  const hasChanged = vanished.length > 0 || folderMtimeNs(folder) !== changedNs;
   return { files, folders, isComplete, vanished, hasChanged };
 }
 
-function foundAgain(
+function withPath(
   known: FoundInode | undefined,
   path: string,
   { dev, birthtimeNs }: Pick<FoundInode, "dev" | "birthtimeNs">,
@@ -98,7 +98,7 @@ function foundAgain(
 }
 
 /** The folder's mtime, which changes when a name is added or removed. Undefined if the stat fails. */
-export function namesChangedAt(folder: string): bigint | undefined {
+export function folderMtimeNs(folder: string): bigint | undefined {
   try {
     return statFile(folder)?.mtimeNs;
   } catch (error) {

@@ -10,18 +10,18 @@ export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;
 /** Also delays the first pruning, so that every entry has had time to find its files. */
 export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 
-interface Checkpoints {
+interface PrunableStore {
   records(): Iterable<Checkpoint>;
-  lostWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord;
+  recordLossWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord;
   remove(checkpoint: Checkpoint): void;
 }
 
 /** Periodically removes the checkpoints of files that are long gone. */
-export class LongGone {
+export class Pruner {
   readonly #clock: Clock;
   readonly #folders: Folders;
   readonly #logger: Logger;
-  #lookedAtMs: number;
+  #prunedAtMs: number;
 
   constructor({
     clock,
@@ -31,25 +31,25 @@ export class LongGone {
     this.#clock = clock;
     this.#folders = folders;
     this.#logger = logger;
-    this.#lookedAtMs = clock.monotonicMs();
+    this.#prunedAtMs = clock.monotonicMs();
   }
 
-  async removeFrom(checkpoints: Checkpoints): Promise<void> {
-    for (const checkpoint of await this.#among(checkpoints.records())) {
+  async prune(store: PrunableStore): Promise<void> {
+    for (const checkpoint of await this.#expired(store.records())) {
       for (const loss of lossesOfGone(checkpoint))
-        this.#logger.error({ loss: checkpoints.lostWithoutTask(checkpoint, loss) }, "bytes are lost");
+        this.#logger.error({ loss: store.recordLossWithoutTask(checkpoint, loss) }, "bytes are lost");
       this.#logger.info(
         { file: checkpoint.id, path: checkpoint.path },
         "checkpoint of a file long gone is removed",
       );
-      checkpoints.remove(checkpoint);
+      store.remove(checkpoint);
     }
   }
 
   /** Empty if pruning is not due yet. */
-  async #among(records: Iterable<Checkpoint>): Promise<readonly Checkpoint[]> {
-    if (this.#clock.monotonicMs() - this.#lookedAtMs < PRUNE_INTERVAL_MS) return [];
-    this.#lookedAtMs = this.#clock.monotonicMs();
+  async #expired(records: Iterable<Checkpoint>): Promise<readonly Checkpoint[]> {
+    if (this.#clock.monotonicMs() - this.#prunedAtMs < PRUNE_INTERVAL_MS) return [];
+    this.#prunedAtMs = this.#clock.monotonicMs();
     const oldestMs = this.#clock.wallMs() - CHECKPOINT_RETENTION_MS;
     const stale = [...records].filter((checkpoint) => checkpoint.seenAtMs < oldestMs);
     const gone = await goneCheckpoints(stale, this.#folders);

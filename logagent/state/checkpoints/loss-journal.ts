@@ -4,7 +4,7 @@ import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { cutTornLine } from "../../../base/torn-line.ts";
-import { cannotRead } from "./cannot-read.ts";
+import { readError } from "./cannot-read.ts";
 import type { CheckpointContent } from "./checkpoint-codec.ts";
 import { decodeJournal, type JournalFile } from "./decode-journal.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
@@ -60,7 +60,7 @@ export class LossJournal {
       );
     }
     if (damaged.length > 0) logger.error({ folder, damaged }, "loss records are damaged");
-    if (tornFrom !== undefined) await cutBack(disk, current.path, tornFrom);
+    if (tornFrom !== undefined) await truncateTo(disk, current.path, tornFrom);
     return new LossJournal(options, losses, lossState(checkpoints));
   }
 
@@ -74,39 +74,46 @@ export class LossJournal {
   }
 
   /** Also updates the checkpoint's account. A loss of known extent must end at the checkpoint's `seen`. */
-  note(checkpoint: Checkpoint, loss: Loss, noticedAtMs: number): LossRecord {
+  append(checkpoint: Checkpoint, loss: Loss, noticedAtMs: number): LossRecord {
     const { id: file, path, entry, topic, offset: acked, account } = checkpoint;
-    const said: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
-    const weight = weightOf(said);
+    const lossRecord: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
+    const weight = weightOf(lossRecord);
     const totals = sum(this.#last.totals, weight);
     const full = this.#pending.length >= LOSSES_PENDING_MAX ? this.#pending.at(-1) : undefined;
     if (full === undefined) {
       this.#lastNumber += 1;
       const number = this.#lastNumber;
-      this.#pending.push({ ...said, number, after: this.#last.last, acked, seen: account.seen, totals });
+      this.#pending.push({
+        ...lossRecord,
+        number,
+        after: this.#last.last,
+        acked,
+        seen: account.seen,
+        totals,
+      });
     } else {
       const { records = 0, ...before } = full.others ?? { bytes: 0, unknown: 0 };
       const others = { ...sum(before, weight), records: records + 1 };
       this.#pending = [...this.#pending.slice(0, -1), { ...full, totals, others }];
     }
     this.#last = { last: this.#lastNumber, totals };
-    this.#newest = [said, ...this.#newest].slice(0, LOSSES_NEWEST_MAX);
+    this.#newest = [lossRecord, ...this.#newest].slice(0, LOSSES_NEWEST_MAX);
     account.lost += lostBytes(loss);
     if (loss.to === "unknown") account.lossesUnknown += 1;
     else checkpoint.seen = loss.from;
-    return said;
+    return lossRecord;
   }
 
   /** Makes all losses appended so far durable. After a failure, the next call retries them. */
   async flush(): Promise<void> {
     if (this.#pending.length === 0) return;
-    const taken = [...this.#pending];
-    await this.#append(Buffer.concat(taken.map(encodeLoss)));
+    const batch = [...this.#pending];
+    await this.#appendBytes(Buffer.concat(batch.map(encodeLoss)));
     // A loss that absorbed others during the write is a new object, so it stays pending.
-    this.#pending = this.#pending.filter((loss) => !taken.includes(loss));
+    this.#pending = this.#pending.filter((loss) => !batch.includes(loss));
   }
 
-  async #append(bytes: Buffer): Promise<void> {
+  async #appendBytes(bytes: Buffer): Promise<void> {
     const { folder, disk, bytesMax = LOSSES_BYTES_MAX } = this.#options;
     const path = join(folder, LOSSES_FILE);
     const size = await this.#write(path, bytes, bytesMax);
@@ -142,12 +149,12 @@ async function readJournalFile(disk: Disk, path: string): Promise<JournalFile> {
     return { path, bytes: await readWholeFile(disk, path) };
   } catch (error) {
     if (errorCode(error) === "ENOENT") return { path, bytes: Buffer.alloc(0) };
-    throw cannotRead("loss records", path, error);
+    throw readError("loss records", path, error);
   }
 }
 
 /** Removes a torn write. Once complete lines followed it, it would count as corruption. */
-async function cutBack(disk: Disk, path: string, length: number): Promise<void> {
+async function truncateTo(disk: Disk, path: string, length: number): Promise<void> {
   const file = await disk.open(path, { create: false });
   try {
     await file.truncate(length);

@@ -46,7 +46,7 @@ export interface DecodedLosses {
   /** For each loss, the offset after its line. */
   readonly ends: readonly number[];
   /** The offset and error message of each unreadable line. */
-  readonly damaged: readonly { readonly from: number; readonly sentence: string }[];
+  readonly damaged: readonly { readonly from: number; readonly message: string }[];
 }
 
 /**
@@ -56,7 +56,7 @@ export interface DecodedLosses {
 export function decodeLosses(bytes: Buffer, name: string): DecodedLosses {
   const losses: JournaledLoss[] = [];
   const ends: number[] = [];
-  const damaged: { from: number; sentence: string }[] = [];
+  const damaged: { from: number; message: string }[] = [];
   let from = 0;
   for (let line = 1, newline = bytes.indexOf(NEWLINE); newline !== -1; line += 1) {
     try {
@@ -64,7 +64,7 @@ export function decodeLosses(bytes: Buffer, name: string): DecodedLosses {
       ends.push(newline + 1);
     } catch (error) {
       if (error instanceof CodedError) throw error;
-      damaged.push({ from, sentence: `Cannot read line ${line} of ${name}: ${errorMessage(error)}` });
+      damaged.push({ from, message: `Cannot read line ${line} of ${name}: ${errorMessage(error)}` });
     }
     from = newline + 1;
     newline = bytes.indexOf(NEWLINE, from);

@@ -3,17 +3,17 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { newRemovedSums } from "./account.ts";
-import { cannotRead } from "./cannot-read.ts";
+import { newRemovedTotals } from "./account.ts";
+import { readError } from "./cannot-read.ts";
 import { type CheckpointContent, decodeCheckpoints } from "./checkpoint-codec.ts";
 
 export const CURRENT_FILE = "checkpoints";
 export const PREVIOUS_FILE = "checkpoints.previous";
 
-const NOTHING: CheckpointContent = {
+const EMPTY_CONTENT: CheckpointContent = {
   files: [],
   entries: new Map(),
-  removed: newRemovedSums(),
+  removed: newRemovedTotals(),
   losses: 0,
   isClosed: true,
 };
@@ -39,11 +39,11 @@ export async function readNewest(options: {
       return { content: { ...content, isClosed: false }, isLost: false };
     } catch (error) {
       if (errorCode(error) === "ENOENT") continue;
-      if (errorCode(error) !== "ECHECKPOINT_DAMAGED") throw cannotRead("checkpoints", path, error);
+      if (errorCode(error) !== "ECHECKPOINT_DAMAGED") throw readError("checkpoints", path, error);
       damaged += 1;
       logger.error({ path, reason: errorMessage(error) }, "checkpoints are damaged");
     }
   }
   if (damaged > 0) logger.error({ folder }, "no checkpoints can be used; every file is read again");
-  return { content: NOTHING, isLost: damaged > 0 };
+  return { content: EMPTY_CONTENT, isLost: damaged > 0 };
 }

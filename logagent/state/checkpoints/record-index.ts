@@ -1,5 +1,5 @@
 import type { Checkpoint, FileIdentity } from "./record.ts";
-import { identityOf, isParted } from "./record.ts";
+import { identityOf, isDetached } from "./record.ts";
 
 /** Indexes checkpoints by id, by inode and by entry. */
 export class CheckpointIndex {
@@ -24,7 +24,7 @@ export class CheckpointIndex {
   /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly Checkpoint[] {
     const fits = (checkpoint: Checkpoint) =>
-      checkpoint.birthtimeNs === identity.birthtimeNs && !isParted(checkpoint);
+      checkpoint.birthtimeNs === identity.birthtimeNs && !isDetached(checkpoint);
     const all = this.#byInode.get(identity.ino) ?? [];
     if (all.length <= 1 && all.every(fits)) return all;
     const found = all.filter(fits);

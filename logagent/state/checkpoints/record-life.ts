@@ -1,7 +1,7 @@
 import type { Checkpoint, LossReason } from "./record.ts";
 
 /** An event in the life of a file's content. Times are milliseconds since the Unix epoch. */
-export type LifeEvent =
+export type LifecycleEvent =
   /** No more bytes are expected: the file is drained or reported lost, a copy was found, or its writer moved on. */
   | { readonly kind: "ended" }
   /** Like "ended", but the writer cycles through a fixed set of names and will reuse this one. */
@@ -26,7 +26,7 @@ export type LifeEvent =
   | { readonly kind: "written"; readonly mtimeMs: number };
 
 /** The fields that only {@link applyEvent} changes. */
-type Life = {
+type Lifecycle = {
   -readonly [Field in keyof Pick<
     Checkpoint,
     | "isResting"
@@ -42,46 +42,50 @@ type Life = {
 };
 
 /** Returns true if the change needs a write. A new timestamp alone does not, or an idle agent would keep writing. */
-export function applyEvent(life: Life, event: LifeEvent): boolean {
+export function applyEvent(state: Lifecycle, event: LifecycleEvent): boolean {
   switch (event.kind) {
     case "ended":
-      return set(life, "isResting", true);
+      return set(state, "isResting", true);
     case "ended in a ring":
-      return [set(life, "isResting", true), set(life, "mayComeRound", true)].includes(true);
+      return [set(state, "isResting", true), set(state, "mayComeRound", true)].includes(true);
     case "in use":
-      return [set(life, "isResting", undefined), set(life, "mayComeRound", undefined)].includes(true);
+      return [set(state, "isResting", undefined), set(state, "mayComeRound", undefined)].includes(true);
     case "deleted":
-      return [set(life, "isResting", true), set(life, "isGone", true)].includes(true);
+      return [set(state, "isResting", true), set(state, "isGone", true)].includes(true);
     case "missing":
-      return [applyEvent(life, { kind: "deleted" }), set(life, "isMissing", true)].includes(true);
+      return [applyEvent(state, { kind: "deleted" }), set(state, "isMissing", true)].includes(true);
     case "cut":
-      return set(life, "cutBy", event.reason);
+      return set(state, "cutBy", event.reason);
     case "found":
       return [
-        set(life, "cutBy", undefined),
-        set(life, "isGone", undefined),
-        set(life, "isMissing", undefined),
+        set(state, "cutBy", undefined),
+        set(state, "isGone", undefined),
+        set(state, "isMissing", undefined),
       ].includes(true);
     case "compressed":
-      return set(life, "packedAs", event.into);
+      return set(state, "packedAs", event.into);
     case "gap opened":
-      return set(life, "leftAtMs", event.sinceMs ?? life.leftAtMs ?? life.seenAtMs);
+      return set(state, "leftAtMs", event.sinceMs ?? state.leftAtMs ?? state.seenAtMs);
     case "gap closed":
-      return set(life, "leftAtMs", undefined);
+      return set(state, "leftAtMs", undefined);
     case "seen":
-      life.seenAtMs = event.atMs;
+      state.seenAtMs = event.atMs;
       return false;
     case "written":
-      life.writtenAtMs = Math.ceil(event.mtimeMs);
+      state.writtenAtMs = Math.ceil(event.mtimeMs);
       return false;
     default:
       return event satisfies never;
   }
 }
 
-function set<Field extends keyof Life>(life: Life, field: Field, value: Life[Field]): boolean {
-  if (life[field] === value) return false;
-  if (value === undefined) delete life[field];
-  else life[field] = value;
+function set<Field extends keyof Lifecycle>(
+  state: Lifecycle,
+  field: Field,
+  value: Lifecycle[Field],
+): boolean {
+  if (state[field] === value) return false;
+  if (value === undefined) delete state[field];
+  else state[field] = value;
   return true;
 }

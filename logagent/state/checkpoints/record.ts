@@ -24,7 +24,7 @@ export function keyOf(identity: Pick<FileIdentity, "dev" | "ino">): string {
 }
 
 /** A key that stays unique over time and across reboots. `dev` and `ino` alone do not. */
-export function lastingKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "birthtimeNs">): string {
+export function stableKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "birthtimeNs">): string {
   return `${ino}:${birthtimeNs}`;
 }
 
@@ -130,12 +130,12 @@ export function hasEndedInPlace({ mayComeRound, leftAtMs }: Checkpoint): boolean
 }
 
 /** Whether this is a compressed file that could not be read yet. It may still be a copy of a known file. */
-export function isUnjudged({ isPacked, isResting, seen }: Checkpoint): boolean {
+export function isUnreadCompressed({ isPacked, isResting, seen }: Checkpoint): boolean {
   return isPacked === true && isResting !== true && seen === 0;
 }
 
 /** Whether the inode no longer identifies the content: it was overwritten, or deleted and had no btime. */
-export function isParted({
+export function isDetached({
   cutBy,
   isGone,
   birthtimeNs,
@@ -152,6 +152,6 @@ export function isWrittenUnseen({ writtenAtMs, seenAtMs }: Checkpoint, mtimeMs: 
 const HEADER_BYTES_MAX = 4096;
 
 /** Whether enough was seen that a file with the same bytes must be a copy. */
-export function knowsMoreThanHeader({ seen }: Checkpoint): boolean {
+export function hasSeenPastHeader({ seen }: Checkpoint): boolean {
   return seen > HEADER_BYTES_MAX;
 }

@@ -14,7 +14,7 @@ import { neverAtPathMs } from "../../inputs/file/lanes/gap.ts";
 import { PatternFiles } from "../../inputs/file/matching/pattern-files.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignored-by-age.ts";
-import type { NotedFile, StoredBeginning } from "./beginnings-file.ts";
+import type { FileSnapshot, StoredBeginning } from "./beginnings-file.ts";
 
 /**
  * A snapshot of a new entry's files, taken when the entry is applied, so that its start point does not depend on how
@@ -47,11 +47,11 @@ export class Beginning implements EntryBeginning {
       for (const [key, { paths }] of present) {
         stored.keys.push(key);
         const [path] = paths;
-        const noted =
+        const snapshot =
           path === undefined || isCompressedName(path)
             ? undefined
-            : peek(path, context.openLimits, (file) => noteFile(path, file, context));
-        if (noted !== undefined) stored.files.push(noted);
+            : peek(path, context.openLimits, (file) => snapshotFile(path, file, context));
+        if (snapshot !== undefined) stored.files.push(snapshot);
         if (slice.isOver) await slice.giveTurn(options);
       }
     }, options);
@@ -68,31 +68,31 @@ export class Beginning implements EntryBeginning {
       const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
-      const checkpoint = checkpoints.mint({
+      const checkpoint = checkpoints.create({
         ...fields,
         foundAtMs: fields.seenAtMs,
         entry: entry.path,
         topic,
       });
-      checkpoints.foundIn(checkpoint, folder);
+      checkpoints.setFolder(checkpoint, folder);
       // Other files may have been at the path between the known ones and this one.
       if (knownPaths.has(path))
-        checkpoints.note(checkpoint, { kind: "gap opened", sinceMs: neverAtPathMs(checkpoint) });
+        checkpoints.apply(checkpoint, { kind: "gap opened", sinceMs: neverAtPathMs(checkpoint) });
     }
   }
 }
 
 /** Undefined if the first scan would not create a checkpoint for this file. */
-function noteFile(
+function snapshotFile(
   path: string,
   { fd, stats, path: realPath }: OpenedFile,
   { entry, deps }: SourceContext,
-): NotedFile | undefined {
+): FileSnapshot | undefined {
   const glance = new Glance(fd, stats);
   const nowMs = deps.clock.wallMs();
   const isTooOld = isIgnoredByAge(entry, { mtimeMs: glance.mtimeMs, nowMs, isKnown: false });
   if (isCompressed(glance) || (isTooOld && entry.from === "beginning")) return undefined;
   const offset = entry.from === "end" ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
-  const look = firstLook({ path, glance, identity: stats }, { offset, nowMs });
-  return { ...look, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
+  const initial = firstLook({ path, glance, identity: stats }, { offset, nowMs });
+  return { ...initial, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
 }

@@ -5,16 +5,16 @@ import { type VersionedFile, versionedFile } from "../../../base/versioned-file.
 const VERSION = 1;
 
 const count = z.int().min(0);
-const wide = z.codec(z.string().regex(/^-?\d+$/), z.bigint(), { decode: BigInt, encode: String });
+const bigintString = z.codec(z.string().regex(/^-?\d+$/), z.bigint(), { decode: BigInt, encode: String });
 const bytesHash = z.object({ length: count, hash: z.string() });
-const notedSchema = z
+const snapshotSchema = z
   .object({
     path: z.string(),
     /** With symlinks resolved. */
     folder: z.string(),
-    dev: wide,
-    ino: wide,
-    birthtimeNs: wide,
+    dev: bigintString,
+    ino: bigintString,
+    birthtimeNs: bigintString,
     fingerprint: bytesHash,
     offset: count,
     tail: bytesHash,
@@ -28,12 +28,12 @@ const beginningSchema = z.object({
   entry: z.string(),
   atMs: z.number(),
   keys: z.array(z.string()),
-  files: z.array(notedSchema),
+  files: z.array(snapshotSchema),
 });
 const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
 
 /** A file at the time of the snapshot. The fields are those of its checkpoint. */
-export type NotedFile = z.output<typeof notedSchema>;
+export type FileSnapshot = z.output<typeof snapshotSchema>;
 export type StoredBeginning = z.output<typeof beginningSchema>;
 
 /** See docs/file-formats.md. */

@@ -11,7 +11,7 @@ import { Beginning } from "./beginning.ts";
 import { beginningsFile } from "./beginnings-file.ts";
 
 /** How often to check whether the checkpoints have taken over, and to retry a failed write. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 export interface BeginningsDeps {
   readonly path: string;
@@ -31,14 +31,14 @@ export class Beginnings {
   readonly #deps: BeginningsDeps;
   readonly #file: ReturnType<typeof beginningsFile>;
   /** By entry path. */
-  readonly #kept = new Map<string, Beginning>();
+  readonly #byEntry = new Map<string, Beginning>();
   readonly #closing = new AbortController();
   /** Memory differs from the file. */
   #isChanged = false;
   #hasFailed = false;
   #running: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
-  #isLookDue = false;
+  #isPollScheduled = false;
 
   private constructor(deps: BeginningsDeps) {
     this.#deps = deps;
@@ -50,7 +50,7 @@ export class Beginnings {
     const beginnings = new Beginnings(deps);
     try {
       for (const stored of (await beginnings.#file.read())?.beginnings ?? [])
-        beginnings.#kept.set(stored.entry, new Beginning(stored));
+        beginnings.#byEntry.set(stored.entry, new Beginning(stored));
     } catch (error) {
       if (errorCode(error) === "EVERSION") throw error;
       deps.logger.error(
@@ -65,16 +65,16 @@ export class Beginnings {
 
   /** Call this when the config has changed. */
   follow(): void {
-    for (const path of this.#kept.keys()) if (!this.#deps.isWanted(path)) this.#drop(path);
+    for (const path of this.#byEntry.keys()) if (!this.#deps.isWanted(path)) this.#drop(path);
     void this.#save();
   }
 
   /** Takes the snapshot if the entry has none. Resolves when it is on disk, or the write has failed. */
   async note(entry: FileEntry, deps: TailDeps, options: Abortable): Promise<void> {
-    if (this.#kept.has(entry.path)) return;
+    if (this.#byEntry.has(entry.path)) return;
     const beginning = await Beginning.take(entry, deps, options);
     if (!this.#deps.isWanted(entry.path)) return;
-    this.#kept.set(entry.path, beginning);
+    this.#byEntry.set(entry.path, beginning);
     this.#isChanged = true;
     await this.#save();
   }
@@ -82,7 +82,7 @@ export class Beginnings {
   /** Call this after the merge. Returns undefined if the entry is not new. */
   enter(entry: FileEntry, deps: TailDeps): Beginning | undefined {
     if (deps.checkpoints.wasApplied(entry.path)) return undefined;
-    const beginning = this.#kept.get(entry.path);
+    const beginning = this.#byEntry.get(entry.path);
     beginning?.enter(entry, deps);
     return beginning;
   }
@@ -94,7 +94,7 @@ export class Beginnings {
   }
 
   #drop(entryPath: string): void {
-    if (this.#kept.delete(entryPath)) this.#isChanged = true;
+    if (this.#byEntry.delete(entryPath)) this.#isChanged = true;
   }
 
   /** One save runs and at most one is queued, so entries that start together share a write. Never rejects. */
@@ -109,7 +109,7 @@ export class Beginnings {
 
   async #dropReplaced(): Promise<void> {
     const { checkpoints } = this.#deps;
-    const applied = [...this.#kept.keys()].filter((path) => checkpoints.wasApplied(path));
+    const applied = [...this.#byEntry.keys()].filter((path) => checkpoints.wasApplied(path));
     if (applied.length === 0) return;
     await checkpoints.persisted();
     if (checkpoints.failure === undefined) for (const path of applied) this.#drop(path);
@@ -134,12 +134,12 @@ export class Beginnings {
         this.#isChanged = true;
       }
     }
-    if (this.#hasFailed || this.#kept.size > 0) void this.#lookSoon();
+    if (this.#hasFailed || this.#byEntry.size > 0) void this.#schedulePoll();
   }
 
   async #write(): Promise<void> {
     const { disk, path } = this.#deps;
-    const beginnings = [...this.#kept.values()].map(({ stored }) => stored);
+    const beginnings = [...this.#byEntry.values()].map(({ stored }) => stored);
     // The folder may be missing after a start on a full disk.
     await disk.makeFolder(dirname(path));
     if (beginnings.length > 0) return await this.#file.write({ beginnings });
@@ -149,11 +149,11 @@ export class Beginnings {
     await disk.syncFolder(dirname(path));
   }
 
-  async #lookSoon(): Promise<void> {
-    if (this.#isLookDue) return;
-    this.#isLookDue = true;
-    await sleepUnlessAborted(this.#deps.clock, LOOK_MS, this.#closing);
-    this.#isLookDue = false;
+  async #schedulePoll(): Promise<void> {
+    if (this.#isPollScheduled) return;
+    this.#isPollScheduled = true;
+    await sleepUnlessAborted(this.#deps.clock, POLL_MS, this.#closing);
+    this.#isPollScheduled = false;
     if (!this.#closing.signal.aborted) await this.#save();
   }
 }

@@ -1,5 +1,5 @@
 import { keyPrefixOf } from "../../outputs/transactional-port.ts";
-import { type Checkpoint, isParted } from "../checkpoints/record.ts";
+import { type Checkpoint, isDetached } from "../checkpoints/record.ts";
 import type { Stamp } from "./format.ts";
 
 /** What is known about a checkpoint that has no position in the topic. */
@@ -33,7 +33,7 @@ export function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFact
   // Nothing was written after it, so no session can have deleted it.
   if (checkpoint.committed.serial >= topicSerial) return "vanished";
   // A later session deleted the position, or the last one did when the file disappeared.
-  if (isCacheStale || isParted(checkpoint) || !facts.isAtItsPath()) return "forgotten";
+  if (isCacheStale || isDetached(checkpoint) || !facts.isAtItsPath()) return "forgotten";
   // The file still exists, and would be shipped again without its checkpoint.
   return "vanished";
 }

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { CodedError } from "../../../base/errors.ts";
 import { jsonOf } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/transactional-port.ts";
-import { toldTo } from "../checkpoints/checkpoint-codec.ts";
+import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
 import type { Checkpoint } from "../checkpoints/record.ts";
 
 export const POSITION_VERSION = 1;
@@ -65,11 +65,11 @@ export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
     committed: _committed,
     ...shared
   } = checkpoint;
-  return { ...shared, seen: Math.min(checkpoint.seen, toldTo(checkpoint)) };
+  return { ...shared, seen: Math.min(checkpoint.seen, verifiableEnd(checkpoint)) };
 }
 
 /** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */
-export function gistOf(checkpoint: SharedCheckpoint): string {
+export function changeKeyOf(checkpoint: SharedCheckpoint): string {
   const fields = Object.entries(asJson(checkpoint)).filter(
     ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
   );
@@ -113,7 +113,7 @@ function asJson(checkpoint: SharedCheckpoint): object {
 }
 
 const count = z.int().min(0);
-const wide = z
+const bigintString = z
   .string()
   .regex(/^-?\d+$/)
   .transform(BigInt);
@@ -124,9 +124,9 @@ const stampSchema = versionSchema.extend({ writer: z.string(), serial: count });
 const fileSchema = z
   .looseObject({
     id: z.string().min(1),
-    dev: wide,
-    ino: wide,
-    birthtimeNs: wide,
+    dev: bigintString,
+    ino: bigintString,
+    birthtimeNs: bigintString,
     path: z.string(),
     entry: z.string(),
     topic: z.string(),

@@ -1,6 +1,6 @@
 import { newAccount } from "../checkpoints/account.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import { type Checkpoint, isParted } from "../checkpoints/record.ts";
+import { type Checkpoint, isDetached } from "../checkpoints/record.ts";
 import { decideMissing } from "./fate.ts";
 import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint } from "./format.ts";
 
@@ -27,7 +27,7 @@ export interface Merged {
 interface Sides {
   readonly files: Merged["files"];
   /** The checkpoints that no session has mirrored. */
-  readonly plain: ReadonlySet<Checkpoint>;
+  readonly unmirrored: ReadonlySet<Checkpoint>;
 }
 
 /**
@@ -37,7 +37,7 @@ interface Sides {
 export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
   const { checkpoints, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
-  const plain = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
+  const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const { serial, vanished } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
@@ -45,7 +45,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
     (a, b) => (a.checkpoint.foundAtMs ?? 0) - (b.checkpoint.foundAtMs ?? 0),
   );
   for (const position of oldestFirst)
-    if (isExactlyOnce(ownerOf(position.checkpoint)) !== false) mergeFile(position, { files, plain }, options);
+    if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
+      mergeFile(position, { files, unmirrored }, options);
   for (const mark of positions) {
     if (mark.kind !== "entry" || isExactlyOnce(mark.path) === false) continue;
     if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0))
@@ -104,7 +105,7 @@ function hasMissedWriter(cached: readonly Pick<Checkpoint, "mirrored">[], files:
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
 }
 
-function mergeFile(position: FilePosition, { files, plain }: Sides, options: MergeOptions): void {
+function mergeFile(position: FilePosition, { files, unmirrored }: Sides, options: MergeOptions): void {
   const { checkpoints, identity, ownerOf } = options;
   const { checkpoint: shared, writer, serial } = position;
   // The checkpoint was removed after this position was written. The mirror will delete the position.
@@ -114,7 +115,7 @@ function mergeFile(position: FilePosition, { files, plain }: Sides, options: Mer
   else {
     const rivals = rivalsOf(shared, options).filter(({ id }) => !files.has(id));
     const wins = (rival: Checkpoint) =>
-      isShippedSince(rival, shared) || (plain.has(rival) && hasOvertaken(rival, shared));
+      isShippedSince(rival, shared) || (unmirrored.has(rival) && hasOvertaken(rival, shared));
     if (checkpoint === undefined && rivals.some(wins)) return;
     for (const rival of rivals) forget(rival, checkpoints);
     if (checkpoint === undefined) {
@@ -138,7 +139,7 @@ function hasSeen({ mirrored, offset }: Checkpoint, { writer, serial, checkpoint 
 /** Other checkpoints for the same file. Without a btime, the path must match too, because inodes are reused. */
 function rivalsOf(shared: SharedCheckpoint, options: MergeOptions): readonly Checkpoint[] {
   const { checkpoints, ownerOf, isExactlyOnce } = options;
-  if (isParted(shared)) return [];
+  if (isDetached(shared)) return [];
   return checkpoints
     .find(shared)
     .filter(
@@ -163,7 +164,7 @@ function hasOvertaken({ offset, fingerprint }: Checkpoint, shared: SharedCheckpo
 
 /** Removes a checkpoint without reporting a loss: another checkpoint accounts for its bytes. */
 function forget(checkpoint: Checkpoint, checkpoints: CheckpointStore): void {
-  checkpoints.unwritten(checkpoint, checkpoint.offset);
+  checkpoints.lowerSeen(checkpoint, checkpoint.offset);
   checkpoints.remove(checkpoint);
 }
 

@@ -2,13 +2,13 @@ import type { PositionWrite, StagedChanges } from "../../outputs/transactional-p
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import type { Checkpoint } from "../checkpoints/record.ts";
 import {
+  changeKeyOf,
   type Decoded,
   encodeEntry,
   encodeFile,
   encodeHead,
   entryKey,
   fileKey,
-  gistOf,
   headKey,
   idOfKey,
   type Stamp,
@@ -33,13 +33,13 @@ export interface Attempt {
 }
 
 /** What the topic holds for one checkpoint. */
-interface Held {
+interface TopicState {
   /** Every key that may have a value. */
   readonly keys: Set<string>;
   /** The key of the newest attempt. */
   newestKey: string | undefined;
   /** The {@link changeKeyOf} of the committed value. */
-  gist: string | undefined;
+  changeKey: string | undefined;
 }
 
 /**
@@ -50,7 +50,7 @@ interface Held {
 export class Mirror implements StagedChanges {
   readonly #options: MirrorOptions;
   /** By checkpoint id. */
-  readonly #held = new Map<string, Held>();
+  readonly #inTopic = new Map<string, TopicState>();
   /** Entry path → the committed `appliedAtMs`. */
   readonly #marks = new Map<string, number>();
   readonly #changedIds = new Set<string>();
@@ -72,16 +72,16 @@ export class Mirror implements StagedChanges {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
       // An unreadable position is rewritten or deleted, like any other that differs from the checkpoints.
       const damagedId = position.kind === "unreadable" ? idOfKey(position.key) : undefined;
-      if (damagedId !== undefined) this.#heldOf(damagedId).keys.add(position.key);
+      if (damagedId !== undefined) this.#topicStateOf(damagedId).keys.add(position.key);
       if (position.kind !== "file") continue;
       const { key, checkpoint } = position;
-      const held = this.#heldOf(checkpoint.id);
-      held.keys.add(key);
-      if (merged.files.get(checkpoint.id) === position) held.gist = gistOf(checkpoint);
+      const inTopic = this.#topicStateOf(checkpoint.id);
+      inTopic.keys.add(key);
+      if (merged.files.get(checkpoint.id) === position) inTopic.changeKey = changeKeyOf(checkpoint);
     }
     options.checkpoints.onChange = (changed) =>
       typeof changed === "string" ? this.#entryChanged(changed) : this.#checkpointChanged(changed);
-    for (const id of this.#held.keys()) this.#checkSoon(id);
+    for (const id of this.#inTopic.keys()) this.#checkSoon(id);
     for (const checkpoint of options.checkpoints.all()) this.#checkpointChanged(checkpoint);
     for (const path of this.#marks.keys()) this.#entryChanged(path);
   }
@@ -97,18 +97,22 @@ export class Mirror implements StagedChanges {
   put(checkpoint: Checkpoint, state: Checkpoint = checkpoint): Attempt {
     const { identity, writer } = this.#options;
     const shared = sharedOf(state);
-    const [key, stamp, held] = [fileKey(identity, shared), this.#stamp(), this.#heldOf(checkpoint.id)];
+    const [key, stamp, inTopic] = [
+      fileKey(identity, shared),
+      this.#stamp(),
+      this.#topicStateOf(checkpoint.id),
+    ];
     const { serial } = stamp;
-    const old = [...held.keys].filter((other) => other !== key);
-    held.keys.add(key);
-    held.newestKey = key;
+    const old = [...inTopic.keys].filter((other) => other !== key);
+    inTopic.keys.add(key);
+    inTopic.newestKey = key;
     checkpoint.mirrored = { ...checkpoint.mirrored, [writer]: serial };
     return {
       writes: [{ key: Buffer.from(key), value: encodeFile(shared, stamp) }, ...old.map(deletion)],
       committed: () => {
-        for (const other of old) if (other !== held.newestKey) held.keys.delete(other);
-        held.gist = gistOf(shared);
-        this.#held.set(checkpoint.id, held);
+        for (const other of old) if (other !== inTopic.newestKey) inTopic.keys.delete(other);
+        inTopic.changeKey = changeKeyOf(shared);
+        this.#inTopic.set(checkpoint.id, inTopic);
         checkpoint.committed = { identity, serial };
         this.#checkSoon(checkpoint.id);
       },
@@ -149,12 +153,12 @@ export class Mirror implements StagedChanges {
   /** Stamps a checkpoint without a position before it reaches the disk, so that a merge can order it against the head. */
   #checkpointChanged(checkpoint: Checkpoint): void {
     const { isExactlyOnce, writer } = this.#options;
-    if (!this.#held.has(checkpoint.id)) {
+    if (!this.#inTopic.has(checkpoint.id)) {
       if (!(isExactlyOnce(checkpoint.entry) ?? checkpoint.mirrored !== undefined)) delete checkpoint.mirrored;
       else if (checkpoint.mirrored?.[writer] === undefined)
         checkpoint.mirrored = { ...this.#base, [writer]: this.#serial };
     }
-    if (checkpoint.mirrored !== undefined || this.#held.has(checkpoint.id)) this.#checkSoon(checkpoint.id);
+    if (checkpoint.mirrored !== undefined || this.#inTopic.has(checkpoint.id)) this.#checkSoon(checkpoint.id);
   }
 
   /** A checkpoint changes in several synchronous steps, so the comparison is deferred to a microtask. */
@@ -177,20 +181,25 @@ export class Mirror implements StagedChanges {
   /** The position of a file that now ships at least once is left alone until its checkpoint is removed. */
   #differs(id: string): boolean {
     const { checkpoints, isExactlyOnce } = this.#options;
-    const [checkpoint, held] = [checkpoints.get(id), this.#held.get(id)];
-    if (checkpoint === undefined) return held !== undefined || checkpoints.tombstones.get(id) !== undefined;
-    if (!(isExactlyOnce(checkpoint.entry) ?? (held ?? checkpoint.mirrored) !== undefined)) return false;
-    return held === undefined || held.keys.size > 1 || held.gist !== gistOf(sharedOf(checkpoint));
+    const [checkpoint, inTopic] = [checkpoints.get(id), this.#inTopic.get(id)];
+    if (checkpoint === undefined)
+      return inTopic !== undefined || checkpoints.tombstones.get(id) !== undefined;
+    if (!(isExactlyOnce(checkpoint.entry) ?? (inTopic ?? checkpoint.mirrored) !== undefined)) return false;
+    return (
+      inTopic === undefined ||
+      inTopic.keys.size > 1 ||
+      inTopic.changeKey !== changeKeyOf(sharedOf(checkpoint))
+    );
   }
 
   #attemptOf(id: string): Attempt {
     const checkpoint = this.#options.checkpoints.get(id);
     if (checkpoint !== undefined) return this.put(checkpoint);
     const committed = () => {
-      this.#held.delete(id);
+      this.#inTopic.delete(id);
       this.#options.checkpoints.tombstones.delete(id);
     };
-    return { writes: [...this.#heldOf(id).keys].map(deletion), committed };
+    return { writes: [...this.#topicStateOf(id).keys].map(deletion), committed };
   }
 
   #head(): Attempt {
@@ -218,10 +227,10 @@ export class Mirror implements StagedChanges {
     return { writer: this.#options.writer, serial: this.#serial };
   }
 
-  #heldOf(id: string): Held {
-    const held = this.#held.get(id) ?? { keys: new Set(), newestKey: undefined, gist: undefined };
-    this.#held.set(id, held);
-    return held;
+  #topicStateOf(id: string): TopicState {
+    const inTopic = this.#inTopic.get(id) ?? { keys: new Set(), newestKey: undefined, changeKey: undefined };
+    this.#inTopic.set(id, inTopic);
+    return inTopic;
   }
 }
 

@@ -26,7 +26,7 @@ import { SessionTask, type TaskSession } from "./session-task.ts";
 
 /** A fenced agent resumes after it has been alone for this long. A successor appears in the store within seconds. */
 export const ALONE_MS = 30_000;
-const ALONE_LOOK_MS = 1_000;
+const ALONE_POLL_MS = 1_000;
 /** Delay between attempts to read unusable positions. */
 const RETRY_MS = 30_000;
 
@@ -60,7 +60,7 @@ export class Sessions {
   #current: (TaskSession & { readonly sink: SessionSink; readonly mirror: Mirror }) | undefined;
   #running: Promise<void> | undefined;
   /** Why the next session is not open yet. */
-  #hindrance: Problem | undefined;
+  #blocker: Problem | undefined;
   #vanished = 0;
 
   /** The first session waits for `before`. */
@@ -116,7 +116,7 @@ export class Sessions {
   #whyWaiting(): Problem | undefined {
     if (this.#current !== undefined) return undefined;
     const { state } = this.#deps.sink;
-    return this.#hindrance ?? (state.kind === "closed" ? undefined : state.trouble?.problem);
+    return this.#blocker ?? (state.kind === "closed" ? undefined : state.trouble?.problem);
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -124,14 +124,14 @@ export class Sessions {
     while (!signal.aborted) {
       try {
         const { kind, reason } = await this.#runSession(signal);
-        if (kind === "superseded") await this.#standBack(reason, signal);
+        if (kind === "superseded") await this.#yieldToSuccessor(reason, signal);
         else logger.warn({ reason }, "exactly-once entries start anew from their committed positions");
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof InvariantError) throw error;
         const reason = errorMessage(error);
-        if (reason !== this.#hindrance?.message) logger.error({ reason }, "exactly-once entries wait");
-        this.#hindrance = sinkProblem(error);
+        if (reason !== this.#blocker?.message) logger.error({ reason }, "exactly-once entries wait");
+        this.#blocker = sinkProblem(error);
         // Each attempt fences the producer, and the newer agent that wrote these positions may still be running.
         if (errorCode(error) === "EPOSITION_VERSION") await this.#untilAlone(signal);
         else await sleepUnlessAborted(clock, RETRY_MS, { signal });
@@ -151,7 +151,7 @@ export class Sessions {
     const end = new AbortController();
     const session = { sink: new SessionSink(sink, mirror, end.signal), ended: end.signal, mirror };
     this.#current = session;
-    this.#hindrance = undefined;
+    this.#blocker = undefined;
     try {
       for (const task of this.#tasks) {
         mirror.include(task.entry.path);
@@ -197,14 +197,14 @@ export class Sessions {
   }
 
   /** Reopening now would fence the successor, and the two agents would fence each other forever. */
-  async #standBack(reason: string, signal: AbortSignal): Promise<void> {
+  async #yieldToSuccessor(reason: string, signal: AbortSignal): Promise<void> {
     const { identity, logger } = this.#deps;
     logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
-    this.#hindrance = problem("exactly-once-superseded", { ip: identity });
+    this.#blocker = problem("exactly-once-superseded", { ip: identity });
     await this.#leaveAll();
     await this.#untilAlone(signal);
     signal.throwIfAborted();
-    this.#hindrance = undefined;
+    this.#blocker = undefined;
     logger.info("the other agent is gone; exactly-once entries start anew");
   }
 
@@ -214,9 +214,9 @@ export class Sessions {
     for (
       let aloneMs = 0;
       aloneMs < ALONE_MS && !signal.aborted;
-      aloneMs = isAlone() ? aloneMs + ALONE_LOOK_MS : 0
+      aloneMs = isAlone() ? aloneMs + ALONE_POLL_MS : 0
     )
-      await sleepUnlessAborted(clock, ALONE_LOOK_MS, { signal });
+      await sleepUnlessAborted(clock, ALONE_POLL_MS, { signal });
   }
 
   async #leaveAll(): Promise<void> {

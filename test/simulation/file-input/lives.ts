@@ -160,14 +160,14 @@ export abstract class Lives {
       logger: this.logger(),
     });
     const { checkpoints } = life;
-    const mint = checkpoints.mint.bind(checkpoints);
-    checkpoints.mint = (fields) => {
+    const mint = checkpoints.create.bind(checkpoints);
+    checkpoints.create = (fields) => {
       const record = mint(fields);
       this.#minted(record);
       return record;
     };
-    const passOver = checkpoints.passOver.bind(checkpoints);
-    checkpoints.passOver = (record, tail) => {
+    const passOver = checkpoints.skipSeen.bind(checkpoints);
+    checkpoints.skipSeen = (record, tail) => {
       passOver(record, tail);
       // A copy that is shorter than what was sent of its original. The original's record answers for these bytes.
       const { content } = world.inodes.find(({ ino }) => ino === record.ino) ?? {};

@@ -11,7 +11,7 @@ import { findPlaces } from "../../../logagent/cli/audit/file-places.ts";
 import { readAccounts, type WrittenAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
-import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import type { JournaledLoss } from "../../../logagent/state/checkpoints/loss-line.ts";
 import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
@@ -20,7 +20,7 @@ const accountsOf = (fixture: SourceFixture) => readAccounts(join(fixture.folder,
 
 async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit> {
   return audit(written, {
-    places: await findPlaces(written.checkpoints.files, { list: inodesIn }),
+    places: await findPlaces(written.checkpoints.files, { list: listInodes }),
     hasAgent,
   });
 }

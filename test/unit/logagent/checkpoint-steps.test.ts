@@ -9,7 +9,7 @@ import { runAtOnce } from "../../../base/async/steps.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { newAccount, newRemovedSums } from "../../../logagent/state/checkpoints/account.ts";
+import { newAccount, newRemovedTotals } from "../../../logagent/state/checkpoints/account.ts";
 import {
   decodeCheckpoints,
   encodeInSteps,
@@ -19,11 +19,11 @@ import {
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
   CHECKPOINT_INTERVAL_MS,
-  CheckpointPace,
   NEW_ID_BYTES_PER_SECOND_MAX,
+  WriteRateLimiter,
 } from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
 import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -60,7 +60,7 @@ function ackAll(one: Checkpoint): void {
 const contentOf = (records: Iterable<Checkpoint>) => ({
   records,
   entries: new Map<string, number>(),
-  removed: newRemovedSums(),
+  removed: newRemovedTotals(),
   losses: 0,
   isClosed: false,
 });
@@ -95,10 +95,10 @@ suite("encodeInSteps()", () => {
 suite("CheckpointPace", () => {
   test("lets small checkpoints be written each second, and large ones within its bytes a second", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock);
+    const pace = new WriteRateLimiter(clock);
     pace.wrote(1_000);
     assert.equal(pace.intervalMs, CHECKPOINT_INTERVAL_MS);
-    await pace.rest({ signal: new AbortController().signal });
+    await pace.wait({ signal: new AbortController().signal });
     pace.wrote(5 * CHECKPOINT_BYTES_PER_SECOND_MAX);
     assert.equal(pace.intervalMs, 5_000);
     pace.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
@@ -107,10 +107,10 @@ suite("CheckpointPace", () => {
 
   test("rest() keeps writes for new ids apart, and ends with its signal", async () => {
     const clock = new ManualClock();
-    const pace = new CheckpointPace(clock);
+    const pace = new WriteRateLimiter(clock);
     pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
     let hasRested = false;
-    const resting = pace.rest({ signal: new AbortController().signal }).then(() => {
+    const resting = pace.wait({ signal: new AbortController().signal }).then(() => {
       hasRested = true;
     });
     clock.advance(999);
@@ -119,7 +119,7 @@ suite("CheckpointPace", () => {
     clock.advance(1);
     await resting;
     pace.wrote(NEW_ID_BYTES_PER_SECOND_MAX);
-    await pace.rest({ signal: AbortSignal.abort() });
+    await pace.wait({ signal: AbortSignal.abort() });
   });
 });
 
@@ -134,7 +134,7 @@ suite("CheckpointStore with thousands of records", () => {
     CheckpointStore.open({
       folder,
       disk: options.disk ?? nodeDisk,
-      folders: { list: inodesIn },
+      folders: { list: listInodes },
       clock: options.clock ?? new ManualClock(),
       random: seededRandom(1),
       logger: pino({ enabled: false }),
@@ -148,7 +148,7 @@ suite("CheckpointStore with thousands of records", () => {
       return nodeDisk.rename(from, to);
     };
     const store = await open({ clock: new HurriedClock(), disk: { ...nodeDisk, rename } });
-    const records = Array.from({ length: FILES }, (_, file) => store.mint(fields(file)));
+    const records = Array.from({ length: FILES }, (_, file) => store.create(fields(file)));
     // Something happens to all files whenever others have their turn.
     const loop = () => {
       turns += 1;
@@ -173,7 +173,7 @@ suite("CheckpointStore with thousands of records", () => {
       await nodeDisk.rename(from, to);
     };
     const store = await open({ disk: { ...nodeDisk, rename } });
-    const one = store.mint(fields(1));
+    const one = store.create(fields(1));
     await new Promise((resolve) => setImmediate(resolve));
     store.touch();
     const written = store.persisted(one);
@@ -195,7 +195,7 @@ suite("CheckpointStore with thousands of records", () => {
       },
     };
     const store = await open({ disk: slow });
-    const one = store.mint({ ...fields(1), fingerprint: NO_BYTES });
+    const one = store.create({ ...fields(1), fingerprint: NO_BYTES });
     const written = store.persisted();
     while (syncs === 0) await new Promise((resolve) => setImmediate(resolve));
     store.setFingerprint(one, { length: SIZE, hash: "fedcba9876543210" });

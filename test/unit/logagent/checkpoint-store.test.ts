@@ -24,7 +24,7 @@ import {
   CHECKPOINT_RETRY_MS,
 } from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "../../../logagent/state/checkpoints/long-gone.ts";
 import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -41,7 +41,7 @@ function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): P
   return CheckpointStore.open({
     folder,
     disk: options.disk ?? nodeDisk,
-    folders: { list: inodesIn },
+    folders: { list: listInodes },
     clock,
     random: seededRandom(options.seed ?? 1),
     logger: pino({ base: null }, { write: (line) => void logged.push(JSON.parse(line)) }),
@@ -81,7 +81,7 @@ suite("the checkpoints in a folder", () => {
   suite("CheckpointStore", () => {
     test("durable() resolves when the id is on disk, one write for all minted together", async () => {
       const store = await open();
-      const records = Array.from({ length: 100 }, (_, i) => store.mint(fields(`/var/log/${i}`, BigInt(i))));
+      const records = Array.from({ length: 100 }, (_, i) => store.create(fields(`/var/log/${i}`, BigInt(i))));
       assert.equal(new Set(records.map((record) => record.id)).size, 100);
       for (const { id } of records) assert.match(id, /^[0-9a-z]{14}$/);
       assert.ok(!records.some((record) => store.isDurable(record)));
@@ -99,7 +99,7 @@ suite("the checkpoints in a folder", () => {
     test("touch() writes at most once in an interval", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
-      const record = store.mint(fields("/var/log/a"));
+      const record = store.create(fields("/var/log/a"));
       if (!store.isDurable(record)) await store.persisted();
       const inode = statSync(current()).ino;
       for (let offset = 1; offset < 50; offset++) {
@@ -116,7 +116,7 @@ suite("the checkpoints in a folder", () => {
 
     test("close() writes what is not written", async () => {
       const store = await open();
-      store.mint(fields("/var/log/a"));
+      store.create(fields("/var/log/a"));
       store.markApplied("/var/log/*.log");
       await store.close();
       await store.close();
@@ -128,7 +128,7 @@ suite("the checkpoints in a folder", () => {
 
     test("open() uses the previous checkpoints when the newest are damaged", async () => {
       const store = await open();
-      const record = store.mint(fields("/var/log/a"));
+      const record = store.create(fields("/var/log/a"));
       if (!store.isDurable(record)) await store.persisted();
       record.offset = 5;
       store.touch();
@@ -163,7 +163,7 @@ suite("the checkpoints in a folder", () => {
 
     test("open() uses the previous checkpoints when a crash came between the renames", async () => {
       const store = await open();
-      store.mint(fields("/var/log/a"));
+      store.create(fields("/var/log/a"));
       await store.close();
       renameSync(current(), previous());
       assert.equal([...(await open()).all()].length, 1);
@@ -192,7 +192,7 @@ suite("the checkpoints in a folder", () => {
       for (let operations = 0; operations < 10; operations++) {
         rmSync(folder, { recursive: true });
         const first = await open();
-        const record = first.mint(fields("/var/log/a"));
+        const record = first.create(fields("/var/log/a"));
         await first.close();
         const disk = new MortalDisk();
         const second = await open({ disk });
@@ -223,7 +223,7 @@ suite("the checkpoints in a folder", () => {
         syncFolder: (path) => disk.syncFolder(path),
       };
       const store = await open({ disk: full });
-      const record = store.mint(fields("/var/log/a"));
+      const record = store.create(fields("/var/log/a"));
       if (!store.isDurable(record)) await store.persisted();
       assert.notEqual(store.failure, undefined);
       assert.equal(store.failure, `Cannot write checkpoints ${current()}: ENOSPC: no space left`);
@@ -243,7 +243,7 @@ suite("the checkpoints in a folder", () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
       rmSync(folder, { recursive: true });
-      store.mint(fields("/var/log/a"));
+      store.create(fields("/var/log/a"));
       await store.persisted();
       assert.notEqual(store.failure, undefined);
       clock.advance(CHECKPOINT_RETRY_MS);
@@ -257,7 +257,7 @@ suite("the checkpoints in a folder", () => {
       const killed = await open();
       await Promise.all(
         ["gone", "held"].map((name, ino) => {
-          killed.mint(fields(`/var/log/${name}`, BigInt(ino)));
+          killed.create(fields(`/var/log/${name}`, BigInt(ino)));
           return killed.persisted();
         }),
       );
@@ -267,7 +267,7 @@ suite("the checkpoints in a folder", () => {
       assert.deepEqual(unsure(second), ["/var/log/gone", "/var/log/held"]);
       // What whoever opens a file does.
       for (const record of second.all()) record.isUnsure = record.path === "/var/log/gone";
-      second.mint(fields("/var/log/new", 9n));
+      second.create(fields("/var/log/new", 9n));
       await second.close();
       for (let life = 0; life < 2; life += 1) {
         const { checkpoints } = await readAccounts(folder);
@@ -281,7 +281,7 @@ suite("the checkpoints in a folder", () => {
     test("a file that waits for its turn is on disk at once, for it may be rotated while no agent runs", async () => {
       const disk = new MortalDisk();
       const store = await open({ disk });
-      store.mint(fields("/var/log/a"));
+      store.create(fields("/var/log/a"));
       await quiet(disk);
       // No time has passed, and nobody asked.
       assert.deepEqual(
@@ -293,7 +293,7 @@ suite("the checkpoints in a folder", () => {
 
     test("records of an agent that was away for long are kept until its entries had time to find their files", async () => {
       let store = await open();
-      const { id } = store.mint(fields(join(folder, "moved.log")));
+      const { id } = store.create(fields(join(folder, "moved.log")));
       await store.close();
       clock.advance(2 * CHECKPOINT_RETENTION_MS);
       store = await open();
@@ -317,7 +317,7 @@ suite("the checkpoints in a folder", () => {
       for (const path of [stays, goes]) {
         writeFileSync(path, "x");
         const { dev, ino, birthtimeNs } = statSync(path, { bigint: true });
-        store.mint({ ...fields(path), dev, ino, birthtimeNs });
+        store.create({ ...fields(path), dev, ino, birthtimeNs });
       }
       await store.persisted();
       renameSync(stays, join(folder, "stays.log.1"));

@@ -20,7 +20,7 @@ import { audit } from "../../../logagent/cli/audit/audit.ts";
 import { readAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { inodesIn } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
 import {
   LOSSES_NEWEST_MAX,
   LOSSES_PENDING_MAX,
@@ -43,7 +43,7 @@ function open(disk: Disk = nodeDisk): Promise<CheckpointStore> {
   return CheckpointStore.open({
     folder,
     disk,
-    folders: { list: inodesIn },
+    folders: { list: listInodes },
     clock,
     random: seededRandom(1),
     logger: logger(),
@@ -51,7 +51,7 @@ function open(disk: Disk = nodeDisk): Promise<CheckpointStore> {
 }
 
 function mint(store: CheckpointStore, seen: number): Checkpoint {
-  return store.mint({
+  return store.create({
     dev: 1n,
     ino: 7n,
     birthtimeNs: 1_800_000_000_123_456_789n,
@@ -81,7 +81,7 @@ suite("the loss journal in a folder", () => {
     test("open() says that the last record is gone; the audit adds up again with the next one", async () => {
       const store = await open();
       const record = mint(store, 100);
-      store.lost(record, { from: 40, to: 100, reason: "rewritten in place" });
+      store.recordLoss(record, { from: 40, to: 100, reason: "rewritten in place" });
       await store.close();
       rmSync(current());
       assert.match(
@@ -95,8 +95,8 @@ suite("the loss journal in a folder", () => {
       );
       const [found] = again.all();
       assert.ok(found !== undefined);
-      again.saw(found, 60);
-      again.lost(found, { from: 40, to: 60, reason: "rewritten in place" });
+      again.raiseSeen(found, 60);
+      again.recordLoss(found, { from: 40, to: 60, reason: "rewritten in place" });
       await again.close();
       assert.deepEqual(await auditedHere(), []);
       logged = [];
@@ -130,7 +130,7 @@ suite("the loss journal in a folder", () => {
         const store = await open(disk);
         const record = mint(store, 100);
         await store.persisted();
-        store.lost(record, { from: 40, to: 100, reason: "rewritten in place" });
+        store.recordLoss(record, { from: 40, to: 100, reason: "rewritten in place" });
         disk.dieAfter(operations);
         const written = store.persisted().then(() => true);
         const settled = async () => {
@@ -153,17 +153,17 @@ suite("the loss journal in a folder", () => {
     test("a later life goes on behind the loss that its checkpoint knows", async () => {
       const store = await open();
       const record = mint(store, 100);
-      store.lost(record, { from: 90, to: 100, reason: "shortened before it was read" });
+      store.recordLoss(record, { from: 90, to: 100, reason: "shortened before it was read" });
       await store.close();
       const checkpoint = readFileSync(join(folder, "checkpoints"));
       const second = await open();
       const same = [...second.all()][0] as Checkpoint;
-      second.lost(same, { from: 80, to: 90, reason: "shortened before it was read" });
+      second.recordLoss(same, { from: 80, to: 90, reason: "shortened before it was read" });
       await second.close();
       // It died before it had written them.
       writeFileSync(join(folder, "checkpoints"), checkpoint);
       const third = await open();
-      third.lost([...third.all()][0] as Checkpoint, {
+      third.recordLoss([...third.all()][0] as Checkpoint, {
         from: 70,
         to: 90,
         reason: "rewritten in place",
@@ -191,7 +191,7 @@ suite("the loss journal in a folder", () => {
       const options = { folder, disk: nodeDisk, logger: logger(), bytesMax: 1_500 };
       const journal = await LossJournal.open(options, { ...content, removed });
       for (let seen = 9_999; seen > 9_980; seen -= 1) {
-        journal.note(record, { from: seen, to: seen + 1, reason: "shortened before it was read" }, 0);
+        journal.append(record, { from: seen, to: seen + 1, reason: "shortened before it was read" }, 0);
         await journal.flush();
       }
       assert.ok(readFileSync(current()).length <= 1_500);
@@ -211,7 +211,7 @@ suite("the loss journal in a folder", () => {
       const nothing = { records: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk: nodeDisk, logger: logger() }, nothing);
       const note = () =>
-        journal.note(record, { from: 0, to: "unknown", reason: "gone while nobody held it" }, 0);
+        journal.append(record, { from: 0, to: "unknown", reason: "gone while nobody held it" }, 0);
       note();
       const flushed = journal.flush();
       note();
@@ -237,7 +237,7 @@ suite("the loss journal in a folder", () => {
       const nothing = { records: [], entries: new Map(), losses: 0, isClosed: true, removed };
       const journal = await LossJournal.open({ folder, disk, logger: logger() }, nothing);
       for (let i = 1; i <= LOSSES_PENDING_MAX + 5; i += 1) {
-        journal.note(record, { from: 10_000 - i, to: 10_001 - i, reason: "rewritten in place" }, 0);
+        journal.append(record, { from: 10_000 - i, to: 10_001 - i, reason: "rewritten in place" }, 0);
       }
       await assert.rejects(journal.flush(), /no space left/);
       isFull = false;
@@ -251,7 +251,7 @@ suite("the loss journal in a folder", () => {
     test("a last line that is torn is cut off, a damaged one is said, a newer version refused", async () => {
       const store = await open();
       const record = mint(store, 100);
-      store.lost(record, { from: 90, to: 100, reason: "rewritten in place" });
+      store.recordLoss(record, { from: 90, to: 100, reason: "rewritten in place" });
       await store.close();
       const [first] = losses();
       assert.ok(first !== undefined);
@@ -259,7 +259,7 @@ suite("the loss journal in a folder", () => {
       appendFileSync(current(), '{"version":1,"num');
       const second = await open();
       assert.ok(logged.some(({ msg }) => msg === "loss records are damaged"));
-      second.lost([...second.all()][0] as Checkpoint, {
+      second.recordLoss([...second.all()][0] as Checkpoint, {
         from: 90,
         to: "unknown",
         reason: "rewritten in place",
@@ -282,7 +282,7 @@ suite("the loss journal in a folder", () => {
     test("what a power cut left of a write, its blocks in any order, is no damage, also when lines follow it", async () => {
       const store = await open();
       const record = mint(store, 100);
-      store.lost(record, { from: 90, to: 100, reason: "rewritten in place" });
+      store.recordLoss(record, { from: 90, to: 100, reason: "rewritten in place" });
       await store.close();
       const whole = readFileSync(current());
       const [first] = losses();

@@ -3,7 +3,7 @@ import type { Rejection, ShippedFile } from "../../../outputs/port.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
-import { see } from "../../../state/checkpoints/record-changes.ts";
+import { raiseSeen } from "../../../state/checkpoints/record-changes.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";
 import type { TailTotals } from "./totals.ts";
@@ -104,7 +104,7 @@ export class ContentLedger implements ShippedFile {
     const { position: _, ...record } = this.record;
     const { tail, position } = pending;
     const state = { ...record, account: { ...record.account }, offset: to, tail };
-    see(state, to);
+    raiseSeen(state, to);
     return isLineStart(position) ? state : { ...state, position };
   }
 
@@ -140,7 +140,7 @@ export class ContentLedger implements ShippedFile {
     }
     if (reached !== undefined && !this.#detached) {
       // These bytes may have been truncated, and reported as lost, between the read and the delivery.
-      this.#options.checkpoints.saw(this.record, reached.to);
+      this.#options.checkpoints.raiseSeen(this.record, reached.to);
       this.record.account.acked += reached.to - this.record.offset;
       this.record.offset = reached.to;
       this.record.tail = reached.tail;

@@ -41,7 +41,7 @@ export class Settling {
       checkpoints.remove(record);
       return;
     }
-    checkpoints.saw(record, this.sentTo(record));
+    checkpoints.raiseSeen(record, this.sentTo(record));
     checkpoints.setReplaced(record, true);
     this.#writtenOff.add(record);
   }

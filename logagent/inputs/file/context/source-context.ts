@@ -93,17 +93,17 @@ export class SourceContext {
   ): void {
     const { seen } = record;
     if ((read.paddedTo ?? 0) >= seen) {
-      this.deps.checkpoints.unwritten(record, size);
+      this.deps.checkpoints.lowerSeen(record, size);
       return;
     }
     const reason = "shortened before it was read";
     this.#lost(record, { from: size, to: seen, reason });
     this.#lost(record, { from: read.offset, to: "unknown", reason });
-    this.deps.checkpoints.cutBack(record, size, read);
+    this.deps.checkpoints.rewindFurthest(record, size, read);
   }
 
   #lost(about: Checkpoint, loss: Loss): void {
-    const record = this.deps.checkpoints.lost(about, loss);
+    const record = this.deps.checkpoints.recordLoss(about, loss);
     this.totals.bytesLost += lostBytes(record);
     if (record.to === "unknown") this.totals.lossesUnknown += 1;
     if (record.to !== "unknown") this.logger.error({ loss: record }, "bytes are lost");

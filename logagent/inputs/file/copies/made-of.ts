@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { type Checkpoint, knowsMoreThanHeader } from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, hasSeenPastHeader } from "../../../state/checkpoints/record.ts";
 import { hasTimeOf, timesFitFile, timesFitRecord } from "../compressed/packed-times.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";
@@ -75,5 +75,5 @@ export function matchesRecord({ stats, digest }: Copy, record: Checkpoint): bool
 
 /** Would a compressed file add lines to a content on the evidence of a header alone? */
 export function mayShareOnlyHeader({ stats, digest }: Copy, record: Checkpoint): boolean {
-  return (digest?.size ?? 0) > record.seen && !knowsMoreThanHeader(record) && !hasTimeOf(stats, record);
+  return (digest?.size ?? 0) > record.seen && !hasSeenPastHeader(record) && !hasTimeOf(stats, record);
 }

@@ -3,7 +3,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
-import { knowsMoreThanHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import { hasSeenPastHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import { endedNs, mayBeGrowing, timesFitRecord } from "../compressed/packed-times.ts";
 import { whyUnreadable } from "../compressed/unpack.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -139,7 +139,7 @@ export class Origins {
     const alike = this.orphansAt(lane).filter(
       (one) => this.mayHavePlainCopy(one) && matchesRecord({ stats, digest }, one),
     );
-    const record = alike.find((one) => !isDoubtful || knowsMoreThanHeader(one));
+    const record = alike.find((one) => !isDoubtful || hasSeenPastHeader(one));
     return record === undefined
       ? { kind: "new", head: NO_BYTES, beginsAlike: alike.length > 0 }
       : { kind: "copy", record, digest, isOriginalGone: true };

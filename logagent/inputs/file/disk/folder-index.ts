@@ -1,4 +1,4 @@
-import { type FolderInodes, inodesIn, namesChangedAt } from "../../../state/checkpoints/inodes-in.ts";
+import { type FolderInodes, folderMtimeNs, listInodes } from "../../../state/checkpoints/inodes-in.ts";
 import type { MountTable } from "./mount-table.ts";
 
 /** The search for rotated files covers this many direct subfolders of a log's folder. */
@@ -31,11 +31,11 @@ export class FolderIndex {
   async list(folder: string): Promise<FolderInodes> {
     const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
     if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
-    const mtimeNs = namesChangedAt(folder);
+    const mtimeNs = folderMtimeNs(folder);
     const known = this.#known.get(folder);
     const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
     if (isSame && known.isSure) return known.inodes;
-    const inodes = await inodesIn(folder, { mayFollow });
+    const inodes = await listInodes(folder, { mayFollow });
     this.#known.delete(folder);
     this.#known.set(folder, { mtimeNs, isSure: isSame && inodes.isComplete, inodes });
     for (const oldest of this.#known.keys()) {

@@ -3,7 +3,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileIdentity } from "../../../state/checkpoints/record.ts";
-import { lastingKeyOf } from "../../../state/checkpoints/record.ts";
+import { stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { AllowList } from "./allow-list.ts";
 import { fileErrorProblem, refusalProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";
@@ -80,7 +80,7 @@ export function peek<T>(
 /** As {@link openLogFile}, for a file that a look has found. It counts as gone if another file has its name by now. */
 export function openAgain(found: FoundFile, limits: OpenLimits): OpenResult {
   const opened = openLogFile(found.path, limits);
-  if (opened.kind !== "open" || lastingKeyOf(opened.stats) === lastingKeyOf(found.stats)) return opened;
+  if (opened.kind !== "open" || stableKeyOf(opened.stats) === stableKeyOf(found.stats)) return opened;
   closeSync(opened.fd);
   return { kind: "gone" };
 }

@@ -2,7 +2,7 @@ import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import { changingPartOf, FOLDER_DATE, formOf, isDate } from "../../../../base/patterns/rotated-names.ts";
-import { namesChangedAt } from "../../../state/checkpoints/inodes-in.ts";
+import { folderMtimeNs } from "../../../state/checkpoints/inodes-in.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { realPathOf, statOf } from "../disk/stat-of.ts";
@@ -56,7 +56,7 @@ export class DatedTargets {
     return paths
       .map(dirname)
       .filter((other) => other !== folder && formOf(other) === formOf(folder) && FOLDER_DATE.test(other))
-      .filter((other) => msOf(namesChangedAt(other) ?? 0n) >= this.#options.searchedAtMs);
+      .filter((other) => msOf(folderMtimeNs(other) ?? 0n) >= this.#options.searchedAtMs);
   }
 
   async #pathsLike(target: string, folder: string): Promise<readonly string[]> {

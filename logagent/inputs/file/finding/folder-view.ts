@@ -12,7 +12,7 @@ import {
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { FolderInodes } from "../../../state/checkpoints/inodes-in.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
-import { lastingKeyOf } from "../../../state/checkpoints/record.ts";
+import { stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";
@@ -83,7 +83,7 @@ export class FolderView {
     readonly identity: Omit<FileIdentity, "dev">;
   }): NamedFile | undefined {
     const stats = statOf(path);
-    if (stats !== undefined && lastingKeyOf(stats) === lastingKeyOf(identity)) return { path, stats };
+    if (stats !== undefined && stableKeyOf(stats) === stableKeyOf(identity)) return { path, stats };
     this.#context.deps.scans.folders.forget(dirname(path));
     return undefined;
   }

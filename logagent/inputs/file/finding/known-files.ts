@@ -1,7 +1,7 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
-import { isDone, isParted, lastingKeyOf } from "../../../state/checkpoints/record.ts";
+import { isDetached, isDone, stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -38,7 +38,7 @@ export async function locateRecords(
   const places = new Map<Checkpoint, Whereabouts>();
   const matched = new Map<string, Place>();
   for (const { place } of findings.sightings.values())
-    if ("stats" in place) matched.set(lastingKeyOf(place.stats), place);
+    if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
   const writtenOff = new Set<Checkpoint>();
   for (const { key, fd, record, recordOnDisk, replacement } of held.files.values()) {
     const place = findings.sightings.get(key)?.place;
@@ -49,8 +49,8 @@ export async function locateRecords(
     if (slice.isOver) await slice.giveTurn(options);
     if (places.has(record) || writtenOff.has(record) || context.settling.isRetired(record)) continue;
     const isTaken = claims.isContentHeldByOther(record, context);
-    const hasPlainFile = !isTaken && record.isPacked !== true && !isParted(record);
-    const match = hasPlainFile ? matched.get(lastingKeyOf(record)) : undefined;
+    const hasPlainFile = !isTaken && record.isPacked !== true && !isDetached(record);
+    const match = hasPlainFile ? matched.get(stableKeyOf(record)) : undefined;
     const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(record, view, findings));
     places.set(record, place);
     if (match !== undefined) continue;
@@ -73,7 +73,7 @@ export function mayReuseInode(path: string, { birthtimeNs }: FileIdentity): bool
 }
 
 async function placeOf(record: Checkpoint, view: FolderView, { unsureLanes }: Findings): Promise<Place> {
-  const there = isParted(record) ? "gone" : await view.locate(record);
+  const there = isDetached(record) ? "gone" : await view.locate(record);
   const isReused = typeof there !== "string" && record.isPacked !== true && mayReuseInode(there.path, record);
   const own = isReused ? "gone" : there;
   const [ino, birthtimeNs] = record.packedAs?.split(":").map(BigInt) ?? [];

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { clearPathsBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
-import { namesChangedAt } from "../../../state/checkpoints/inodes-in.ts";
+import { folderMtimeNs } from "../../../state/checkpoints/inodes-in.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";
@@ -24,7 +24,7 @@ export async function findOtherNames(
   const folders = new Map<string, string[]>();
   // A whole folder may have come since, with compressed files alone.
   for (const folder of patternFolders)
-    if (msOf(namesChangedAt(folder) ?? 0n) >= searchedAtMs) folders.set(folder, []);
+    if (msOf(folderMtimeNs(folder) ?? 0n) >= searchedAtMs) folders.set(folder, []);
   for (const path of searched) {
     const orphans = relatives.origins.orphansAt(path);
     // An entry without wildcards has no other paths.

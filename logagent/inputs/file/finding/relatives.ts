@@ -3,11 +3,11 @@ import { isCompressedName, namesBefore, uncompressedPath } from "../../../../bas
 import type { Checkpoint } from "../../../state/checkpoints/record.ts";
 import {
   hasEndedInPlace,
+  isDetached,
   isDistinct,
   isDone,
-  isParted,
-  isUnjudged,
-  lastingKeyOf,
+  isUnreadCompressed,
+  stableKeyOf,
 } from "../../../state/checkpoints/record.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -63,7 +63,7 @@ interface Clues {
 export class Relatives {
   readonly parts: Parts;
   readonly origins: Origins;
-  /** By {@link lastingKeyOf}: the files that a record names as its copy, or that this search has explained. */
+  /** By {@link stableKeyOf}: the files that a record names as its copy, or that this search has explained. */
   readonly #explained: Set<string>;
 
   constructor(parts: Parts, options: { readonly signal: AbortSignal }) {
@@ -129,7 +129,7 @@ export class Relatives {
     const { path, records } = facts;
     const wasCut = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
     const own = new Set(
-      records.flatMap((record) => [isParted(record) ? undefined : lastingKeyOf(record), record.packedAs]),
+      records.flatMap((record) => [isDetached(record) ? undefined : stableKeyOf(record), record.packedAs]),
     );
     const hasMovedOn = this.#hasMovedOn(path);
     const known: Named[] = [];
@@ -148,7 +148,7 @@ export class Relatives {
       if (hasMovedOn && name.mark !== "" && this.parts.context.matches(uncompressedPath(namesake.path)))
         continue;
       if (isCompressedName(namesake.path)) findings.packedLanes.add(path);
-      if (name.mark !== "" && own.has(lastingKeyOf(identity))) known.push(namesake);
+      if (name.mark !== "" && own.has(stableKeyOf(identity))) known.push(namesake);
       if (this.isKnown(namesake) && !(wasCut && this.#isCopiedOver(match))) continue;
       // `app.log.1.gz` belongs to `app.log`, also if the pattern has once found `app.log.1` as a log by itself.
       if (name.mark === "" && this.isGenerationName(path)) continue;
@@ -200,7 +200,7 @@ export class Relatives {
     return (
       isInGap(file) ||
       (isCompressedName(file.path) && blanks.some(mayBeOf)) ||
-      context.deps.checkpoints.find(file.stats).some(isUnjudged)
+      context.deps.checkpoints.find(file.stats).some(isUnreadCompressed)
     );
   }
 
@@ -257,9 +257,9 @@ export class Relatives {
   isKnown({ path, identity }: Omit<Namesake, "name">): boolean {
     const needsPacked = mayReuseInode(path, identity);
     const isItsRecord = (record: Checkpoint) =>
-      !isUnjudged(record) && (!needsPacked || record.isPacked === true || record.path === path);
+      !isUnreadCompressed(record) && (!needsPacked || record.isPacked === true || record.path === path);
     return (
-      this.#explained.has(lastingKeyOf(identity)) ||
+      this.#explained.has(stableKeyOf(identity)) ||
       this.parts.context.deps.checkpoints.find(identity).some(isItsRecord)
     );
   }
@@ -267,7 +267,7 @@ export class Relatives {
   add(relative: Relative): void {
     const { origin, verdict, lane, stats } = relative;
     if (origin.kind === "changing") this.parts.findings.unsureLanes.add(lane);
-    if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(lastingKeyOf(stats));
+    if (origin.kind !== "new" || verdict?.kind === "generation") this.#explained.add(stableKeyOf(stats));
     const isUntraceable =
       verdict?.kind === "generation" && stats.birthtimeNs === 0n && isCompressedName(relative.path);
     this.parts.findings.relatives.push(isUntraceable ? { ...relative, verdict: NO_BIRTH } : relative);

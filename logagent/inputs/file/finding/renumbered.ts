@@ -4,7 +4,7 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
-import { keyOf, lastingKeyOf } from "../../../state/checkpoints/record.ts";
+import { keyOf, stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { peek } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";
@@ -159,7 +159,7 @@ function missingRecords(
   { files, context }: HeldFiles,
 ): readonly Checkpoint[] {
   const inUse = new Set(files.values().flatMap(({ record, recordOnDisk }) => [record, recordOnDisk]));
-  const matched = new Map(present.values().map(({ paths, stats }) => [lastingKeyOf(stats), paths]));
+  const matched = new Map(present.values().map(({ paths, stats }) => [stableKeyOf(stats), paths]));
   return [...context.deps.checkpoints.ofEntry(context.entry.path)]
     .filter(
       ({ isPacked, isGone, cutBy, packedAs }) =>
@@ -169,7 +169,7 @@ function missingRecords(
       (record) =>
         !inUse.has(record) &&
         !context.settling.isRetired(record) &&
-        !isAt(record, matched.get(lastingKeyOf(record))),
+        !isAt(record, matched.get(stableKeyOf(record))),
     )
     .sort((a, b) => b.seenAtMs - a.seenAtMs);
 }

@@ -1,7 +1,7 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isUnjudged } from "../../../state/checkpoints/record.ts";
+import { isUnreadCompressed } from "../../../state/checkpoints/record.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { AlikeNames } from "./alike-names.ts";
 import { DatedTargets } from "./dated-targets.ts";
@@ -38,7 +38,7 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
     if (context.isForeign(facts.path)) continue;
     const isInGap = options.gapOf(facts);
     const missesFile = facts.records.some(
-      (record) => places.get(record)?.kind === "gone" || isUnjudged(record),
+      (record) => places.get(record)?.kind === "gone" || isUnreadCompressed(record),
     );
     const hasNewRelative =
       facts.records.length > 0 && newNames.size > 0 && keysOfLog(facts.path).some((key) => newNames.has(key));

@@ -17,16 +17,16 @@ export function closeFile(file: TailedFile, held: HeldFiles, stamp?: FileStamp):
   if (stamp !== undefined) noteStamp(file, stamp, context);
   const atMs = clock.wallMs();
   lookOnceMore(file, context);
-  checkpoints.doubted(file.recordOnDisk, file.doubtedSize);
+  checkpoints.noteUnverifiedSize(file.recordOnDisk, file.doubtedSize);
   if (file.replacement !== undefined || file.isBehindCopies) file.generation.lastClose = undefined;
   takeReplacement(file, held);
   const { record } = file;
   // Another file may have been at the path since a rotated one left it. Only a search may close that gap.
   if (file.generation.isLive && !file.isDeleted && file.statAt(record.path) !== undefined)
-    checkpoints.note(record, { kind: "seen", atMs });
+    checkpoints.apply(record, { kind: "seen", atMs });
   held.release(file);
   if (!handOn(file, context)) closeSync(file.fd);
-  if (file.isDeleted && file.isShipped) checkpoints.note(record, { kind: "deleted" });
+  if (file.isDeleted && file.isShipped) checkpoints.apply(record, { kind: "deleted" });
   checkpoints.touch(record);
 }
 
@@ -43,7 +43,7 @@ export function stepAside(file: TailedFile, held: HeldFiles): boolean {
   }
   // It has not waited out its time for late writes.
   if (!generation.isLive && !file.isDeleted && !file.isUnpacked)
-    held.context.deps.checkpoints.note(record, { kind: "in use" });
+    held.context.deps.checkpoints.apply(record, { kind: "in use" });
   closeFile(file, held, stamp);
   if (!isDistinct(record) && record.seen === 0) held.context.deps.checkpoints.remove(record);
   return true;

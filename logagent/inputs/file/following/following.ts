@@ -94,7 +94,7 @@ export class Following {
   ship(file: TailedFile, flush: Flush): void {
     if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
     if (file.generation.state === "drained") this.#warnLate(file);
-    this.#context.deps.checkpoints.note(file.record, { kind: "in use" });
+    this.#context.deps.checkpoints.apply(file.record, { kind: "in use" });
     const abort = this.#spareAbort ?? new AbortController();
     this.#spareAbort = undefined;
     const shipment = { abort, chunkTo: 0, deliveringSinceMs: undefined };
@@ -196,7 +196,7 @@ export class Following {
     if (next === "drain") this.#drain(file, nowMs);
     // If it is deleted while no agent runs, the next run reports no loss.
     if (file.generation.state === "drained")
-      this.#context.deps.checkpoints.note(file.record, { kind: "ended" });
+      this.#context.deps.checkpoints.apply(file.record, { kind: "ended" });
     if (next === "close") closeFile(file, this.#held, file.stamp());
   }
 
@@ -246,7 +246,7 @@ export class Following {
   #nextInSeries(file: TailedFile): TailedFile | undefined {
     const { series } = this.#held;
     const end = series.endOf(file);
-    if (end !== undefined) this.#context.deps.checkpoints.note(file.record, { kind: end });
+    if (end !== undefined) this.#context.deps.checkpoints.apply(file.record, { kind: end });
     return series.reachedEnd(file);
   }
 

@@ -146,6 +146,6 @@ export class HeldFiles {
   /** The kernel knows where an open file went. A later search looks there. */
   noteFolder(file: TailedFile): void {
     const path = presentPath(file.fd);
-    if (path !== undefined) this.context.deps.checkpoints.foundIn(file.recordOnDisk, dirname(path));
+    if (path !== undefined) this.context.deps.checkpoints.setFolder(file.recordOnDisk, dirname(path));
   }
 }

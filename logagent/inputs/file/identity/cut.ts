@@ -10,10 +10,10 @@ export function cut(
   { reason, successor }: { readonly reason: LossReason; readonly successor: Checkpoint | undefined },
   { deps, timing }: SourceContext,
 ): void {
-  deps.checkpoints.note(record, { kind: "cut", reason });
+  deps.checkpoints.apply(record, { kind: "cut", reason });
   delete record.doubted;
   // The file may have had more contents since the last look.
   if (successor !== undefined)
-    deps.checkpoints.note(successor, { kind: "gap opened", sinceMs: record.leftAtMs ?? record.seenAtMs });
+    deps.checkpoints.apply(successor, { kind: "gap opened", sinceMs: record.leftAtMs ?? record.seenAtMs });
   timing.searchSoon();
 }

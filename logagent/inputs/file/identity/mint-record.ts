@@ -63,14 +63,14 @@ export function mintRecord(
   const { path } = file;
   const entry = context.entry.path;
   const { mtimeMs } = file.glance;
-  const record = checkpoints.mint({
+  const record = checkpoints.create({
     ...firstLook(file, { offset, isReadable, nowMs: clock.wallMs() }),
     // A new config may have given the path to another entry.
     entry: claims.heirOf({ path, entry }) ?? entry,
     topic: topicOfFile(context.entry, path),
     ...(hasComeRound && { cameRoundAtMs: Math.ceil(mtimeMs) }),
   });
-  checkpoints.note(record, { kind: "written", mtimeMs });
+  checkpoints.apply(record, { kind: "written", mtimeMs });
   return record;
 }
 
@@ -87,9 +87,9 @@ export function mintSuccessor(
   );
   // The new content inherits the times at the path, so an open gap stays open.
   const { checkpoints } = context.deps;
-  checkpoints.note(record, { kind: "seen", atMs: before.seenAtMs });
+  checkpoints.apply(record, { kind: "seen", atMs: before.seenAtMs });
   if (before.leftAtMs !== undefined)
-    checkpoints.note(record, { kind: "gap opened", sinceMs: before.leftAtMs });
+    checkpoints.apply(record, { kind: "gap opened", sinceMs: before.leftAtMs });
   return record;
 }
 
@@ -99,7 +99,7 @@ export function mintUnseen(
   content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
-  const record = deps.checkpoints.mint({
+  const record = deps.checkpoints.create({
     ...identityOf(stats),
     path: lane,
     entry: entry.path,
@@ -110,7 +110,7 @@ export function mintUnseen(
     leftAtMs: neverAtPathMs(stats),
     ...content,
   });
-  deps.checkpoints.foundIn(record, dirname(path));
+  deps.checkpoints.setFolder(record, dirname(path));
   return record;
 }
 

@@ -137,7 +137,7 @@ function replace(
   const reason = settling.ledgers.has(record) ? "rewritten in place" : "replaced while the agent was down";
   // New lines in the same file show that it was in use after all.
   if (successor !== undefined && record.birthtimeNs !== 0n && !hasEndedInPlace(record))
-    context.deps.checkpoints.note(record, { kind: "in use" });
+    context.deps.checkpoints.apply(record, { kind: "in use" });
   if (!isKnown && isDistinct(record) && mayHaveCopy(record, context)) {
     cut(record, { reason, successor }, context);
     return;
@@ -167,9 +167,9 @@ function goOnWith(record: Checkpoint, { path, stats, atMs }: Candidate, context:
   const isBack = path === record.path && !hasEndedInPlace(record);
   resume(record, context);
   record.dev = stats.dev;
-  checkpoints.note(record, { kind: "found" });
-  checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
-  if (path === record.path) checkpoints.note(record, { kind: "seen", atMs });
-  if (isBack || Number(stats.size) !== record.offset) checkpoints.note(record, { kind: "in use" });
+  checkpoints.apply(record, { kind: "found" });
+  checkpoints.apply(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
+  if (path === record.path) checkpoints.apply(record, { kind: "seen", atMs });
+  if (isBack || Number(stats.size) !== record.offset) checkpoints.apply(record, { kind: "in use" });
   return record;
 }

@@ -1,5 +1,5 @@
 import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
-import { isWrittenUnseen, knowsMoreThanHeader, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import { hasSeenPastHeader, isWrittenUnseen, NO_BYTES } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
 import { awaitSearchForCopies } from "../held/awaited-search.ts";
@@ -28,8 +28,8 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   const { recordOnDisk: record } = file;
   const wasEmpty = record.seen === 0 && (file.size > 0 || isWrittenUnseen(record, file.mtimeMs));
   // An empty file may have been filled, copied and truncated since the last look. This opens a gap for the next search.
-  if (wasEmpty) checkpoints.note(record, { kind: "gap opened" });
-  const hadOnlyHeader = !knowsMoreThanHeader(record) && isWrittenUnseen(record, file.mtimeMs);
+  if (wasEmpty) checkpoints.apply(record, { kind: "gap opened" });
+  const hadOnlyHeader = !hasSeenPastHeader(record) && isWrittenUnseen(record, file.mtimeMs);
   const formerHead = record.fingerprint;
   const change = contentChange(file, look, context);
   if (change === undefined) file.usage = usageOf(file, look.atMs);
@@ -38,7 +38,7 @@ export function followContent(file: TailedFile, look: FileLook, context: SourceC
   // A file with a header may have been copied and truncated, and have that header again.
   else if (hadOnlyHeader && change === undefined && file.generation.isLive)
     awaitSearchForCopies(file.generation, { isCopied: false, formerHead }, context);
-  checkpoints.note(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
+  checkpoints.apply(file.recordOnDisk, { kind: "written", mtimeMs: file.mtimeMs });
 }
 
 /** If an empty file was copied before this look, the copy may have older lines. The file then waits for a search. */
@@ -65,9 +65,9 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : undefined;
   const wasQuiet = wasAtRest(file);
   const hasLeftPath = isRotated(file);
-  if (file.usage === "idle") checkpoints.note(before, { kind: "ended in a ring" });
+  if (file.usage === "idle") checkpoints.apply(before, { kind: "ended in a ring" });
   const record = mintSuccessor(before, { glance: new Glance(file.fd), identity: before }, context);
-  if (noise !== undefined) checkpoints.passOver(record, record.seen === file.size ? noise : NO_BYTES);
+  if (noise !== undefined) checkpoints.skipSeen(record, record.seen === file.size ? noise : NO_BYTES);
   if (isOverwrite && file.usage !== "overwritten")
     context.logger.info(
       { path: before.path, file: before.id, bytes: file.size },
@@ -75,7 +75,7 @@ export function replaceContent(file: TailedFile, reason: LossReason, context: So
     );
   const lostBy = endOldContent(file, { reason, successor: record, wasQuiet }, context);
   // `shred` empties a file in the end.
-  if (isOverwrite || (record.seen === 0 && hasLeftPath)) checkpoints.note(record, { kind: "ended" });
+  if (isOverwrite || (record.seen === 0 && hasLeftPath)) checkpoints.apply(record, { kind: "ended" });
   file.usage = isOverwrite ? "overwritten" : "in use";
   file.replacement = { lostBy, ...pending, record };
   file.generation.record = record;
@@ -114,7 +114,7 @@ function endOldContent(
   if (file.usage !== "overwritten" && mayHaveCopy(before, context)) {
     // If no look saw a byte of the file, its copy counts as a separate generation.
     const hasEnded = wasQuiet || (before.seen === 0 && file.failedReads === 0);
-    checkpoints.note(before, { kind: hasEnded ? "ended" : "in use" });
+    checkpoints.apply(before, { kind: hasEnded ? "ended" : "in use" });
     cut(before, { reason, successor }, context);
     file.isBehindCopies = true;
     return undefined;
@@ -143,7 +143,7 @@ function contentChange(file: TailedFile, look: FileLook, context: SourceContext)
   }
   // A read may have seen more than the look before it.
   if (file.size < Math.max(look.sizeBefore, record.seen)) {
-    checkpoints.saw(record, look.sizeBefore);
+    checkpoints.raiseSeen(record, look.sizeBefore);
     const paddedTo = file.size < look.sizeBefore && file.failedReads === 0 ? undefined : file.paddedTo;
     context.shortened(record, file.size, { offset, tail, paddedTo });
     return undefined;
@@ -154,7 +154,7 @@ function contentChange(file: TailedFile, look: FileLook, context: SourceContext)
       : "rewritten in place";
   } catch (error) {
     // The head can't be read, and nothing says that it has changed.
-    checkpoints.saw(record, file.size);
+    checkpoints.raiseSeen(record, file.size);
     throw error;
   }
 }

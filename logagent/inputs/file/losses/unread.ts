@@ -31,7 +31,7 @@ export function noteSeen({ bytes, size }: Seen, record: Checkpoint, checkpoints:
     if (isFirst && head.length < headBytes)
       return noteSeen({ bytes, size: head.length }, record, checkpoints);
   }
-  checkpoints.saw(record, isFirst ? firstSize(bytes, record.fingerprint, size) : size);
+  checkpoints.raiseSeen(record, isFirst ? firstSize(bytes, record.fingerprint, size) : size);
   return true;
 }
 
@@ -46,7 +46,7 @@ export function noteWaiting(glance: Glance, record: Checkpoint, checkpoints: Che
   }
   // A record without a birth time or a fingerprint fits any file. It stays only if no pattern would find its bytes again.
   if (isDistinct(record) || (record.seen > 0 && record.leftAtMs !== undefined)) return;
-  checkpoints.unwritten(record, record.offset);
+  checkpoints.lowerSeen(record, record.offset);
   checkpoints.remove(record);
 }
 
@@ -67,5 +67,5 @@ function noteEnd({ bytes, size }: Seen, record: Checkpoint, checkpoints: Checkpo
   const isSame =
     tail.length === Math.min(size, TAIL_BYTES) &&
     holdsBefore(descriptorOf(bytes), fingerprint, fingerprint.length);
-  if (isSame) checkpoints.reached(record, size, tail);
+  if (isSame) checkpoints.advanceFurthest(record, size, tail);
 }

@@ -53,8 +53,8 @@ export async function readChunk(
     context.shortened(record, base + end, cursor);
     file.size = base + end;
   }
-  checkpoints.saw(record, base + end);
-  checkpoints.reached(record, base + end, hashOf(bytes.subarray(-TAIL_BYTES)));
+  checkpoints.raiseSeen(record, base + end);
+  checkpoints.advanceFurthest(record, base + end, hashOf(bytes.subarray(-TAIL_BYTES)));
   if (base === 0 && record.fingerprint.length < Math.min(end, FINGERPRINT_BYTES))
     checkpoints.setFingerprint(record, hashOf(bytes.subarray(0, FINGERPRINT_BYTES)));
   // The last stat says nothing about bytes that came after it, and writes through mmap may not update the time.

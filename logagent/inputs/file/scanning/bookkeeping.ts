@@ -20,11 +20,12 @@ export function noteSightings({ findings, atMs }: ScanPlan, held: HeldFiles): vo
     const { place, isMatched = false, record: sighted } = findings.sightings.get(key) ?? {};
     // The file was truncated during the scan, which opens another gap.
     if (sighted !== undefined && sighted !== record) continue;
-    if (place?.kind === "moved" && isAtRest(record, place, atMs)) checkpoints.note(record, { kind: "ended" });
+    if (place?.kind === "moved" && isAtRest(record, place, atMs))
+      checkpoints.apply(record, { kind: "ended" });
     if (!isHeld && !isMatched && (isDone(record) || place?.kind !== "compressed")) continue;
     const isAtPath = place?.kind === "live" && lane === record.path;
-    checkpoints.note(record, { kind: isAtPath ? "gap closed" : "gap opened" });
-    checkpoints.note(record, { kind: "seen", atMs: isAtPath ? comparedAtMs(record, place, atMs) : atMs });
+    checkpoints.apply(record, { kind: isAtPath ? "gap closed" : "gap opened" });
+    checkpoints.apply(record, { kind: "seen", atMs: isAtPath ? comparedAtMs(record, place, atMs) : atMs });
   }
 }
 

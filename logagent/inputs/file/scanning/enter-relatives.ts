@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDone, lastingKeyOf, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import { isDone, NO_BYTES, stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -70,7 +70,7 @@ function enterUnseen(relative: Relative, findings: Findings, context: SourceCont
     mintUnseen(relative, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
   if (origin.kind === "new") {
     checkpoints.setFingerprint(record, origin.head);
-    checkpoints.saw(record, origin.head.length);
+    checkpoints.raiseSeen(record, origin.head.length);
     // In an overrun lane the empty file's record stays. Its loss record stands for the generations that may be gone.
     if (origin.blank !== undefined && !findings.overrunLanes.has(relative.lane))
       drop(origin.blank, findings, context);
@@ -103,23 +103,23 @@ function enterCopy(
   const isBehind = digest !== undefined && digest.size < held.sentTo(record);
   if (isOriginalGone && digest !== undefined) {
     if (!isBehind) endWithCopy(record, digest, context);
-    checkpoints.note(record, { kind: "ended" });
+    checkpoints.apply(record, { kind: "ended" });
   }
   if (isCompressedName(path)) {
     context.logger.info({ path, file: record.id }, "compressed file is made of one that is known");
-    checkpoints.note(record, { kind: "compressed", into: lastingKeyOf(stats) });
+    checkpoints.apply(record, { kind: "compressed", into: stableKeyOf(stats) });
     if (isOriginalGone) sightContent(record, { kind: "compressed", path, stats }, findings);
   } else if (isBehind) {
     const own = mintUnseen(copy, { fingerprint: record.fingerprint, seen: digest.size }, context);
     endWithCopy(own, digest, context);
-    checkpoints.passOver(own, digest.tail);
-    checkpoints.note(own, { kind: "ended" });
+    checkpoints.skipSeen(own, digest.tail);
+    checkpoints.apply(own, { kind: "ended" });
     sightPlain(copy, own, findings);
   } else {
     checkpoints.reidentify(record, stats);
-    checkpoints.note(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
-    checkpoints.note(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
-    checkpoints.note(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
+    checkpoints.apply(record, { kind: "gap opened", sinceMs: neverAtPathMs(stats) });
+    checkpoints.apply(record, { kind: "written", mtimeMs: msOf(stats.mtimeNs) });
+    checkpoints.apply(record, { kind: "seen", atMs: context.deps.clock.wallMs() });
     findings.sightings.delete(record.id);
     sightPlain(copy, record, findings);
   }
@@ -165,7 +165,7 @@ function dropOverwritten(record: Checkpoint, { sightings }: Findings, held: Held
 
 /** Removes a record that has nothing to ship. Another one stands for its file now. */
 function drop(record: Checkpoint, { sightings }: Findings, { deps }: SourceContext): void {
-  deps.checkpoints.unwritten(record, record.offset);
+  deps.checkpoints.lowerSeen(record, record.offset);
   deps.checkpoints.remove(record);
   sightings.delete(record.id);
 }

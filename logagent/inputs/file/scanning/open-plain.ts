@@ -53,7 +53,7 @@ function takeOrClose(opened: OpenedFile, opening: Opening, held: HeldFiles): Ste
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
     const last = checkpoints.find(opened.stats).at(-1);
-    if (last !== undefined) checkpoints.doubted(last, Number(opened.stats.size));
+    if (last !== undefined) checkpoints.noteUnverifiedSize(last, Number(opened.stats.size));
     context.problems.set(aboutOf(opening), fileErrorProblem("read", file.path, error));
     return "found";
   } finally {
@@ -119,7 +119,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     // The lines of a shredded file may be in a compressed file that the scan has passed over.
     return wasCut || !generation.isLive ? "changed" : "closed";
   }
-  checkpoints.foundIn(record, dirname(realPath));
+  checkpoints.setFolder(record, dirname(realPath));
   const isCopied =
     generation.isLive &&
     isBlank &&
@@ -127,7 +127,7 @@ function take({ fd, stats, path: realPath }: OpenedFile, opening: Opening, held:
     noteFirstBytes({ glance, record, isKnown, checkedMtimeMs }, context);
   const mayBeCopied = isCopied !== false;
   if (mayBeCopied || (last === undefined && (isUnsure || !generation.isLive)))
-    checkpoints.note(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
+    checkpoints.apply(record, { kind: "gap opened", sinceMs: lastSeenMs ?? neverAtPathMs(record) });
   const isInWrongLane = !isKnown && lane !== generation.lane;
   if (isInWrongLane) held.lanes.remove(generation);
   // The sizes that were seen may be those of the copy's content.
@@ -183,7 +183,7 @@ function holdOrWait(
     return "open";
   }
   if (isCompared) noteWaiting(glance, record, checkpoints);
-  else checkpoints.doubted(record, sizeSeen);
+  else checkpoints.noteUnverifiedSize(record, sizeSeen);
   return hasLaneChanged ? "changed" : "waiting";
 }
 
@@ -219,7 +219,7 @@ function noteSize(
 ): void {
   const fileSize = glance.size;
   const size = writtenSize(glance, fileSize);
-  context.deps.checkpoints.saw(record, Math.max(size, sizeSeen));
+  context.deps.checkpoints.raiseSeen(record, Math.max(size, sizeSeen));
   // A file that was cut within the bytes that were sent has another content. Its first look says so.
   if (size >= record.seen || size < Math.max(record.offset, record.furthest?.to ?? 0)) return;
   context.shortened(record, size, { ...record, paddedTo: size < fileSize ? fileSize : undefined });

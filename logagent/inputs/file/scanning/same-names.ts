@@ -48,7 +48,7 @@ export class SameNames {
     const records = [...checkpoints.ofEntry(context.entry.path)];
     if (quiet.size !== files.size || records.length !== files.size) return false;
     if (records.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
-    for (const record of records) checkpoints.note(record, { kind: "seen", atMs });
+    for (const record of records) checkpoints.apply(record, { kind: "seen", atMs });
     return true;
   }
 }

@@ -184,7 +184,7 @@ export class Scanner {
         // A compressed file that is still being written may have its rest.
         if (options.isUnsure) return "found";
         writeOff(record, record.cutBy ?? "gone while nobody held it", context);
-        context.deps.checkpoints.note(record, { kind: "missing" });
+        context.deps.checkpoints.apply(record, { kind: "missing" });
         return "written off";
       case "open": {
         invariant("stats" in place, "a generation that is opened has a file");
@@ -227,7 +227,7 @@ export class Scanner {
     if (record === undefined) return true;
     if (record.seen === size && !isWrittenUnseen(record, msOf(file.stats.mtimeNs))) return false;
     this.#visitsLeft -= 1;
-    if (this.#visitsLeft < 0) this.#context.deps.checkpoints.saw(record, size);
+    if (this.#visitsLeft < 0) this.#context.deps.checkpoints.raiseSeen(record, size);
     return this.#visitsLeft >= 0;
   }
 

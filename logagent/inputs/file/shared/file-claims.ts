@@ -4,7 +4,7 @@ import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
-import { type Checkpoint, type FileIdentity, isParted, keyOf } from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, type FileIdentity, isDetached, keyOf } from "../../../state/checkpoints/record.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Claim {
@@ -147,7 +147,7 @@ export class FileClaims {
   isContentHeldByOther(record: Checkpoint, holder: object): boolean {
     return (
       this.#isTaken(record.id, { holder, birthtimeNs: undefined }) ||
-      (!isParted(record) && this.isHeldByOther(record, holder))
+      (!isDetached(record) && this.isHeldByOther(record, holder))
     );
   }
 

@@ -137,7 +137,7 @@ export class LeftFiles {
     const { offset } = record;
     const rest = { ...record, seen: offset, account: newAccount(offset, offset) };
     checkpoints.adopt(rest);
-    const loss = checkpoints.lostWithoutTask(rest, {
+    const loss = checkpoints.recordLossWithoutTask(rest, {
       from: offset,
       to: "unknown",
       reason: "deleted, and left by its entry",
@@ -152,8 +152,8 @@ export class LeftFiles {
     const { checkpoints, logger } = this.#options;
     const { record } = waiting.file;
     for (const loss of lossesOfRest(record, record.offset, "deleted, and left by its entry"))
-      logger.error({ loss: checkpoints.lostWithoutTask(record, loss) }, "bytes are lost");
-    checkpoints.note(record, { kind: "ended" });
+      logger.error({ loss: checkpoints.recordLossWithoutTask(record, loss) }, "bytes are lost");
+    checkpoints.apply(record, { kind: "ended" });
     this.#drop(waiting);
   }
 

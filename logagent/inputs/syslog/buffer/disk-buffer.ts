@@ -4,7 +4,7 @@ import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
-import { mintFileId } from "../../../state/checkpoints/file-id.ts";
+import { newFileId } from "../../../state/checkpoints/file-id.ts";
 import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -56,7 +56,7 @@ export class DiskBuffer {
     this.#options = options;
     this.#state = state;
     this.#segments = segments;
-    this.#writer = new SegmentWriter(options, mintFileId(options.random));
+    this.#writer = new SegmentWriter(options, newFileId(options.random));
     this.#saveSoon = new Wakeable(options.clock);
   }
 
@@ -129,7 +129,7 @@ export class DiskBuffer {
 
   /** Gives messages that are not yet on disk a new ID in their `pos`. */
   renewId(): void {
-    this.#writer.changeId(mintFileId(this.#options.random));
+    this.#writer.changeId(newFileId(this.#options.random));
   }
 
   /** `from` is the position of a frame, below `state.synced`. */

@@ -126,7 +126,7 @@ export class SimAgent {
     const file = { dev: 1n, ino: 1n, birthtimeNs: 1n };
     const record =
       checkpoints.find(file)[0] ??
-      checkpoints.mint({
+      checkpoints.create({
         ...file,
         path,
         entry: path,
@@ -139,7 +139,7 @@ export class SimAgent {
       });
     for (; record.offset < server.lines; record.offset += 1) {
       fleet.shipped({ pos: `${record.id}:${record.offset}`, server, sender: task.sender });
-      checkpoints.saw(record, record.offset + 1);
+      checkpoints.raiseSeen(record, record.offset + 1);
     }
   }
 

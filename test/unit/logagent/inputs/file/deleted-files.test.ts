@@ -7,7 +7,7 @@ import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
-import { inodesIn } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const ERROR = 50;
@@ -66,7 +66,7 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.run(running, 3_000);
     await fixture.checkpoints.persisted();
     const written = await readAccounts(join(fixture.folder, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.files, { list: inodesIn });
+    const places = await findPlaces(written.checkpoints.files, { list: listInodes });
     const { problems, totals } = audit(written, { places, hasAgent: true });
     assert.deepEqual(
       [problems, totals.lost, totals.lossesUnknown],

@@ -19,7 +19,7 @@ import { findFiles, type WalkOptions } from "../../../../../logagent/inputs/file
 import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
 import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { inodesIn } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const NAMES = 5_000;
@@ -123,11 +123,11 @@ suite("a folder with very many names", () => {
 
   test("inodesIn() gives the event loop its turn, and does not say that a folder with too many names is complete", async () => {
     makeNames(NAMES);
-    const turns = await turnsWhile(() => inodesIn(folder));
+    const turns = await turnsWhile(() => listInodes(folder));
     assert.ok(turns >= NAMES / 1_000, `${turns} turns`);
     linkSync(join(folder, "file"), join(folder, "other"));
-    assert.equal((await inodesIn(folder)).isComplete, true);
-    assert.equal((await inodesIn(folder, { namesMax: NAMES })).isComplete, false);
+    assert.equal((await listInodes(folder)).isComplete, true);
+    assert.equal((await listInodes(folder, { namesMax: NAMES })).isComplete, false);
   });
 
   suite("TailSource.poll() with very many files", () => {

@@ -197,7 +197,7 @@ suite("TailSource and mounts", () => {
       const { fixture } = await openFixture();
       await using _ = fixture;
       symlinkSync(fixture.path("nfs/far.log"), fixture.path("link.log"));
-      fixture.checkpoints.mint({
+      fixture.checkpoints.create({
         ...{ dev: 1n, ino: 7n, birthtimeNs: 7n, path: fixture.path(target), entry: "e", topic: "t" },
         ...{ fingerprint: NO_BYTES, offset: 0, tail: NO_BYTES, seen: 0, seenAtMs: fixture.clock.wallMs() },
       });

@@ -242,7 +242,7 @@ suite("An exactly-once entry, while its agent runs", { concurrency: true }, () =
     await flush();
     const { commits } = fixture.broker;
     for (const record of checkpoints.all()) {
-      checkpoints.note(record, { kind: "seen", atMs: Date.now() + 1 });
+      checkpoints.apply(record, { kind: "seen", atMs: Date.now() + 1 });
       checkpoints.touch(record);
     }
     await flush();

@@ -110,7 +110,7 @@ suite("The merge of positions", { concurrency: true }, () => {
       topic: "t",
     };
     const progress = { fingerprint: bytes, tail: bytes, offset: 0, seen: 9, seenAtMs: Date.now() };
-    const { id } = agent.checkpoints.mint({ ...file, ...progress });
+    const { id } = agent.checkpoints.create({ ...file, ...progress });
     agent.apply({});
     fixture.write();
     await fixture.arrived();
