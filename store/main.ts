@@ -24,8 +24,8 @@ import { YoungGeneration } from "./server/young-generation.ts";
 type Run = Extract<StoreCommand, { kind: "run" }>;
 
 /**
- * `logstore`: reads its flags, opens the data folder and serves it until SIGTERM or SIGINT. Resolves with the exit code:
- * 0 done, 1 failed, 2 wrong usage. With `gateway` or `grpc-proxy` as its first word it is a proxy and no member.
+ * Entry point of `logstore`: serves the data folder until SIGTERM or SIGINT, or runs the `gateway` or `grpc-proxy`
+ * subcommand. Resolves with the exit code: 0 success, 1 failure, 2 usage error.
  */
 export async function main(argv: string[]): Promise<number> {
   let command: StoreCommand;
@@ -111,12 +111,12 @@ async function run({ settings, warnings }: Run): Promise<number> {
   return 0;
 }
 
-/** A store without a console does not load its code. */
+/** Loaded lazily, because most stores run without a console. */
 async function startConsole(options: ConsoleChildOptions): Promise<AsyncDisposable> {
   return (await import("./server/console/console-child.ts")).startConsoleChild(options);
 }
 
-/** The first member of a cluster has no leader until the second one runs. `systemctl start` and the boot do not wait for that. */
+/** Report READY after this long even without a leader, so `systemctl start` doesn't block until a quorum is up. */
 const LEADER_WAIT_MS = 10_000;
 
 async function readyWithoutLeader(
@@ -128,7 +128,7 @@ async function readyWithoutLeader(
   if (!signal.aborted) systemd.ready(() => statusLine(server));
 }
 
-/** What `systemctl status` shows. */
+/** The status line for `systemctl status`. */
 function statusLine({ replica }: StoreServer): string {
   const { leader } = replica.status;
   const member = `member ${idText(replica.memberId)}`;
@@ -142,7 +142,7 @@ function logReady(logger: Logger, addresses: readonly BoundAddress[], { replica 
   logger.info({ addresses, member, cluster }, "ready to serve client requests");
 }
 
-/** What this member knows of its removal, the others are to hear of it before it is gone (etcd: the same second). */
+/** Delay before a removed member exits, so that its last messages reach its peers (etcd also waits 1 s). */
 const REMOVED_STOP_MS = 1_000;
 
 async function leaveCluster(logger: Logger): Promise<void> {
@@ -150,7 +150,7 @@ async function leaveCluster(logger: Logger): Promise<void> {
   await systemClock.sleep(REMOVED_STOP_MS);
 }
 
-/** Resolves at the first request to stop; a second signal, whichever it is, ends the process at once. */
+/** Resolves on the first stop request. A second signal terminates the process immediately. */
 function stopRequest(logger: Logger): Promise<void> {
   return new Promise((resolve) => {
     const forget = onStopRequest((request) => {
@@ -161,14 +161,14 @@ function stopRequest(logger: Logger): Promise<void> {
   });
 }
 
-/** What was acknowledged is on disk; what is in memory can't be trusted any more, so nothing is closed or flushed. */
+/** Exits without flushing: acknowledged writes are already durable, and the in-memory state can't be trusted. */
 function dieOf(error: unknown, logger: Logger): never {
   const stack = error instanceof Error ? error.stack : undefined;
   logger.fatal({ reason: errorMessage(error), stack }, "ending: a write to the disk failed, or a bug");
   process.exit(1);
 }
 
-/** The line scripts look for is etcd's; the others are ours. */
+/** Includes an `etcd Version:` line, because scripts grep for it. */
 function versionText(): string {
   return `logstore Version: ${packageVersion()}\netcd Version: ${ETCD_API_VERSION}\nNode Version: ${process.versions.node}\n`;
 }

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 
-/** The arguments with which this Node runs the logctl that came with the store. A package's bundle has another module in this place. */
+/** The Node arguments that run the bundled logctl. scripts/package/bundle.ts replaces this module by path. */
 export function logctlCommand(): string[] {
-  // Two folders up from here in a clone, and from dist/store/ with npm.
+  // This file must stay two folders below the root, like dist/store/ in the npm package.
   return [fileURLToPath(new URL("../../ctl/bin.js", import.meta.url))];
 }

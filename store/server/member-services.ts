@@ -37,55 +37,55 @@ import { Turns } from "./rpc/time-slicer.ts";
 import { StepPump } from "./watch/step-pump.ts";
 import { watchService } from "./watch/watch-service.ts";
 
-/** Room above `requestBytesMax` before a watch response is cut (etcd MaxRequestBytesWithOverhead). */
+/** Headroom above `requestBytesMax` before a watch response is split (etcd MaxRequestBytesWithOverhead). */
 const RESPONSE_OVERHEAD_BYTES = 512 * 1024;
-/** Responses that wait for one slow Watch stream before its watchers are set aside. */
+/** Bytes queued for a slow Watch stream before its watchers are paused. */
 const STREAM_BUFFER_BYTES_MAX = 2 * 1024 * 1024;
 
-/** As a range's key and end: from the first key on. */
+/** As both key and range end, this selects all keys. */
 const FIRST_KEY = Buffer.from([0]);
 
 export interface MemberServicesOptions {
   readonly member: Pick<OpenedMember, "replica" | "watchHub" | "lessor" | "backend">;
-  /** What this member tells the cluster of itself. */
+  /** The name and client URLs to publish to the cluster. */
   readonly attributes: MemberAttributes;
   /** etcd `--strict-reconfig-check` and `--max-learners`. */
   readonly isStrict: boolean;
   readonly learnersMax: number;
   readonly isConnected: IsConnected;
   readonly callMember: CallMember;
-  /** Serves the calls of other members from these services; made here when it is not given. */
+  /** Handles calls from other members. Created here if omitted. */
   readonly calls?: PeerCalls;
   /** etcd `--election-timeout`. */
   readonly electionMs: number;
   /** How long a call may wait for a leader. */
   readonly requestTimeoutMs: number;
-  /** For the copies that snapshots are sent from; on the data's disk. */
+  /** Holds the backend copies for snapshot streams. Must be on the data disk. */
   readonly scratchFolder: string;
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
-  /** Without it, as with no flags. */
+  /** Defaults to {@link DEFAULT_AUTH_SETUP}. */
   readonly authSetup?: AuthSetup;
   readonly progressIntervalMs: number;
   readonly clock: Clock;
   readonly later?: Later;
   readonly random: Random;
   readonly logger: Logger;
-  /** Between two comparisons of what the members hold; 0, or none: never. */
+  /** Interval of the periodic corruption check. 0 or undefined disables it. */
   readonly corruptCheckMs?: number;
-  /** The same, for what their compactions hashed. */
+  /** Interval of the compaction hash check. 0 or undefined disables it. */
   readonly compactHashCheckMs?: number;
   readonly onFatal: (error: unknown) => void;
   readonly onWatchOpened?: () => void;
   readonly onProposalFailed?: () => void;
 }
 
-/** Every service of a member in one table, and the work in the background that they need. No transport. */
+/** Assembles a member's service table and runs its background work, independent of any transport. */
 export class MemberServices implements AsyncDisposable {
   readonly table: ServiceTable;
   readonly serving = new ServingState();
   readonly proposals: Proposals;
-  /** Answers what other members ask. */
+  /** Handles calls from other members. */
   readonly calls: PeerCalls;
   readonly #catchUp: StepPump;
   readonly #state: StateMachine;
@@ -177,8 +177,8 @@ export class MemberServices implements AsyncDisposable {
   }
 
   /**
-   * Keys there are now, counted a slice a turn: about 0.2 s of CPU time per million. Undefined while the state answers no
-   * reads: a snapshot is being installed, or it is corrupt.
+   * Counts the keys in time slices (about 0.2 s of CPU per million). Undefined while reads are rejected, during a
+   * snapshot install or a CORRUPT alarm.
    */
   async countKeys(): Promise<number | undefined> {
     const request = RangeRequest.fromPartial({ key: FIRST_KEY, rangeEnd: FIRST_KEY, countOnly: true });
@@ -191,7 +191,7 @@ export class MemberServices implements AsyncDisposable {
     }
   }
 
-  /** Stops the work in the background; proposals under way are not waited for. Idempotent. */
+  /** Stops background work without waiting for in-flight proposals. Idempotent. */
   async close(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([

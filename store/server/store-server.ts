@@ -30,16 +30,15 @@ export interface StoreServerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Ends a start that waits for other members: `open` rejects with its reason. */
+  /** Cancels a startup that is waiting for other members. `open` then rejects with its reason. */
   readonly signal?: AbortSignal;
-  /** The member was removed from its cluster: the process is to end. May be called more than once. */
+  /** Called when this member was removed from the cluster and must stop. May be called more than once. */
   readonly onRemoved: () => void;
   readonly onWatchOpened?: () => void;
-  /** Nothing can be promised any more: the process must end. */
+  /** Called on an unrecoverable error. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** What a server is made of. */
 interface Parts {
   readonly metrics: StoreMetrics;
   readonly member: OpenedMember;
@@ -49,11 +48,11 @@ interface Parts {
   readonly authSetup: AuthSetup;
 }
 
-/** Between two tries to find out whether there is a leader, on top of what a try waits. */
+/** Delay between ReadIndex attempts while waiting for a leader. */
 const SERVING_RETRY_MS = 100;
 const NEVER = new AbortController().signal;
 
-/** A running member: data, services, listeners. */
+/** A running member: storage, services and listeners. */
 export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
@@ -119,8 +118,8 @@ export class StoreServer implements AsyncDisposable {
   }
 
   /**
-   * Opens the data folder and starts the member: it hears the others, and serves nobody yet. Throws what
-   * {@link openMember} does, and CodedError ELISTEN for an address of --listen-peer-urls.
+   * Opens the data folder and listens for peers, but not yet for clients. Throws the errors of {@link openMember}, or
+   * CodedError ELISTEN for --listen-peer-urls.
    */
   static async open(options: StoreServerOptions): Promise<StoreServer> {
     const { settings, clock } = options;
@@ -191,14 +190,14 @@ export class StoreServer implements AsyncDisposable {
     return this.#member.replica;
   }
 
-  /** Listens on every address of the settings. Throws CodedError ELISTEN, naming address and flag. */
+  /** Starts listening for clients. Throws CodedError ELISTEN. */
   listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
     return this.#clients.listeners.listen(settings);
   }
 
   /**
-   * Resolves when this member takes part in its cluster: there is a leader, and it has applied what that one had committed.
-   * Until then it answers what needs none (etcd's ReadyNotify). Pending for ever when it is closed before.
+   * Resolves once there is a leader and this member has applied its commit index (etcd's ReadyNotify). Until then, only
+   * calls that need no leader succeed. Never settles if the server closes first.
    */
   async serving(): Promise<void> {
     const { signal } = this.#stopping;
@@ -214,7 +213,7 @@ export class StoreServer implements AsyncDisposable {
     }
   }
 
-  /** Ends every call, makes everything durable and lets go of the data folder. Idempotent. */
+  /** Ends all calls, flushes all state and unlocks the data folder. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -233,13 +232,13 @@ export class StoreServer implements AsyncDisposable {
   }
 }
 
-/** The library is loaded only if it is asked for, because it costs memory and time at the start. */
+/** grpc-js is loaded only if selected, because it costs memory and startup time. */
 async function loadAdapter({ flags }: StoreSettings): Promise<GrpcAdapterClass> {
   if (flags["grpc-transport"] === "own") return OwnAdapter;
   return (await import("./transport/grpc-js/grpc-js-adapter.ts")).GrpcJsAdapter;
 }
 
-/** etcd server/config ReqTimeout: for the disk, and for an election and the one that it takes to notice. */
+/** etcd server/config ReqTimeout: 5 s for the disk, plus two election timeouts for a leader change. */
 function requestTimeoutMs({ flags }: StoreSettings): number {
   return 5_000 + 2 * flags["election-timeout"];
 }

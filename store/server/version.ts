@@ -1,8 +1,8 @@
 /**
- * The etcd release whose interface, defaults and error texts this store answers with: what Status and `--version` tell,
- * because clients and scripts compare it. The version of logstore itself is the package's.
+ * The etcd release whose API, defaults and error messages we match. Status and `--version` report it, because clients
+ * and scripts compare it. logstore's own version is the package version.
  */
 export const ETCD_API_VERSION = "3.7.3";
 
-/** What etcd calls the storage and the cluster version: its release without the patch. */
+/** etcd's storage and cluster version: the release with patch level 0. */
 export const ETCD_MINOR_VERSION = "3.7.0";

@@ -1,12 +1,12 @@
 import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 
-/** So many new watch streams within a period are a crowd. */
+/** This many new watch streams per period count as a connection burst. */
 const CROWD_MIN = 50;
 const PERIOD_MS = 2_000;
 
 /**
- * V8 doubles its young generation, up to about 130 MB, whenever much survives in it. That pays under many writes, whose objects
- * die a moment later. It is wasted on a fleet that connects, whose objects stay. So it does not grow while a crowd comes in.
+ * Stops V8's young generation from growing during a connection burst. V8 doubles it, up to about 130 MB, when many
+ * objects survive a scavenge. That helps with short-lived write objects, but wastes memory on long-lived connections.
  */
 export class YoungGeneration {
   readonly #clock: Clock;
@@ -27,7 +27,7 @@ export class YoungGeneration {
 
   watchOpened(): void {
     this.#arrivals += 1;
-    // V8 reads the flag anew at each collection.
+    // V8 rereads this flag at every collection.
     if (this.#arrivals === CROWD_MIN) this.#setFlag("--semi-space-growth-factor=1");
     if (!this.#isCounting) void this.#count();
   }

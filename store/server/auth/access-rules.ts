@@ -5,19 +5,19 @@ import { decodeRequest } from "../rpc/service.ts";
 import type { Callers } from "./callers.ts";
 
 /**
- * What a call needs while logins are required:
- * - anyone: nothing. Its token is not looked at.
- * - token: nothing, but a token that it has must be good.
- * - user: a login.
- * - keys: a login, and the right to the keys that it names. Apply checks what is proposed; the handler checks what it reads.
- * - watch: the stream is open to anyone, and each watch on it is checked (auth-watches.ts).
- * - calls: the handler only makes other calls in the caller's name, and each is checked (local-calls.ts).
- * - root: the role root.
+ * What a call requires when auth is enabled:
+ * - anyone: nothing. The token is ignored.
+ * - token: nothing, but a token must be valid if present.
+ * - user: an authenticated user.
+ * - keys: a user with permission on the keys. Writes are checked at apply time, reads by the handler.
+ * - watch: anyone may open the stream, and each watch is checked (watch-guard.ts).
+ * - calls: the handler makes local calls on the caller's behalf, and each is checked (rpc/local-calls.ts).
+ * - root: the root role.
  */
 type Need = "anyone" | "token" | "user" | "keys" | "watch" | "calls" | "root";
 type Rule = Need | ((request: Uint8Array) => Need);
 
-/** By service and method. A member does not start with a method that is not here. */
+/** By service and method. Startup fails if a method has no rule. */
 const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
   "etcdserverpb.KV": {
     Range: "keys",
@@ -58,7 +58,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     AuthStatus: "token",
     AuthEnable: "root",
     AuthDisable: "root",
-    // Users may see themselves and their roles. The handlers check that.
+    // Users may read their own user and roles. The handlers check that.
     UserGet: "user",
     RoleGet: "user",
     UserAdd: "root",
@@ -84,7 +84,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
   "grpc.health.v1.Health": { Check: "anyone", List: "anyone", Watch: "anyone" },
 };
 
-/** The same table, where each call has to pass its rule first. Throws InvariantError for a method that has no rule. */
+/** Interceptor that enforces {@link RULES} on every call. Throws InvariantError for a method without a rule. */
 export function requireRights(table: ServiceTable, callers: Callers): ServiceTable {
   return new Map([...table].map(([path, handler]) => [path, checked(handler, ruleOf(path), callers)]));
 }
@@ -109,7 +109,7 @@ function checked(handler: Handler, rule: Rule, callers: Callers): Handler {
   }
   invariant(typeof rule === "string", "the rule of a stream does not depend on a request");
   const { call } = handler;
-  // A stream may be older than a change of rights. Handlers check keys for each request, and the role root is checked here.
+  // Permissions can change during a stream, so each request is rechecked: keys by the handler, root here.
   return {
     kind: "stream",
     call: (requests, respond, context) => {
@@ -128,7 +128,7 @@ interface Asking {
   readonly need: () => Need;
 }
 
-/** `run` begins in the same turn as the check. */
+/** Starts `run` in the same tick as the check, so permissions can't change in between. */
 function admit<T>(asking: Asking, run: () => Promise<T>): Promise<T> {
   const go = () => {
     check(asking);

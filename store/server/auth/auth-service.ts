@@ -33,7 +33,7 @@ import { Logins, type LoginsOptions } from "./authenticator.ts";
 import type { Callers } from "./callers.ts";
 import { refuseWithOldMembers } from "./legacy-members.ts";
 
-/** What the role root shows, whatever it was granted. */
+/** The permission that RoleGet reports for the root role, regardless of its grants. */
 const EVERYTHING: Permission = {
   permType: Permission_Type.READWRITE,
   key: EMPTY_BYTES,
@@ -48,7 +48,7 @@ export interface AuthServiceOptions extends Omit<LoginsOptions, "passwords"> {
   readonly bcryptCost: number;
 }
 
-/** The service Auth (etcd rpc.proto). Changes are proposed, and reads wait for a read index. */
+/** The Auth service (etcd rpc.proto). Changes go through Raft, and reads use ReadIndex. */
 export function authService(options: AuthServiceOptions): ServiceTable {
   const service = new AuthService(options);
   const methods: Record<string, UnaryHandler> = {
@@ -76,7 +76,7 @@ export function authService(options: AuthServiceOptions): ServiceTable {
 }
 
 type ChangeKind = Exclude<AuthRequest["$case"], "authenticate">;
-/** Gives a marshalled response without its header. */
+/** Returns a marshalled response without its header. */
 type Reader = (auth: AuthView) => Buffer;
 
 class AuthService {
@@ -99,7 +99,7 @@ class AuthService {
     );
   }
 
-  /** The answer waits for the backend. Otherwise this member would have the old rights after a crash, until it has read its log. */
+  /** Flushes the backend before responding. Otherwise a crash would restore the old permissions until the log is replayed. */
   async change(kind: ChangeKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     const { proposals, replica } = this.#options;
     await refuseWithOldMembers(this.#options, context);
@@ -108,7 +108,7 @@ class AuthService {
     return answer;
   }
 
-  /** Bytes that are no such request must not get into the log. */
+  /** Decodes the request first, to keep malformed bytes out of the Raft log. */
   changing(kind: ChangeKind, type: { decode(bytes: Uint8Array): unknown }): UnaryHandler {
     return async (bytes, context) => {
       decodeRequest(type, bytes);
@@ -116,7 +116,7 @@ class AuthService {
     };
   }
 
-  /** What is off already takes no entry, so this works beside older members too. */
+  /** Proposes nothing if auth is already disabled, so it also works with members that lack auth support. */
   async disable(context: CallContext): Promise<Buffer> {
     const answer = await this.read(context, () => EMPTY_BYTES);
     return this.#options.callers.auth.isEnabled ? this.change("authDisable", EMPTY_BYTES, context) : answer;
@@ -132,7 +132,7 @@ class AuthService {
     return this.change("authUserAdd", proposal, context);
   }
 
-  /** Without a password and without a hash, no password matches from then on. */
+  /** If both the password and the hash are empty, no password matches afterwards. */
   async changePassword(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { name, password, hashedPassword: given } = decodeRequest(AuthUserChangePasswordRequest, bytes);
     const hashedPassword = password === "" ? given : await this.#hash(password, context);

@@ -11,9 +11,9 @@ import { InternalAuthenticateRequest } from "../../proto/gen/internal.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
-/** The flags for logins, with the keys that they name. */
+/** The auth flags, with the JWT keys loaded. */
 export interface AuthSetup extends Pick<AuthSettings, "simpleTokenTtlMs" | "bcryptCost"> {
-  /** Undefined: tokens are simple. */
+  /** Undefined for simple tokens. */
   readonly jwt?: { readonly keys: JwtKeys; readonly ttlMs: number };
 }
 
@@ -30,7 +30,7 @@ export async function readAuthSetup(flags: StoreFlags, logger: Logger): Promise<
   return { ...setup, jwt: { keys: await readJwtKeys(token), ttlMs: token.ttlMs } };
 }
 
-/** The tokens of a member, of the kind that the setup asks for. */
+/** Creates the configured token provider: JWT or simple. */
 export function memberTokens(
   { jwt, simpleTokenTtlMs }: AuthSetup,
   member: {

@@ -10,7 +10,7 @@ import type { AuthenticateRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { CallContext } from "../rpc/service.ts";
 
-/** The log gets one line about refused logins in this time. The next line counts those between. */
+/** Failed logins are logged at most once per interval, with a count of the suppressed ones. */
 export const REFUSAL_LOG_INTERVAL_MS = 1_000;
 
 export interface LoginsOptions {
@@ -19,11 +19,11 @@ export interface LoginsOptions {
   readonly tokens: Tokens;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The member stops. */
+  /** Aborted when the member shuts down. */
   readonly signal: AbortSignal;
 }
 
-/** Gives a token for a name and a password. */
+/** Verifies a user name and password, and issues a token. */
 export class Logins {
   readonly #options: LoginsOptions;
   readonly #brake: LoginBrake;
@@ -50,13 +50,13 @@ export class Logins {
       throw new StoreError(user?.options?.noPassword ? "NoPasswordUser" : "AuthFailed");
     }
     const token = await tokens.issue(name, context);
-    // The password may have changed while it was checked. Then nobody gets to know the token.
+    // Don't return the token if the password changed during verification.
     if (user === undefined || !auth.users.get(name)?.password.equals(user.password))
       throw new StoreError("AuthFailed");
     return token;
   }
 
-  /** An unknown name is left out, because it may be a password that was typed into the wrong field. */
+  /** Omits an unknown user name, which may be a password typed into the wrong field. */
   #logRefusal(user: User | undefined, { peer }: CallContext): void {
     const { clock, logger } = this.#options;
     this.#refusals += 1;

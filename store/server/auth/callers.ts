@@ -5,7 +5,7 @@ import { StoreError } from "../../proto/errors.ts";
 import type { CallContext } from "../rpc/service.ts";
 
 const BEARER = "Bearer ";
-/** etcd's JSON gateway sets it. The certificate of such a call is the gateway's, and not its client's. */
+/** Set by etcd's JSON gateway. The certificate of such a call identifies the gateway, not its client. */
 const GATEWAY_KEY = "grpcgateway-accept";
 
 export interface CallersOptions {
@@ -14,7 +14,7 @@ export interface CallersOptions {
   readonly tokens: Tokens;
 }
 
-/** Tells who makes a call: the user of its token, or else the common name of its certificate. */
+/** Identifies the caller of an RPC by its token or, without one, by the common name of its certificate. */
 export class Callers {
   readonly auth: AuthView;
   readonly #options: CallersOptions;
@@ -24,13 +24,13 @@ export class Callers {
     this.#options = options;
   }
 
-  /** Must have resolved before the token of a call, or of a stream's next request, is asked about. Undefined: it need not wait. */
+  /** Await this before checking the token of a call or stream request. Returns undefined if no wait is needed. */
   prepare(context: CallContext): Promise<void> | undefined {
     const token = this.auth.isEnabled ? tokenOf(context) : undefined;
     return token === undefined ? undefined : this.#options.tokens.prepare(token, context);
   }
 
-  /** Undefined for a call without a name, and while no logins are required. Throws StoreError InvalidAuthToken. */
+  /** Undefined for an anonymous call, or if auth is disabled. Throws StoreError InvalidAuthToken. */
   callerOf(context: CallContext): Caller | undefined {
     if (!this.auth.isEnabled) return undefined;
     const token = tokenOf(context);
@@ -43,7 +43,7 @@ export class Callers {
     return caller;
   }
 
-  /** What the call may do at this moment. Undefined while no logins are required. Throws StoreError InvalidAuthToken. */
+  /** The caller's current permissions. Undefined if auth is disabled. Throws StoreError InvalidAuthToken. */
   permitOf(context: CallContext): Permit | undefined {
     return this.auth.isEnabled ? new Permit(this.callerOf(context) ?? NOBODY, this.#options) : undefined;
   }

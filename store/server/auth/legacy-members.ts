@@ -9,22 +9,23 @@ import type { Replica } from "../../replica/replica.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import { CallError } from "../rpc/service.ts";
 
-/** Asks a member whether it can apply entries about users. The question and a yes are empty. */
+/** Peer call that checks whether a member can apply auth entries. Request and response are empty. */
 const KNOWS_USERS_CALL = "knows-users";
-/** How an older member answers. */
+/** The end of the error message with which an older member rejects the call. */
 const UNKNOWN_CALL = "this version does not know it";
-/** A member that is silent for so long counts as away. */
+/** A member that doesn't respond within this time is considered offline. */
 export const KNOWS_USERS_TIMEOUT_MS = 2_000;
 
-/** The same handler, which also tells other members that this one knows users. */
+/** Wraps a peer call handler to also advertise auth support. */
 export function answerKnowsUsers(answer: CallHandler): CallHandler {
   return (call, options) =>
     call.method === KNOWS_USERS_CALL ? Promise.resolve(EMPTY_BYTES) : answer(call, options);
 }
 
 /**
- * An older member stops at the first entry about users. So that entry is not proposed while such a member runs. One that is away
- * is no part of the quorum, and is upgraded before it comes back. Throws CallError.
+ * Rejects the first auth change while a member without auth support is running, because that member would halt on the
+ * entry. Offline members are ignored: they aren't part of the quorum, and must be upgraded before they rejoin. Throws
+ * CallError.
  */
 export async function refuseWithOldMembers(
   { replica, callMember }: { readonly replica: Replica; readonly callMember: CallMember },

@@ -5,22 +5,22 @@ import type { WatchSpec } from "../../watch/types.ts";
 import type { CallContext } from "../rpc/service.ts";
 import { type Callers, commonNameOf, tokenOf } from "./callers.ts";
 
-/** Who has opened a watch, and on what. */
+/** The user who created a watch, and the watched range. */
 export interface WatchClaim {
   readonly username: string;
   readonly hasToken: boolean;
   readonly range: KeyRange;
 }
 
-/** A stream whose watches are checked again. */
+/** A watch stream whose permissions are rechecked. */
 export interface GuardedStream {
-  /** Ends each watch for which `reasonOf` gives a reason. */
+  /** Cancels each watch for which `reasonOf` returns a reason. */
   endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void;
 }
 
 /**
- * Checks each watch when it is made, and again whenever somebody may have lost a right. That happens before the next entry is
- * applied, so a watch gets no event from after its loss. The end of a token's time ends no watch.
+ * Authorizes each watch on creation, and again whenever a permission may have been revoked. The recheck runs before the
+ * next entry is applied, so no later event leaks. Token expiry doesn't cancel a watch.
  */
 export class WatchGuard {
   readonly #callers: Callers;
@@ -44,7 +44,7 @@ export class WatchGuard {
     return this.#callers.prepare(context);
   }
 
-  /** Gives the reason why the watch is refused, or else its claim. A watch without a name has none. */
+  /** Returns the cancel reason if the watch is denied, otherwise its owner (undefined if anonymous). */
   admit(context: CallContext, { key, rangeEnd }: WatchSpec): WatchClaim | string | undefined {
     try {
       const permit = this.#callers.permitOf(context);
@@ -80,7 +80,7 @@ const NO_NAME = cancelReason(new StoreError("UserEmpty"));
 const SIGNED_OUT = cancelReason(new StoreError("InvalidAuthToken"));
 const DENIED = cancelReason(new StoreError("PermissionDenied"));
 
-/** etcd sends the status as Go prints it, and clients match on that. */
+/** etcd sends the gRPC status in Go's format, and clients match on it. */
 function cancelReason({ grpcCode, message }: StoreError): string {
   return `rpc error: code = ${CODE_NAMES.get(grpcCode)} desc = ${message}`;
 }

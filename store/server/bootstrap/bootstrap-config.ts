@@ -4,13 +4,13 @@ import type { DiscoveryPorts } from "../../discovery/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
 import type { Lookup } from "../../membership/same-urls.ts";
 
-/** What the settings say of a member without data. */
+/** The bootstrap configuration for a member without data. */
 export function bootstrapConfig(settings: StoreSettings): BootstrapConfig {
   const { name, advertisePeerUrls, initialCluster, clusterToken, mayBootstrap, flags } = settings;
   return {
     name,
     advertisePeerUrls,
-    // With a discovery the flags name nobody. A restart must not take the member for the only one.
+    // With discovery the flags list no members. The default would make a restarted member look like the only one.
     initialCluster: settings.discovery === undefined ? initialCluster : new Map(),
     clusterToken,
     isNew: mayBootstrap,
@@ -19,8 +19,8 @@ export function bootstrapConfig(settings: StoreSettings): BootstrapConfig {
 }
 
 /**
- * Decides how a member begins. Only one without data asks a discovery, whose code is loaded then. Throws CodedError
- * EBOOTSTRAP or EDISCOVERY, and the signal's reason.
+ * Decides how the member starts. Discovery is loaded and run only if it has no data. Throws CodedError EBOOTSTRAP or
+ * EDISCOVERY, or the signal's reason.
  */
 export async function memberPlan(
   settings: StoreSettings,
@@ -39,7 +39,7 @@ export async function memberPlan(
   return bootstrapPlan(await discover({ discovery, config, peerTls }, ports), hasData, ports);
 }
 
-/** The first address of a host name, as the machine resolves it. */
+/** Resolves a host name to its first address with the system resolver. */
 export const lookUp: Lookup = async (host, { signal }) => {
   const { address } = await lookup(host);
   signal.throwIfAborted();

@@ -2,16 +2,16 @@ import type { Clock } from "../../../base/async/clock.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { wrappedDisk } from "./wrapped-disk.ts";
 
-/** A write up to this size only fills a page or two of the kernel's cache. */
+/** A write of this size touches at most two pages of the page cache. */
 const SMALL_WRITE_BYTES_MAX = 4096;
-/** After a sync or a small write that took longer, the disk counts as busy for ten times as long. */
+/** A slower sync or inline write marks the disk as busy for ten times its duration. */
 const QUICK_MS_MAX = 10;
 const BUSY_FACTOR = 10;
 
 /**
- * A disk on which this thread does the small writes itself, because waking another one takes about as long as the sync. If the
- * file system freezes, such a write holds up reads too. So only a member without peers does it, which owes nobody a heartbeat,
- * and only while the disk is quick. A sync is never done on this thread.
+ * Wraps a disk to do small writes on the main thread, because waking a worker takes about as long as the sync. A frozen
+ * file system would then block the event loop, so this applies only while the disk is fast and the member has no peers
+ * that expect heartbeats. Syncs always run on the thread pool.
  */
 export function withQuickWrites(
   disk: Disk,

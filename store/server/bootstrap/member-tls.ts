@@ -4,13 +4,13 @@ import type { TlsSettings } from "../../../base/net/tls-settings.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { TlsSide } from "../../tls/provider.ts";
 
-/** Undefined: that side has no TLS. */
+/** A side without TLS is undefined. */
 export interface MemberTls {
   readonly client: TlsSide | undefined;
   readonly peer: TlsSide | undefined;
 }
 
-/** The code of TLS is loaded only if it is used. Throws CodedError ETLS. */
+/** Loads the TLS code only if TLS is configured. Throws CodedError ETLS. */
 export async function openMemberTls(options: {
   readonly settings: StoreSettings;
   readonly clock: Clock;

@@ -31,7 +31,7 @@ import { MemberPeers } from "../peers/member-peers.ts";
 import { memberTransport } from "../peers/member-transport.ts";
 import { openMemberReplica, openMemberState } from "./open-replica.ts";
 
-/** One member with its data open: what services are built on. */
+/** A member with its storage and transport open. The services are built on this. */
 export interface OpenedMember extends AsyncDisposable {
   readonly replica: Replica;
   readonly transport: TcpTransport;
@@ -39,27 +39,27 @@ export interface OpenedMember extends AsyncDisposable {
   readonly lessor: Lessor;
   readonly backend: Backend;
   readonly loopDelay: LoopDelay;
-  /** Makes everything durable and lets go of the folder. Idempotent. */
+  /** Flushes all state and unlocks the data folder. Idempotent. */
   close(): Promise<void>;
 }
 
 export interface MemberOptions {
-  /** etcd `--data-dir`; made when absent. */
+  /** etcd `--data-dir`. Created if missing. */
   readonly dataFolder: string;
   /** etcd `--wal-dir`. */
   readonly walDir?: string | undefined;
   readonly bootstrap: BootstrapConfig;
-  /** How a member without data begins; asked once the folder is this process's. */
+  /** Decides how the member starts. Called after the data folder is locked. */
   readonly plan: (hasData: boolean) => Promise<BootstrapPlan>;
-  /** Looks at what a member with data has in its file, before it takes part in anything; a rejection ends the start. */
+  /** Checks an existing member's state before it joins the cluster. A rejection aborts startup. */
   readonly beforeStart?: (state: OpenedStateMachine["state"], memberId: bigint) => Promise<void>;
-  /** etcd `--force-new-cluster`: this member goes on alone, the others are removed. Without effect when it has no data. */
+  /** etcd `--force-new-cluster`: remove all other members. No effect on a member without data. */
   readonly isForced: boolean;
-  /** Answers what other members ask beside the log. */
+  /** Handles peer calls, which bypass Raft. */
   readonly onCall: CallHandler;
-  /** For peer URLs with https://. */
+  /** For https:// peer URLs. */
   readonly peerTls?: TlsDialer | undefined;
-  /** This member was removed from the cluster, and is to end. May be called more than once. */
+  /** Called when this member was removed from the cluster and must stop. May be called more than once. */
   readonly onRemoved: () => void;
   readonly quotaBytes: number;
   /** etcd `--max-request-bytes`. */
@@ -73,9 +73,9 @@ export interface MemberOptions {
 }
 
 /**
- * Takes the data folder, opens backend, state and log in it and starts the member; a cluster of one is awaited until it
- * serves. The log is in `member/wal`, the backend in `member/db`, snapshots in `member/snap`. A folder of etcd is taken
- * over first. Throws CodedError: ELOCKED, EFOLDER, ETAKEOVER, EBOOTSTRAP, and what backend and log refuse with.
+ * Locks the data folder, migrates it if etcd wrote it, and starts the member. In a single-member cluster, waits until
+ * it can serve. The log is in `member/wal`, the backend in `member/db`, and snapshots in `member/snap`. Throws
+ * CodedError ELOCKED, EFOLDER, ETAKEOVER, EBOOTSTRAP, or a backend or WAL error.
  */
 export async function openMember(options: MemberOptions): Promise<OpenedMember> {
   const lock = await takeFolder(options.dataFolder);
@@ -160,8 +160,8 @@ async function startMember(
 }
 
 /**
- * How the member begins. One that joined, and ended before the leader sent it anything, has a log without an entry: it is
- * told anew of the others, whom it would not know otherwise. When nobody tells it, it waits to hear from them.
+ * Decides how the member starts. One that joined but stopped before receiving any entry has an empty log and knows no
+ * peers, so it fetches the member list again. If that fails, it waits for the cluster to contact it.
  */
 async function planOf(
   { bootstrap, plan, logger }: MemberOptions,
@@ -183,13 +183,13 @@ async function planOf(
   }
 }
 
-/** What a folder of before there were several members does not say of its one. */
+/** The member record that data folders from single-member releases lack. */
 function loneMember({ bootstrap }: MemberOptions, id: bigint): Member {
   const { name, advertisePeerUrls: peerUrls } = bootstrap;
   return { id, name, peerUrls, clientUrls: [], isLearner: false };
 }
 
-/** A folder that is another member's would make two of one member, and none of the other. */
+/** Starting on another member's folder would run one identity twice, and the other not at all. */
 function checkOwner(
   { dataFolder, bootstrap: { name } }: MemberOptions,
   state: OpenedStateMachine["state"],

@@ -25,14 +25,14 @@ import type { MemberPeers } from "../peers/member-peers.ts";
 
 export interface MemberState {
   readonly snapshots: SnapshotFolder;
-  /** Undefined: there is no log yet. */
+  /** Undefined if there is no log yet. */
   readonly walStart: WalStart | undefined;
   readonly opened: OpenedStateMachine;
 }
 
 /**
- * Opens what a member has applied, before its log: an install that a crash interrupted is finished first. Throws
- * CodedError: ESNAPSHOT, EFORMAT, and what the log's headers are refused with.
+ * Opens the state machine, first finishing any snapshot install that a crash interrupted. Throws CodedError ESNAPSHOT,
+ * EFORMAT, or a WAL header error.
  */
 export async function openMemberState(options: {
   readonly disk: Disk;
@@ -51,7 +51,7 @@ export async function openMemberState(options: {
   const opened = openStateMachine({
     backend,
     quotaBytes: options.quotaBytes,
-    // etcd: one and a half election timeouts, in whole seconds.
+    // As in etcd: 1.5 election timeouts, rounded up to whole seconds.
     minLeaseTtlSeconds: Math.ceil((3 * limits.electionTicks * limits.tickMs) / 2 / 1_000),
   });
   return { snapshots, walStart, opened };
@@ -70,23 +70,23 @@ export interface MemberReplicaOptions {
   readonly backend: Backend;
   readonly memberState: MemberState;
   readonly peers: MemberPeers<PeerTransport>;
-  /** etcd `--force-new-cluster`: whoever else is in the cluster is removed from it. */
+  /** etcd `--force-new-cluster`: remove all other members. */
   readonly isForced?: boolean;
-  /** Of a new log; `memberId` 0n: there is one. */
+  /** Identity and initial entries for a new log. `memberId` is 0n if a log already exists. */
   readonly first: {
     readonly clusterId: bigint;
     readonly memberId: bigint;
     readonly entries: readonly Entry[];
   };
-  /** What a backend of before there were several members does not say of its one. */
+  /** Supplies the member record that backends from single-member releases lack. */
   readonly loneMember: (id: bigint) => Member;
-  /** Throws when the data is not this member's. */
+  /** Throws if the data belongs to another member. */
   readonly checkOwner: (identity: WalIdentity) => void;
 }
 
 /**
- * Opens a member's log over its state, and its way to the others: all that is the same whatever the disk, the network and the
- * clock are. Throws CodedError.
+ * Opens the Raft log on top of the state, and connects the transport. Disk, network and clock are injected. Throws
+ * CodedError.
  */
 export function openMemberReplica(options: MemberReplicaOptions): Promise<ReadyLoop<StateMachine>> {
   const { backend, peers, clock, later, first, memberState } = options;
@@ -115,7 +115,7 @@ export function openMemberReplica(options: MemberReplicaOptions): Promise<ReadyL
   });
 }
 
-/** A member's snapshots: copies of its state, and those of others that become it. */
+/** Creates, receives and installs Raft snapshots. */
 export function memberSnapshots(parts: {
   readonly folder: SnapshotFolder;
   readonly state: StateMachine;
@@ -125,13 +125,13 @@ export function memberSnapshots(parts: {
   const { folder, state } = parts;
   return {
     make: async ({ signal }) => {
-      // A copy is of what is committed to the file; it would lack what is newer.
+      // The copy contains only what has been committed to the backend.
       await state.flush();
       const { meta, bytes, open, remove } = await folder.make({ signal });
       return { meta, content: { bytes, body: open() }, remove };
     },
     receive: async (meta, body) => {
-      // One that was passed by an append, or by a newer one, is of no use any more.
+      // Remove snapshots that the applied index has overtaken.
       await folder.removeUpTo(state.appliedIndex);
       await folder.receive(meta, body);
     },

@@ -1,6 +1,6 @@
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
-/** The same disk, with other ways to write or sync each of its files. */
+/** Wraps a disk, overriding `write` or `sync` for each file that it opens. */
 export function wrappedDisk(
   disk: Disk,
   wrap: (file: DiskFile) => Partial<Pick<DiskFile, "write" | "sync">>,

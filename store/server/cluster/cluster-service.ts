@@ -19,8 +19,8 @@ import { decodeRequest } from "../rpc/service.ts";
 import type { MemberChanges } from "./member-changes.ts";
 
 /**
- * Has the leader promote a learner, for a member that does not lead, and gives the marshalled response without its header.
- * Rejects with the leader's StoreError; NoLeader when there is none.
+ * Forwards a learner promotion to the leader. Returns the marshalled response without its header. Rejects with the
+ * leader's StoreError, or NoLeader.
  */
 export type PromoteAtLeader = (id: bigint, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
 
@@ -32,7 +32,7 @@ export interface ClusterServiceOptions {
   readonly clock: Clock;
 }
 
-/** The service Cluster (etcd rpc.proto). */
+/** The Cluster service (etcd rpc.proto). */
 export function clusterService(options: ClusterServiceOptions): ServiceTable {
   const methods = {
     MemberAdd: add,
@@ -46,7 +46,7 @@ export function clusterService(options: ClusterServiceOptions): ServiceTable {
       `/etcdserverpb.Cluster/${name}`,
       {
         kind: "unary",
-        // Its answers have no revision of the store (etcd gives 0 here).
+        // As in etcd, these responses have revision 0.
         call: async (bytes, context) => options.headers.before(0, await method(options, bytes, context)),
       },
     ]),
@@ -62,7 +62,7 @@ type Method = (
 const add: Method = async ({ changes, clock }, bytes, context) => {
   const { peerURLs, isLearner } = decodeRequest(MemberAddRequest, bytes);
   const peerUrls = checkedUrls(peerURLs);
-  // No token, and the time: the same URLs, added again, are another member (etcd v3rpc/member.go).
+  // The ID includes the time, so re-adding the same URLs creates a new member (etcd v3rpc/member.go).
   const id = memberId(peerUrls, "", Math.floor(clock.wallMs() / 1_000));
   return changes.add(unstarted(id, peerUrls, isLearner), context);
 };

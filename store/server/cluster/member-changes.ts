@@ -5,18 +5,18 @@ import { StoreError } from "../../proto/errors.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-/** How much of the leader's log a learner has to hold before it may vote (etcd server.go readyPercentThreshold). */
+/** Fraction of the leader's log that a learner needs for promotion (etcd server.go readyPercentThreshold). */
 const LEARNER_READY_PART = 0.9;
 
-/** A member counts for the quorum of a change when it has been connected for so long (etcd server.go HealthInterval). */
+/** How long a member must be connected to count as healthy in a reconfiguration (etcd server.go HealthInterval). */
 const CONNECTED_MS_MIN = 5_000;
 
-/** Whether this member has a connection to another that has stood for `forMs`, or longer. */
+/** Whether this member has been connected to member `id` for at least `forMs`. */
 export type IsConnected = (id: bigint, forMs: number) => boolean;
 
 export interface MemberChangesOptions {
   readonly replica: Replica;
-  /** etcd `--strict-reconfig-check`: refuse what would lose the quorum. */
+  /** etcd `--strict-reconfig-check`: reject changes that would lose the quorum. */
   readonly isStrict: boolean;
   /** etcd `--max-learners`. */
   readonly learnersMax: number;
@@ -24,9 +24,9 @@ export interface MemberChangesOptions {
 }
 
 /**
- * Proposes changes of the members, after the checks of etcd's server (etcdserver/server.go mayAddMember, mayRemoveMember,
- * mayPromoteMember). What they give is the marshalled response of the call without its header. They reject with
- * StoreError: what the check or the applied state refuses with, and what {@link Replica.proposeConfChange} does.
+ * Validates and proposes membership changes (etcd server.go mayAddMember, mayRemoveMember, mayPromoteMember). Methods
+ * return the marshalled response without its header. They reject with a StoreError from the checks, from apply, or from
+ * {@link Replica.proposeConfChange}.
  */
 export class MemberChanges {
   readonly #options: MemberChangesOptions;
@@ -54,10 +54,10 @@ export class MemberChanges {
     return this.#propose({ kind: "update", id, peerUrls }, options);
   }
 
-  /** NotLeader: only the leader knows how far a learner is. */
+  /** Throws NotLeader on a follower, because only the leader tracks a learner's progress. */
   async promote(id: bigint, options: { readonly signal: AbortSignal }): Promise<Uint8Array> {
     const { replica, isStrict } = this.#options;
-    // What is known here of the members may be older than the call.
+    // The local membership may be stale.
     if (replica.status.role === "leader") await replica.readIndex(options);
     this.#checkLearner(id);
     if (isStrict && !mayPromote(replica.state.members)) throw new StoreError("MemberNotEnoughStarted");
@@ -76,7 +76,7 @@ export class MemberChanges {
     const { members } = this.#options.replica.state;
     if (!isLearner && !mayAddVoter(members)) throw new StoreError("MemberNotEnoughStarted");
     const voters = votersOf(members);
-    // The new member counts as one that is not there; a sole member may always grow.
+    // The new member counts as offline. A single-member cluster may always grow.
     if (voters.length !== 1 && this.#connected(voters) < majority(voters.length + 1)) {
       throw new StoreError("Unhealthy");
     }
@@ -87,7 +87,7 @@ export class MemberChanges {
     const { members } = replica.state;
     if (findMember(members, id)?.isLearner) return;
     if (!mayRemoveVoter(members, id)) throw new StoreError("MemberNotEnoughStarted");
-    // One that is away is not part of the quorum that there is.
+    // Removing an offline member doesn't reduce the active quorum.
     if (id !== replica.memberId && !isConnected(id, 0)) return;
     const voters = votersOf(members);
     if (this.#connected(voters) - 1 < majority(voters.length - 1)) throw new StoreError("Unhealthy");
@@ -103,7 +103,7 @@ export class MemberChanges {
     if (learner.match < leader.match * LEARNER_READY_PART) throw new StoreError("LearnerNotReady");
   }
 
-  /** Those that have been connected for long enough, this member among them. */
+  /** Counts this member and those connected for at least {@link CONNECTED_MS_MIN}. */
   #connected(members: readonly Member[]): number {
     const { replica, isConnected } = this.#options;
     return members.filter(({ id }) => id === replica.memberId || isConnected(id, CONNECTED_MS_MIN)).length;

@@ -7,7 +7,7 @@ import { ClusterMemberAttrSetRequest } from "../../proto/gen/membership.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
-/** Between two tries, as the cluster may have no leader yet. */
+/** Retry interval. The cluster may not have a leader yet. */
 const RETRY_MS = 100;
 
 export interface PublishOptions {
@@ -19,8 +19,8 @@ export interface PublishOptions {
 }
 
 /**
- * Tells the cluster this member's name and client URLs, and resolves when every member will know them, or when the signal
- * aborts; tries for as long as that takes (etcd server.go publishV3). Nothing is written when the cluster knows them.
+ * Publishes this member's name and client URLs through Raft, retrying until it succeeds or the signal aborts (etcd
+ * server.go publishV3). Proposes nothing if they are unchanged.
  */
 export async function publishAttributes(
   options: PublishOptions & { readonly signal: AbortSignal },

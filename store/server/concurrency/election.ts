@@ -1,4 +1,4 @@
-// The methods of the service Election (election.proto).
+// The Election service (election.proto).
 import { GRPC_CODE } from "../../proto/errors.ts";
 import {
   CampaignRequest,
@@ -27,12 +27,12 @@ import {
 } from "./queue.ts";
 import type { ConcurrencyOptions, Method } from "./services.ts";
 
-/** Words of etcd, which clients match on. */
+/** etcd's error messages, which clients match on. */
 const NOT_LEADER = "election: not leader";
 const NO_LEADER = "election: no leader";
 const NO_LEADER_KEY = '"leader" field must be provided';
 
-/** A leader's key, and the header of the answer that told of it. */
+/** A leader's key, and the header of the response that carried it. */
 interface Seen {
   readonly header: ResponseHeader;
   readonly kv: KeyValue;
@@ -41,7 +41,7 @@ interface Seen {
 export const campaign: Method = async (bytes, context, options) => {
   const request = decodeRequest(CampaignRequest, bytes);
   const turn = await takeTurn(request, context, options);
-  // etcd tells a candidate that it leads even when its lease has run out meanwhile. Then two would lead.
+  // Unlike etcd, fail if the lease expired during the wait. Succeeding would allow two leaders.
   if (turn.header === undefined) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
   const { header, key, createRevision: rev, lease } = turn.place;
   return CampaignResponse.encode({ header, leader: { name: request.name, key, rev, lease } }).finish();
@@ -76,7 +76,7 @@ export interface Observer {
   readonly context: CallContext;
 }
 
-/** Tells of the leader, of each new value of its key, and of each later leader. After a request it ends only by throwing. */
+/** Streams the current leader, its proclamations, and each later leader. After a request, it ends only by throwing. */
 export async function observe(
   { requests, respond, context }: Observer,
   { table }: ConcurrencyOptions,
@@ -92,7 +92,7 @@ export async function observe(
   }
 }
 
-/** The leader, or else the first to join the empty queue. Undefined: the history was compacted meanwhile. */
+/** The current leader, or the next candidate if there is none. Undefined if the watch was compacted. */
 async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undefined> {
   const { header = ResponseHeader.create(), kvs } = await calls.range(firstOf(name));
   if (kvs[0] !== undefined) return { header, kv: kvs[0] };
@@ -105,7 +105,7 @@ async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undef
   return undefined;
 }
 
-/** Ends when the leader's key is deleted, or its history is compacted. */
+/** Ends when the leader's key is deleted or the watch is compacted. */
 async function* valuesOf(calls: LocalCalls, first: Seen): AsyncGenerator<Seen, void> {
   yield first;
   for await (const answer of calls.watch({ key: first.kv.key, startRevision: first.header.revision + 1 })) {

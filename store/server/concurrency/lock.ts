@@ -1,4 +1,4 @@
-// The methods of the service Lock (lock.proto).
+// The Lock service (lock.proto).
 
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../proto/gen/lock.ts";
@@ -7,7 +7,7 @@ import { CallError, decodeRequest } from "../rpc/service.ts";
 import { takeTurn } from "./queue.ts";
 import type { Method } from "./services.ts";
 
-/** Words of etcd's concurrency package, which clients match on. */
+/** The error message of etcd's concurrency package, which clients match on. */
 const EXPIRED = "mutex: session is expired";
 
 export const lock: Method = async (bytes, context, options) => {

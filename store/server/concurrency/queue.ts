@@ -1,5 +1,5 @@
-// A lock and an election are the same queue, in the form that all clients of etcd share (ctl/concurrency/queue.ts). Each one who
-// waits has a key `<name>/<lease in hexadecimal>` under its lease. The key that was created first holds the lock, or leads.
+// The waiter queue behind Lock and Election, compatible with etcd's clientv3/concurrency and with logctl. Each waiter
+// puts `<name>/<lease ID in hex>` under its lease. The key with the lowest create revision is the owner.
 import { errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
@@ -18,10 +18,10 @@ import { LocalCalls } from "../rpc/local-calls.ts";
 import { type CallContext, CallError } from "../rpc/service.ts";
 import type { ConcurrencyOptions } from "./services.ts";
 
-/** Of the lease that a caller without one gets (etcd concurrency.Session). */
+/** TTL of the lease granted to a caller that supplies none (etcd concurrency.Session). */
 export const DEFAULT_TTL_SECONDS = 60;
 
-/** A key in a queue. The revision tells it from a later key of the same name. */
+/** A waiter's key. The create revision distinguishes it from a later key with the same name. */
 export interface Place {
   readonly key: Buffer;
   readonly createRevision: number;
@@ -34,18 +34,18 @@ export interface Joined extends Place {
 
 export interface Turn {
   readonly place: Joined;
-  /** Of the answer that showed the key to be the first. Undefined: the key was deleted before its turn. */
+  /** Header of the response that confirmed ownership. Undefined if the key was deleted during the wait. */
   readonly header: ResponseHeader | undefined;
 }
 
 export interface Candidate {
   readonly name: Buffer;
   readonly lease: bigint;
-  /** Without it, a key that is there already keeps its value. */
+  /** If omitted, an existing key keeps its value. */
   readonly value?: Buffer;
 }
 
-/** Joins the queue, and waits for all who came before. A caller that leaves or fails meanwhile is taken out of the queue. */
+/** Enqueues the caller and waits for all earlier waiters. On cancellation or failure, deletes the caller's key. */
 export async function takeTurn(
   candidate: Candidate,
   context: CallContext,
@@ -57,7 +57,7 @@ export async function takeTurn(
   const username = callers.callerOf(context)?.username;
   const lease = await leaseOrNew(calls, candidate.lease);
   context.signal.throwIfAborted();
-  // A cancelled proposal may still be applied. So this one is awaited, even if the caller leaves.
+  // A cancelled proposal may still be applied, so wait for the outcome even if the caller cancels.
   const { place, earlier, isFirst } = await join(calls.withSignal(signal), { ...candidate, lease });
   try {
     const { value } = candidate;
@@ -66,9 +66,9 @@ export async function takeTurn(
     context.signal.throwIfAborted();
     return { place, header };
   } catch (error) {
-    // An earlier call has won with this key, and its caller relies on it.
+    // An earlier call acquired with this key, and its caller still relies on it.
     if (earlier !== undefined && isFirst) throw error;
-    // The token may have run out during the wait. So the key is deleted in the name of the token's user.
+    // The token may have expired during the wait, so delete the key as its user, without the token.
     const user = { metadata: new Map(), commonName: username, peer: context.peer, signal };
     await leave(new LocalCalls(table(), user), place).catch((failure: unknown) =>
       options.logger.warn(
@@ -84,7 +84,7 @@ export async function leaseOrNew(calls: LocalCalls, lease: bigint): Promise<bigi
   return lease === 0n ? (await calls.leaseGrant({ TTL: DEFAULT_TTL_SECONDS })).ID : lease;
 }
 
-/** Does not succeed if the place is lost. */
+/** The transaction fails if the key was deleted or recreated. */
 export function setValue(calls: LocalCalls, place: Place, value: Buffer): Promise<TxnResponse> {
   const { key, lease } = place;
   return calls.txn({
@@ -100,23 +100,23 @@ export function leave(calls: LocalCalls, place: Place): Promise<TxnResponse> {
   });
 }
 
-/** The range of a queue's keys. */
+/** The key range of a queue. */
 export function keysOf(name: Buffer): { readonly key: Buffer; readonly rangeEnd: Buffer } {
   return { key: Buffer.concat([name, Buffer.from("/")]), rangeEnd: Buffer.concat([name, Buffer.from("0")]) };
 }
 
-/** The request for the key that holds the lock, or leads. */
+/** The range request for the owner's key. */
 export function firstOf(name: Buffer) {
   const order = { sortTarget: RangeRequest_SortTarget.CREATE, sortOrder: RangeRequest_SortOrder.ASCEND };
   return { ...keysOf(name), ...order, limit: 1 };
 }
 
-/** Throws if the watch has lost its right. A watch whose history is compacted just ends, and the caller reads again. */
+/** Throws if the watch was denied. A compacted watch just ends, and the caller reads again. */
 export function assertNotRefused({ cancelReason }: WatchResponse): void {
   if (cancelReason !== "") throw new CallError(GRPC_CODE.unknown, cancelReason);
 }
 
-/** `earlier` is the key, if a call with the same lease has made it before. */
+/** `earlier` is the existing key, if a previous call with the same lease created it. */
 async function join(
   calls: LocalCalls,
   { name, lease, value = Buffer.alloc(0) }: Candidate,
@@ -135,7 +135,7 @@ async function join(
   return { place: { key, createRevision, lease, header }, earlier, isFirst };
 }
 
-/** One read sees both that nobody is before the place, and that the place is still there. */
+/** Checks in one transaction that the key still exists and that no earlier waiter remains. */
 async function waitForEarlier(calls: LocalCalls, name: Buffer, place: Place): Promise<Turn["header"]> {
   const before = {
     ...firstOf(name),
@@ -152,7 +152,7 @@ async function waitForEarlier(calls: LocalCalls, name: Buffer, place: Place): Pr
     invariant(header !== undefined, "an answer has a header");
     const [last] = responses.map(foundBy);
     if (last === undefined) return header;
-    // Each one watches the key before its own, so a release wakes one and not all.
+    // Watch only the predecessor and our own key, to avoid a thundering herd.
     await untilOneIsDeleted(calls, [last.key, place.key], header.revision + 1);
   }
 }

@@ -4,22 +4,22 @@ import type { Callers } from "../auth/callers.ts";
 import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
 
 export interface ConcurrencyOptions {
-  /** The member's whole table, with all its checks. These services are a part of it. */
+  /** The member's full service table, including interceptors. A getter, because these services are part of it. */
   readonly table: () => ServiceTable;
   readonly callers: Pick<Callers, "prepare" | "callerOf">;
   readonly logger: Logger;
-  /** The member stops. */
+  /** Aborted when the member shuts down. */
   readonly signal: AbortSignal;
 }
 
-/** A unary method over marshalled messages. */
+/** A unary method on marshalled messages. */
 export type Method = (
   bytes: Uint8Array,
   context: CallContext,
   options: ConcurrencyOptions,
 ) => Promise<Buffer>;
 
-/** The services Lock and Election. Their code is loaded at the first call. */
+/** The Lock and Election services, loaded on first use. */
 export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {
   const lock = () => import("./lock.ts");
   const election = () => import("./election.ts");
@@ -49,8 +49,8 @@ export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {
 }
 
 /**
- * In these services etcd keeps the words of a refusal and loses its code. Here "unavailable" keeps its code, so that a client
- * goes to another member.
+ * In these services etcd keeps an error's message but reports code UNKNOWN. We do the same, except for UNAVAILABLE, so
+ * that clients fail over to another member.
  */
 function asUnknown(error: unknown): never {
   if (!(error instanceof StoreError) || error.grpcCode === GRPC_CODE.unavailable) throw error;

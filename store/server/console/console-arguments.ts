@@ -5,10 +5,10 @@ import { consolePlaces } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";
 
-/** The loopback of each address that stands for all. */
+/** Maps wildcard addresses to loopback. */
 const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
-/** What follows `logctl` for the console of this member. */
+/** The `logctl` arguments that run this member's console. */
 export function consoleArguments(settings: StoreSettings, bound: readonly BoundAddress[]): string[] {
   const { flags, clientTls: tls } = settings;
   const endpoint = ownEndpoint(settings, bound);
@@ -27,7 +27,7 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
     }),
     endpoints: endpoint.url,
     cacert: endpoint.isSecure ? tls?.authorities?.path : undefined,
-    // Nobody can verify the certificates that the other members have made for themselves.
+    // The other members' self-signed certificates can't be verified.
     "insecure-skip-tls-verify": endpoint.isSecure && tls?.selfSigned !== undefined ? true : undefined,
     cert: shown?.cert.path,
     key: shown?.key.path,
@@ -36,7 +36,7 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
   return ["console", "--logins-only", ...given.map(([flag, value]) => `--${flag}=${value}`)];
 }
 
-/** Node's flags that hold the console to the versions and suites of the store. */
+/** Node flags that apply the store's TLS versions and cipher suites to the console. */
 export function nodeTlsFlags(tls: TlsSettings | undefined): string[] {
   return [
     ...(tls?.minVersion === "TLSv1.3" ? ["--tls-min-v1.3"] : []),
@@ -45,21 +45,21 @@ export function nodeTlsFlags(tls: TlsSettings | undefined): string[] {
   ];
 }
 
-/** One with TLS comes first: a store that asks for certificates must not look open to its console. */
+/** Prefers a TLS endpoint, so that a store that requires client certificates doesn't look open to its console. */
 function ownEndpoint({ clientAddresses }: StoreSettings, bound: readonly BoundAddress[]) {
   const index = Math.max(
     0,
     clientAddresses.findIndex(({ isSecure }) => isSecure),
   );
   const { isSecure = false, flag, url = "" } = clientAddresses[index] ?? {};
-  // It has the port where the flag says 0.
+  // The bound address has the actual port if the flag specified 0.
   const address = splitSocketAddress(bound.filter((one) => one.flag === flag)[index]?.address ?? "");
   if ("path" in address) return { isSecure, url };
   const place = hostPortText({ ...address, host: LOOPBACK_OF[address.host] ?? address.host });
   return { isSecure, url: `${isSecure ? "https" : "http"}://${place}` };
 }
 
-/** Agents send only to the hosts of their store. So a console on all addresses goes by the name that clients know. */
+/** Agents connect only to their store's hosts, so a console on a wildcard address advertises a client URL's host. */
 function advertisedUrl({ flags, advertiseClientUrls }: StoreSettings): string | undefined {
   const place = consolePlaces(flags["listen-console-urls"], "listen-console-urls").find(
     ({ host }) => host in LOOPBACK_OF,

@@ -14,9 +14,9 @@ import { consoleArguments, nodeTlsFlags } from "./console-arguments.ts";
 
 const START_MS_MAX = 120_000;
 const STOP_MS_MAX = 5_000;
-/** A console that has run for the longest wait gets the shortest one again. */
+/** The restart backoff resets once the console has run for `maxMs`. */
 const RESTART = { baseMs: 500, maxMs: 30_000 };
-/** They are meant for a person's logctl, or for the store itself. */
+/** Variables for interactive logctl or for the store's own process. The console must not inherit them. */
 const FOREIGN_VARIABLES = /^(?:ETCDCTL_|NOTIFY_SOCKET$|WATCHDOG_|npm_lifecycle_script$)/;
 
 export interface ConsoleChildOptions {
@@ -24,13 +24,13 @@ export interface ConsoleChildOptions {
   readonly bound: readonly BoundAddress[];
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The store stops. */
+  /** Aborted when the store shuts down. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Runs `logctl console` beside the store, and starts it again when it ends. In a process of its own it cannot delay Raft, or take the
- * store down. Resolves when it listens. Throws CodedError ECONSOLE, or the signal's reason.
+ * Runs `logctl console` as a child process and restarts it when it exits. A separate process can't delay Raft or crash
+ * the store. Resolves once it is listening. Throws CodedError ECONSOLE, or the signal's reason.
  */
 export async function startConsoleChild(options: ConsoleChildOptions): Promise<AsyncDisposable> {
   const closing = new AbortController();
@@ -56,14 +56,14 @@ async function keepRunning(first: Promise<string>, options: ConsoleChildOptions)
     const startMs = clock.monotonicMs();
     const reason = await ended;
     if (clock.monotonicMs() - startMs >= RESTART.maxMs) failures = 0;
-    // Ctrl-C and systemd signal both processes, and the console may be the first to end. So the warning waits too.
+    // Ctrl-C and systemd signal both processes, and the console may exit first. Warn only after the backoff.
     await sleepUnlessAborted(clock, doubledMs(failures, RESTART), { signal });
     if (signal.aborted) return;
     logger.warn({ reason }, "the console has ended, and is started again");
   }
 }
 
-/** `ended` resolves with why. Neither promise rejects. */
+/** `ended` resolves with the exit reason. Neither promise rejects. */
 function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
   const args = [
     ...nodeTlsFlags(settings.clientTls),
@@ -71,7 +71,7 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
     ...consoleArguments(settings, bound),
   ];
   const kept = Object.entries(process.env).filter(([name]) => !FOREIGN_VARIABLES.test(name));
-  // logctl keeps compiled code in the user's home, and the store's home is its data folder.
+  // Disable logctl's compile cache: it lives under the home directory, which is the store's data folder.
   const env = { ...Object.fromEntries(kept), XDG_CACHE_HOME: "/dev/null" };
   const child = spawn(process.execPath, ["--disable-sigusr1", ...args], {
     env,
@@ -95,9 +95,9 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
   if (signal.aborted) stop();
   child.on("error", (error) => end(error.message));
   child.on("close", (code, killedBy) => end(said ?? `it has ended with ${killedBy ?? `exit code ${code}`}`));
-  // A start that fails for want of descriptors has no streams.
+  // A spawn that fails for lack of file descriptors has no stdio streams.
   if (child.pid !== undefined) {
-    // When memory runs out, the kernel is to take the console, and not the store.
+    // Make the OOM killer pick the console before the store.
     unlessSystemError(() => writeFileSync(`/proc/${child.pid}/oom_score_adj`, "1000"));
     createInterface(child.stdout).on("line", (line) => {
       const ready = jsonOf(line) as ConsoleReady | undefined;

@@ -3,19 +3,19 @@ import { COMPACTION_HASH_CALL } from "../peers/peer-calls.ts";
 import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { CorruptionCheckOptions } from "./periodic-check.ts";
 
-/** Nothing is hashed for the answer. */
+/** Short, because the peer only looks up a stored hash. */
 const ASK_TIMEOUT_MS = 10_000;
 
 /**
- * Compares what the members' compactions hashed (etcd corrupt.go CompactHashCheck), which takes no walk over the data. A
- * member whose compaction is not finished, or was interrupted by a restart, has no hash at that revision: then an older
- * compaction is compared, and this one the next time.
+ * Compares the hashes that members computed during compaction, which needs no extra scan (etcd corrupt.go
+ * CompactHashCheck). A member has no hash for an unfinished or interrupted compaction, so the check falls back to an
+ * older one and retries the newer one next time.
  */
 export class CompactionHashCheck {
-  /** Of the newest compaction that all members were compared at. */
+  /** Revision of the latest compaction that was compared across all members. */
   #checkedRevision = 0;
 
-  /** For the leader. */
+  /** Call on the leader only. */
   async check(options: CorruptionCheckOptions & { readonly signal: AbortSignal }): Promise<void> {
     const { replica, hashes, logger } = options;
     const others = replica.state.members.filter(({ id }) => id !== replica.memberId);

@@ -14,10 +14,10 @@ import type { Replica } from "../../replica/replica.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
-/** Stands for the whole cluster in an alarm, when no majority says who is right (etcd corrupt.go). */
+/** The alarm's member ID when no majority agrees on a hash (etcd corrupt.go). */
 const WHOLE_CLUSTER = 0n;
 
-/** What a member holds at one revision. */
+/** A member's KV hash at one revision. */
 export interface HeldHash {
   readonly id: bigint;
   readonly hash: number;
@@ -31,7 +31,7 @@ export interface RaiseOptions {
   readonly signal: AbortSignal;
 }
 
-/** Raises the alarm CORRUPT for each that differs from the majority; false when there is none. */
+/** Raises a CORRUPT alarm for each member that differs from the majority. Returns whether any did. */
 export async function raiseForCorrupt(
   compared: readonly HeldHash[],
   at: { readonly revision: number; readonly compactRevision: number },
@@ -45,7 +45,7 @@ export async function raiseForCorrupt(
   return true;
 }
 
-/** Those that differ from what a quorum of all members holds; the whole cluster when no quorum agrees. */
+/** The members whose hash differs from the quorum's, or {@link WHOLE_CLUSTER} if no quorum agrees. */
 export function corruptMembers(compared: readonly HeldHash[], members: number): readonly bigint[] {
   const groups = [...Map.groupBy(compared, ({ hash }) => hash).values()];
   if (groups.length <= 1) return [];
@@ -54,7 +54,7 @@ export function corruptMembers(compared: readonly HeldHash[], members: number): 
   return groups.filter((group) => group !== right).flatMap((group) => group.map(({ id }) => id));
 }
 
-/** Unless it is raised. With it every member refuses to read and to write. */
+/** Does nothing if already raised. While the alarm is active, all members reject reads and writes. */
 async function raiseCorrupt(
   memberID: bigint,
   { replica: { state }, proposals, signal }: RaiseOptions,
@@ -66,8 +66,8 @@ async function raiseCorrupt(
 }
 
 /**
- * Asks members what they hold at a revision, all at once; without those that cannot be compared, with a line in the log for
- * each. `method` is HASH_CALL or COMPACTION_HASH_CALL.
+ * Fetches the members' hashes at a revision in parallel. Members that fail are logged and omitted. `method` is
+ * HASH_CALL or COMPACTION_HASH_CALL.
  */
 export async function askHashes(
   members: readonly Member[],

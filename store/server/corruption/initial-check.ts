@@ -7,14 +7,13 @@ import type { CallMember } from "../peers/call-member.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
 import { askHashes } from "./compare-hashes.ts";
 
-/** How long a start waits for another member to hash its store; one that cannot be reached is given up much sooner. */
+/** How long startup waits for a peer to hash its store. An unreachable peer fails much sooner. */
 const HASH_TIMEOUT_MS = 60_000;
 const NEVER = new AbortController().signal;
 
 /**
- * Compares what a member has in its file with what the others have at that revision, before it takes part in anything (etcd
- * corrupt.go InitialCheck). Others that are away, behind, or compacted at another revision are passed over. Throws
- * CodedError ECORRUPT when one holds something else.
+ * Compares this member's hash with its peers' before it joins the cluster (etcd corrupt.go InitialCheck). Skips peers
+ * that are offline, behind, or at a different compact revision. Throws CodedError ECORRUPT on a mismatch.
  */
 export async function checkInitialCorruption(options: {
   readonly memberId: bigint;

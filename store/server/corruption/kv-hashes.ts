@@ -3,7 +3,7 @@ import type { Turns } from "../rpc/time-slicer.ts";
 
 type Hashed = Pick<StateMachine, "hashKv" | "compactionHashes">;
 
-/** What this member holds at a revision, as a hash (etcd mvcc/hash.go HashStorage). */
+/** Hashes of this member's keyspace by revision (etcd mvcc/hash.go HashStorage). */
 export class KvHashes {
   readonly #state: Hashed;
   readonly #turns: Pick<Turns, "run">;
@@ -13,22 +13,22 @@ export class KvHashes {
     this.#turns = turns;
   }
 
-  /** What a client is told: at the revision of a compaction that is remembered what that hashed, otherwise {@link now}. */
+  /** For clients: the stored hash if `revision` is a recent compaction, otherwise {@link compute}. */
   async at(revision: number, options: { readonly signal: AbortSignal }): Promise<KvHash> {
     return this.ofCompaction(revision) ?? (await this.now(revision, options));
   }
 
-  /** Hashed now; 0: at the newest revision. Rejects with StoreError Compacted, FutureRev, InstallingSnapshot. */
+  /** Revision 0 means the latest. Rejects with StoreError Compacted, FutureRev or InstallingSnapshot. */
   now(revision: number, options: { readonly signal: AbortSignal }): Promise<KvHash> {
     return this.#turns.run(this.#state.hashKv(revision), options);
   }
 
-  /** Of the compactions that are remembered, the newest first. */
+  /** The hashes of recent compactions, newest first. */
   get compactions(): readonly KvHash[] {
     return this.#state.compactionHashes.toReversed();
   }
 
-  /** Undefined when that compaction is not remembered, or not finished. */
+  /** Undefined if that compaction is unfinished or its hash is no longer kept. */
   ofCompaction(revision: number): KvHash | undefined {
     return this.#state.compactionHashes.find(({ hashRevision }) => hashRevision === revision);
   }

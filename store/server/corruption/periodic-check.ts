@@ -10,14 +10,14 @@ import type { Proposals } from "../rpc/proposals.ts";
 import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { KvHashes } from "./kv-hashes.ts";
 
-/** A whole store is hashed in seconds, and beside everything else that a member does. */
+/** Generous, because hashing the whole store takes seconds and shares the event loop with other work. */
 const HASH_TIMEOUT_MS = 600_000;
 
 export interface CorruptionCheckOptions {
   readonly replica: Pick<Replica, "memberId" | "status" | "readIndex"> & {
     readonly state: Pick<Replica["state"], "members" | "alarms" | "revision">;
   };
-  /** This member's own. */
+  /** The local member's hashes. */
   readonly hashes: Pick<KvHashes, "now" | "compactions">;
   readonly callMember: CallMember;
   readonly proposals: Pick<Proposals, "propose">;
@@ -25,7 +25,7 @@ export interface CorruptionCheckOptions {
   readonly logger: Logger;
 }
 
-/** Runs `check` each period until the signal aborts, while this member leads other members; never, when the period is 0. */
+/** Runs `check` periodically while this member leads a multi-member cluster. A period of 0 disables it. */
 export async function runAtLeader(
   options: CorruptionCheckOptions & { readonly periodMs: number; readonly signal: AbortSignal },
   check: (options: CorruptionCheckOptions & { readonly signal: AbortSignal }) => Promise<void>,
@@ -46,8 +46,8 @@ export async function runAtLeader(
 }
 
 /**
- * Compares what the members hold now (etcd corrupt.go PeriodicCheck), and raises the alarm CORRUPT for those that differ.
- * For the leader.
+ * Compares the members' current hashes and raises CORRUPT on a mismatch (etcd corrupt.go PeriodicCheck). Call on the
+ * leader only.
  */
 export async function checkCorruption(
   options: CorruptionCheckOptions & { readonly signal: AbortSignal },
@@ -60,7 +60,7 @@ export async function checkCorruption(
   const others = state.members.filter(({ id }) => id !== memberId);
   const asked = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS };
   const answers = await askHashes(others, revision, asked);
-  // A member that compacts while it is asked, or that is behind, is compared the next time.
+  // A member at a different compact revision is compared next time.
   const compared = [own, ...answers].filter((held) => held.compactRevision === compactRevision);
   if (await raiseForCorrupt(compared, { revision, compactRevision }, options)) return;
   const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };

@@ -5,14 +5,14 @@ import { NONE } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { alarmName } from "../maintenance/alarm-name.ts";
 
-/** How long a health check may wait for a read. */
+/** Timeout for a health check's linearizable read. */
 const CHECK_LIMIT_MS = 5_000;
 const NO_LEADER = "RAFT NO LEADER";
 
-/** Says why it fails; undefined: it passes. */
+/** Resolves with the reason for a failure, or undefined on success. */
 export type Check = (replica: Replica) => Promise<string | undefined>;
 
-/** The checks of /livez and /readyz, by etcd's names. Each also has a path of its own, such as /readyz/non_learner. */
+/** The checks of /livez and /readyz, with etcd's names. Each also has its own path, such as /readyz/non_learner. */
 export const CHECKS: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Check>>> = {
   livez: new Map([["serializable_read", answersReads]]),
   readyz: new Map<string, Check>([
@@ -29,19 +29,19 @@ export const CHECKS: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Che
   ]),
 };
 
-/** The checks that /readyz runs for a query. It differs from etcd where scripts for release 0.1 could depend on the answer. */
+/** The checks that /readyz runs for a query. Deviates from etcd to stay compatible with release 0.1. */
 export function readinessChecks(replica: Replica, query: URLSearchParams): ReadonlyMap<string, Check> {
   const excluded = query.getAll("exclude");
   const checks = new Map(CHECKS.readyz);
   if (excluded.includes("CORRUPT")) checks.delete("data_corruption");
   if (query.get("serializable") === "true") checks.delete("linearizable_read");
-  // A script may wait until a learner is ready, and then promote it.
+  // Scripts may wait for a learner to be ready before promoting it.
   if (replica.status.isLearner) checks.delete("non_learner");
   if (hasAlarm(replica, "NOSPACE")) checks.set("NOSPACE", async () => "ALARM NOSPACE");
   return checks;
 }
 
-/** Why /health says false, in etcd's words; empty when it says true. `exclude` names alarms that do not count. */
+/** etcd's failure reason for /health, or "" if healthy. The `exclude` parameter lists alarms to ignore. */
 export async function unhealthyReason(replica: Replica, query: URLSearchParams): Promise<string> {
   const excluded = query.getAll("exclude");
   for (const { alarm } of replica.state.alarms) {
@@ -75,7 +75,7 @@ async function readFailure(
   }
 }
 
-/** A member that refuses reads on purpose is alive. A restart would only interrupt the snapshot that it installs. */
+/** A member that deliberately rejects reads is still alive. A restart would only interrupt its snapshot install. */
 async function answersReads(replica: Replica): Promise<string | undefined> {
   try {
     readOneKey(replica);

@@ -7,10 +7,10 @@ import {
 } from "../../proto/gen/health.ts";
 import { CallError, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
 
-/** The server as a whole, the one service that is known by name (as in etcd). */
+/** The empty name means the whole server. As in etcd, no other service name is known. */
 const WHOLE_SERVER = "";
 
-/** Whether the server serves, told to those who watch. */
+/** The server's gRPC health status, with change notification. */
 export class ServingState {
   #isServing = true;
   readonly #listeners = new Set<() => void>();
@@ -19,13 +19,13 @@ export class ServingState {
     return this.#isServing;
   }
 
-  /** From now on the server does not serve (it is stopping). */
+  /** Switches to NOT_SERVING, at shutdown. */
   stop(): void {
     this.#isServing = false;
     for (const listener of this.#listeners) listener();
   }
 
-  /** Resolves at the next change, or when the signal aborts. */
+  /** Resolves on the next change, or when the signal aborts. */
   changed(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const done = () => {
@@ -40,7 +40,7 @@ export class ServingState {
   }
 }
 
-/** gRPC's health service (grpc.health.v1): Check, List and Watch, for probes and load balancers. */
+/** The gRPC health service (grpc.health.v1), for probes and load balancers. */
 export function healthService(serving: ServingState): ServiceTable {
   const now = () => ({
     status: serving.isServing

@@ -8,7 +8,7 @@ import { CHECKS, type Check, readinessChecks, unhealthyReason } from "./health-c
 type Page = (query: URLSearchParams) => Promise<HttpAnswer>;
 type Probe = keyof typeof CHECKS;
 
-/** etcd's endpoints for people, probes and scrapers: /health, /livez, /readyz, /version, /metrics. They know no transport. */
+/** etcd's /health, /livez, /readyz, /version and /metrics endpoints, independent of the HTTP version. */
 export class HttpEndpoints {
   readonly #replica: Replica;
   readonly #metrics: StoreMetrics;
@@ -47,11 +47,11 @@ export class HttpEndpoints {
     const isHealthy = reason === "";
     this.#metrics.health.answered(isHealthy);
     const body = JSON.stringify({ health: String(isHealthy), reason });
-    // etcd ends only its failures with a line break.
+    // etcd appends a newline only on failure.
     return { status: isHealthy ? 200 : 503, type: "application/json", body: isHealthy ? body : `${body}\n` };
   }
 
-  /** The page of all checks that `exclude` does not name, and a page for each check. */
+  /** One page that runs all checks not listed in `exclude`, plus one page per check. */
   *#probePages(
     probe: Probe,
     checksOf: (query: URLSearchParams) => ReadonlyMap<string, Check>,

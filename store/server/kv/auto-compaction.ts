@@ -7,7 +7,7 @@ import { CompactionRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
-/** Compacts by the policy until the signal aborts, on the leader alone. What fails is tried again an interval later. */
+/** Runs auto-compaction on the leader until the signal aborts. A failure is retried at the next interval. */
 export async function runAutoCompaction(options: {
   readonly policy: AutoCompactionPolicy;
   readonly replica: Replica;
@@ -43,32 +43,32 @@ async function compact(
   try {
     await proposals.propose("compaction", request, { signal });
   } catch (error) {
-    // Somebody else was faster.
+    // Already compacted by someone else.
     if (!(error instanceof StoreError && error.code === "Compacted")) throw error;
   }
 }
 
 const HOUR_MS = 3_600_000;
-/** Samples by compaction period (etcd v3compactor/periodic.go). */
+/** Revision samples per compaction period (etcd v3compactor/periodic.go). */
 const SAMPLES = 10;
-/** How often mode revision looks (etcd v3compactor/revision.go). */
+/** Check interval in revision mode (etcd v3compactor/revision.go). */
 const REVISION_INTERVAL_MS = 300_000;
 
 /**
- * Decides when history is dropped, and up to where, by etcd's rules; told the time, so that a test runs a day in no time.
- * The driver gives it a sample, waits `intervalMs`, asks what is due, and says when that is done; and so on.
+ * Decides when to compact and at which revision, following etcd's rules. Reads no clock. The driver loops: `sample()`,
+ * sleep `intervalMs`, `due()`, and `compacted()` on success.
  */
 export interface AutoCompactionPolicy {
   readonly intervalMs: number;
-  /** The store's revision at the beginning of an interval. */
+  /** Records the store's revision at the start of an interval. */
   sample(revision: number): void;
-  /** The revision to compact at now; undefined: nothing to do. */
+  /** The revision to compact at, or undefined if no compaction is due. */
   due(nowMs: number, revision: number): number | undefined;
-  /** The compaction that was due is done. Without it, it stays due. */
+  /** Records a successful compaction. Until then it stays due. */
   compacted(revision: number, nowMs: number): void;
 }
 
-/** The policy for the flags; undefined when auto-compaction is off. */
+/** Undefined if auto-compaction is off. */
 export function autoCompactionPolicy(
   settings: AutoCompaction,
   startMs: number,
@@ -86,8 +86,8 @@ export function autoCompactionPolicy(
 }
 
 /**
- * Keeps at least the retention: the revision of one retention ago, known from samples ten times a period, is compacted once
- * a period. The period is the retention, one hour at most; nothing happens before the first whole retention.
+ * Once per period, compacts at the revision sampled one retention ago. The period is the retention, capped at one hour.
+ * The first compaction runs after a full retention.
  */
 class PeriodicPolicy implements AutoCompactionPolicy {
   readonly intervalMs: number;
@@ -125,7 +125,7 @@ class PeriodicPolicy implements AutoCompactionPolicy {
   }
 }
 
-/** Keeps the last revisions, looking every five minutes. */
+/** Keeps the last `retention` revisions. */
 class RevisionPolicy implements AutoCompactionPolicy {
   readonly intervalMs = REVISION_INTERVAL_MS;
   readonly #retention: number;
@@ -136,7 +136,7 @@ class RevisionPolicy implements AutoCompactionPolicy {
   }
 
   sample(): void {
-    // Only the newest revision counts here.
+    // This mode needs no samples.
   }
 
   due(_nowMs: number, revision: number): number | undefined {

@@ -25,9 +25,9 @@ import {
 } from "../rpc/service.ts";
 import type { Turns } from "../rpc/time-slicer.ts";
 
-/** A piece of a RangeStream ends after the record that takes it over this. */
+/** A RangeStream message ends after the key-value that takes it to this size. */
 const STREAM_PIECE_BYTES = 1024 * 1024;
-/** Key byte of RangeStreamResponse.range_response (field 1, length-delimited). */
+/** Tag of RangeStreamResponse.range_response (field 1, length-delimited). */
 const RANGE_RESPONSE_TAG = 0x0a;
 
 export interface KvServiceOptions {
@@ -39,7 +39,7 @@ export interface KvServiceOptions {
   readonly txnOpsMax: number;
 }
 
-/** The service KV (etcd rpc.proto): reads by read index, everything else through a proposal. */
+/** The KV service (etcd rpc.proto). Linearizable reads use ReadIndex, and writes are proposed to Raft. */
 export function kvService(options: KvServiceOptions): ServiceTable {
   const kv = new Kv(options);
   return new Map<string, Handler>([
@@ -75,10 +75,10 @@ class Kv {
     checkRange(request);
     const { replica, turns, callers } = this.#options;
     if (!request.serializable) await replica.readIndex(context);
-    // The check and the first step are in one turn, so the rights are those of the revision that is read.
+    // The check and the first step run in one tick, so the permissions match the revision being read.
     callers.permitOf(context)?.checkRead(request);
     const steps = this.#answerRange(request);
-    // Most reads are over after one step, and need no turn.
+    // Fast path: most reads finish in one step.
     const first = steps.next();
     return first.done === true ? first.value : turns.run(steps, context);
   }
@@ -111,7 +111,7 @@ class Kv {
     await respond(encodeMessages(RANGE_RESPONSE_TAG, [last]));
   }
 
-  /** This is no async function, because a thousand suspended ones do not fit into the CPU's cache. */
+  /** Deliberately not async: a thousand suspended async frames don't fit in the CPU cache. */
   put(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { proposals, replica } = this.#options;
     try {
@@ -145,7 +145,7 @@ class Kv {
     const { revision, response } = await proposals.propose("compaction", bytes, context);
     if (physical) {
       await replica.compacted(context);
-      // Without it, a crash would bring back what the answer says is gone.
+      // Otherwise a crash would bring back the compacted revisions.
       await replica.state.flush();
     }
     return headers.before(revision, response);
@@ -165,7 +165,7 @@ class Kv {
     await callers.prepare(context);
     if (!request.serializable) await replica.readIndex(context);
     callers.permitOf(context)?.checkRead(request);
-    // Before the read's first step, not after its last: a client watches from this revision + 1 and must miss nothing.
+    // Take the revision before the read starts: a client that watches from revision + 1 must not miss events.
     const storeRevision = replica.state.revision;
     return { storeRevision, range: await turns.run(replica.state.range(request), context) };
   }
@@ -179,7 +179,7 @@ class Kv {
   }
 }
 
-/** True when every op of a read-only transaction allows an answer from this member's own state. */
+/** True if every operation of a read-only transaction is a serializable range. */
 function isSerializable(txn: TxnRequest): boolean {
   return [...txn.success, ...txn.failure].every(
     ({ request }) => request?.$case === "requestRange" && request.value.serializable,

@@ -5,9 +5,9 @@ import { LeaseCheckpointRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 
-/** A renewal's result, beside the TTL in seconds. */
+/** Renewal result for a lease that doesn't exist. */
 export const LEASE_GONE = 0;
-/** Its deadline has passed, and its revocation is on its way; a new leader may yet let it live. */
+/** Renewal result for an expired lease whose revocation is pending. A new leader may still extend it. */
 export const LEASE_EXPIRING = -1;
 
 export interface LeasesAtLeaderOptions {
@@ -16,7 +16,7 @@ export interface LeasesAtLeaderOptions {
   readonly clock: Clock;
 }
 
-/** What only the leader knows of leases. All of it throws StoreError NotLeader at a member that does not lead. */
+/** Lease operations that only the leader can serve. On other members they throw StoreError NotLeader. */
 export class LeasesAtLeader {
   readonly #options: LeasesAtLeaderOptions;
 
@@ -24,7 +24,7 @@ export class LeasesAtLeader {
     this.#options = options;
   }
 
-  /** The TTL of each, in seconds, from now on; {@link LEASE_GONE}, {@link LEASE_EXPIRING}. */
+  /** Returns each lease's new TTL in seconds, {@link LEASE_GONE} or {@link LEASE_EXPIRING}. */
   async renew(
     ids: readonly bigint[],
     options: { readonly signal: AbortSignal },
@@ -40,7 +40,7 @@ export class LeasesAtLeader {
     );
   }
 
-  /** Seconds left; -1 when it is gone, or its time has run out. */
+  /** Returns -1 if the lease is expired or doesn't exist. */
   async remainingSeconds(id: bigint, options: { readonly signal: AbortSignal }): Promise<number> {
     const { replica, lessor, clock } = this.#options;
     await confirmedTerm(replica, options);
@@ -57,7 +57,7 @@ function unlessNotFound(read: () => number): number | undefined {
   }
 }
 
-/** Leases and seconds, between members: a question has no seconds. */
+/** The peer wire format for renewals: lease IDs with TTLs, which are 0 in a request. */
 export function encodeLeaseSeconds(leases: ReadonlyMap<bigint, number>): Buffer {
   const checkpoints = Array.from(leases, ([ID, remainingTTL]) => ({ ID, remainingTTL }));
   return LeaseCheckpointRequest.encode({ checkpoints }).finish();

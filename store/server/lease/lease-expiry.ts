@@ -10,7 +10,7 @@ import type { Replica } from "../../replica/replica.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
-/** How often deadlines are looked at, and at most how many leases are revoked then (etcd lessor: 500 ms, 1000 a second). */
+/** Expiry check interval, and the maximum revocations per check (etcd lessor: 500 ms, 1000 per second). */
 const TICK_MS = 500;
 const REVOKE_MAX = 500;
 
@@ -20,20 +20,20 @@ export interface LeaseExpiryOptions {
   readonly proposals: Pick<Proposals, "propose">;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** When this process stood still for longer, renewals may have gone unheard: every lease is extended. */
+  /** After a process pause longer than this, all leases are extended, because renewals may have been missed. */
   readonly pauseMs: number;
 }
 
-/** From an election until the next change. */
+/** One term as leader. */
 interface Reign {
   readonly term: number;
   readonly ending: AbortController;
 }
 
 /**
- * Keeps lease time for this member: starts every deadline anew when it becomes leader, stops them when it no longer is, and
- * has the leases revoked whose deadline has passed. A revocation goes into this leader's own log or nowhere: at a later
- * leader, which has extended the lease, it would come early. One that fails is tried again, because the lease stays expired.
+ * Expires leases on the leader. Promotes the lessor on election, which resets all deadlines, and demotes it on
+ * step-down. Revocations are tied to the leader's term and never forwarded, because a new leader has extended the
+ * lease. A failed revocation is retried on the next tick.
  */
 export class LeaseExpiry implements AsyncDisposable {
   readonly #options: LeaseExpiryOptions;
@@ -127,7 +127,7 @@ export class LeaseExpiry implements AsyncDisposable {
   }
 }
 
-/** Somebody else revoked it first: what was wanted. */
+/** The lease was already revoked, which counts as success. */
 function isGone(error: unknown): boolean {
   return error instanceof StoreError && error.code === "LeaseNotFound";
 }

@@ -11,9 +11,9 @@ import {
   type LeasesAtLeader,
 } from "./leader-leases.ts";
 
-/** Leases in one question: a question between members has 16 KiB at most. */
+/** Leases per peer call, whose request is limited to 16 KiB. */
 const BATCH_MAX = 1_000;
-/** Until it is looked again whether a lease that expires is gone. */
+/** Poll interval for an expired lease that hasn't been revoked yet. */
 const EXPIRING_RETRY_MS = 100;
 
 interface Waiting {
@@ -22,8 +22,8 @@ interface Waiting {
 }
 
 /**
- * Renewals of one member's clients on their way to the leader: one question at a time, with all leases that came meanwhile.
- * A fleet whose agents are at a follower costs two members a connection now and then, not one for each renewal.
+ * Batches this member's lease renewals and forwards them to the leader, one batch in flight at a time. A fleet
+ * connected to a follower therefore costs one peer call per batch, not per renewal.
  */
 export class LeaseRenewals {
   readonly #askLeader: AskQuestion;
@@ -34,7 +34,7 @@ export class LeaseRenewals {
   #waiting: Waiting[] = [];
   #running: Promise<void> | undefined;
 
-  /** `timeoutMs`: how long a lease that expires may take to be gone. */
+  /** `timeoutMs` limits the wait for an expired lease to be revoked. */
   constructor(options: {
     readonly askLeader: AskQuestion;
     readonly leases: Pick<LeasesAtLeader, "renew">;
@@ -47,7 +47,7 @@ export class LeaseRenewals {
     this.#timeoutMs = options.timeoutMs;
   }
 
-  /** The TTL in seconds from now on; 0: the lease is gone. Rejects like {@link AskQuestion}. */
+  /** Resolves with the new TTL in seconds, or 0 if the lease doesn't exist. Rejects like {@link QueryLeader}. */
   renew(id: bigint, caller: Waits): Promise<number> {
     if (this.#stopping.signal.aborted) return Promise.reject(new StoreError("Stopped"));
     const reason = Cancellation.reasonOf(caller);
@@ -60,7 +60,7 @@ export class LeaseRenewals {
     return call.promise;
   }
 
-  /** Rejects what waits. Idempotent. */
+  /** Rejects pending renewals. Idempotent. */
   async close(): Promise<void> {
     this.#stopping.abort(new StoreError("Stopped"));
     await this.#running;
@@ -72,14 +72,14 @@ export class LeaseRenewals {
   }
 
   async #run(): Promise<void> {
-    // Those of the same turn go together.
+    // Let renewals from the same tick join the batch.
     await Promise.resolve();
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, BATCH_MAX);
       try {
         this.#settle(batch, await this.#ask(batch));
       } catch (error) {
-        // Whoever came meanwhile has not waited as long, and would learn the same: there is nobody to ask.
+        // Also fail the renewals queued meanwhile: they would get the same error.
         for (const { call } of [...batch, ...this.#waiting.splice(0)]) call.reject(error);
       }
     }
@@ -107,7 +107,7 @@ export class LeaseRenewals {
     }
   }
 
-  /** "Gone" is said only of what is gone: a client forgets the lease then (etcd lessor.go Renew). */
+  /** Report TTL 0 only after the revocation, because the client then abandons the lease (etcd lessor.go Renew). */
   async #askLater(waiting: Waiting): Promise<void> {
     try {
       await this.#clock.sleep(EXPIRING_RETRY_MS, this.#stopping);

@@ -27,7 +27,7 @@ import {
 } from "../rpc/service.ts";
 import type { LeaseRenewals } from "./lease-renewals.ts";
 
-/** Lease ids are positive int64. */
+/** Lease IDs are positive int64 values. */
 const LEASE_ID_MASK = 0x7fff_ffff_ffff_ffffn;
 
 export interface LeaseServiceOptions {
@@ -41,7 +41,7 @@ export interface LeaseServiceOptions {
   readonly random: Random;
 }
 
-/** The service Lease (etcd rpc.proto). Grant and revoke are proposed; time is the leader's alone. */
+/** The Lease service (etcd rpc.proto). Grant and revoke go through Raft. Only the leader tracks deadlines. */
 export function leaseService(options: LeaseServiceOptions): ServiceTable {
   return new Map<string, Handler>([
     [
@@ -73,7 +73,7 @@ async function grant(options: LeaseServiceOptions, bytes: Uint8Array, context: C
   return options.proposals.answer("leaseGrant", proposal, context);
 }
 
-/** Chosen here and not at apply, so that every member grants the same id. */
+/** Chosen before proposing, so that every member applies the same ID. */
 function freeLeaseId({ lessor, random }: LeaseServiceOptions): bigint {
   for (;;) {
     const id = random.uint64() & LEASE_ID_MASK;
@@ -90,7 +90,7 @@ async function revoke(
   return proposals.answer("leaseRevoke", bytes, context);
 }
 
-/** Answers in the order of the requests; a lease that is gone is TTL 0, not an error. */
+/** Responds in request order. An unknown lease gets TTL 0 rather than an error. */
 function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions): StreamHandler {
   return (requests, respond, context) =>
     eachRequest(requests, async (bytes) => {
@@ -98,7 +98,7 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
       const preparing = callers.prepare(context);
       if (preparing !== undefined) await preparing;
       callers.permitOf(context)?.checkLease("write", ID);
-      // The revision of before the renewal: a client must never see a renewal at a revision after the revocation.
+      // Read the revision first, so that a client never sees a renewal at a revision after the revocation.
       const { revision } = replica.state;
       const TTL = await renewals.renew(ID, context);
       await respond(
@@ -107,7 +107,7 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
     });
 }
 
-/** What is left is the leader's to say; the keys are the same here, and may be more than an answer between members holds. */
+/** Gets the remaining TTL from the leader, and the keys locally, because they may not fit in a peer response. */
 async function timeToLive(
   { lessor, headers, replica, askLeader, callers }: LeaseServiceOptions,
   bytes: Uint8Array,
@@ -134,7 +134,7 @@ async function timeToLive(
   return headers.before(replica.state.revision, answer);
 }
 
-/** At the leader soonest to expire first, as etcd lists them; the others know the leases, and not their time. */
+/** The leader sorts by expiry, as etcd does. Followers don't know the deadlines. */
 async function leases(
   { lessor, headers, replica, callers }: LeaseServiceOptions,
   context: CallContext,

@@ -1,6 +1,6 @@
 import { AlarmType } from "../../proto/gen/rpc.ts";
 
-/** "NOSPACE", "CORRUPT" (rpc.proto AlarmType); undefined for a type that this version does not know. */
+/** "NOSPACE" or "CORRUPT" (rpc.proto AlarmType). Undefined for an unknown type. */
 export function alarmName(type: AlarmType): string | undefined {
   return Object.entries(AlarmType).find(([, known]) => known === type)?.[0];
 }

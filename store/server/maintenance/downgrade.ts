@@ -18,14 +18,14 @@ export interface DowngradeOptions {
 
 const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction;
 
-/** Between the dots of a pre-release and of metadata, which may be empty as a whole (coreos/go-semver). */
+/** The dot-separated pre-release or build identifiers, possibly empty (coreos/go-semver). */
 const IDENTIFIERS = String.raw`(?:[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?`;
 const VERSION = new RegExp(String.raw`^(\d+)\.(\d+)\.(\d+)(?:-${IDENTIFIERS})?(?:\+${IDENTIFIERS})?$`);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * Maintenance.Downgrade (etcd v3_server.go Downgrade). There is no older version whose files this one could write, so that
- * every target is refused, in etcd's words, and none is ever under way.
+ * Maintenance.Downgrade (etcd v3_server.go Downgrade). We can't write any older storage format, so every target is
+ * rejected with etcd's error, and no downgrade is ever in progress.
  */
 export async function downgrade(
   { replica, headers, logger }: DowngradeOptions,
@@ -40,13 +40,13 @@ export async function downgrade(
     throw new StoreError("InvalidDowngradeTargetVersion");
   }
   if (action !== CANCEL) throw new CallError(GRPC_CODE.unknown, "etcdserver: unknown method");
-  // etcd answers that it is done, and says in its log alone that there was nothing to cancel.
+  // etcd reports success, and only logs that there was nothing to cancel.
   logger.warn({ reason: "etcdserver: no inflight downgrade job" }, "failed to cancel downgrade");
   const body = DowngradeResponse.encode({ header: undefined, version: clusterVersion() }).finish();
   return headers.before(replica.state.revision, body);
 }
 
-/** "3.7". */
+/** Major and minor version, such as "3.7". */
 function clusterVersion(): string {
   return ETCD_MINOR_VERSION.split(".").slice(0, 2).join(".");
 }

@@ -45,7 +45,7 @@ export interface MaintenanceServiceOptions {
   readonly snapshots: SnapshotSource;
 }
 
-/** The service Maintenance (etcd rpc.proto). Status is of this member alone, whether there is a leader or not. */
+/** The Maintenance service (etcd rpc.proto). Status is local, and works without a leader. */
 export function maintenanceService(options: MaintenanceServiceOptions): ServiceTable {
   const { snapshots } = options;
   return new Map<string, Handler>([
@@ -106,7 +106,7 @@ function status({ replica, headers }: MaintenanceServiceOptions): Buffer {
   return headers.before(replica.state.revision, body);
 }
 
-/** The text form of the message, which is what etcd puts into Status. It leaves out a field that is 0. */
+/** The protobuf text format that etcd puts in Status. A zero member ID is omitted. */
 function alarmText({ memberID, alarm: type }: AlarmMember): string {
   return `${memberID === 0n ? "" : `memberID:${memberID} `}alarm:${alarmName(type) ?? type}`;
 }
@@ -139,7 +139,7 @@ async function hashKv(
   return headers.before(storeRevision, HashKVResponse.encode({ header: undefined, ...held }).finish());
 }
 
-/** Of all that the members have in common, keys and whatever else; comparable while nothing is written. */
+/** Hashes all replicated state, not only the keys. Comparable across members only while there are no writes. */
 async function hash(
   { replica, headers, turns }: MaintenanceServiceOptions,
   context: CallContext,
@@ -149,14 +149,14 @@ async function hash(
   return headers.before(revision, HashResponse.encode({ header: undefined, hash: value }).finish());
 }
 
-/** Of this member alone. As in etcd, the work goes on when its client has stopped waiting. */
+/** Defragments this member only. As in etcd, the work continues if the client cancels. */
 async function defragment(options: MaintenanceServiceOptions, { signal }: CallContext): Promise<Buffer> {
   await untilAborted(giveSpaceBack(options), { signal });
   return Buffer.alloc(0);
 }
 
 async function giveSpaceBack({ replica, member, logger }: MaintenanceServiceOptions): Promise<void> {
-  // A compaction is answered before its records are gone, and it is their space that the caller wants.
+  // Compaction responds before it has deleted the old revisions, so wait for it to free their space.
   await replica.compacted({ signal: new AbortController().signal });
   await replica.state.flush();
   const { totalBytes: bytesBefore, inUseBytes } = replica.state.size();
@@ -164,14 +164,14 @@ async function giveSpaceBack({ replica, member, logger }: MaintenanceServiceOpti
   try {
     await member.backend.defragment();
   } catch (error) {
-    // The client may be gone, so the log has the outcome too.
+    // Also log the failure, because the client may have disconnected.
     logger.warn({ reason: errorMessage(error) }, "failed to defragment");
     throw new CallError(GRPC_CODE.unknown, errorMessage(error));
   }
   logger.info({ bytes: replica.state.size().totalBytes, bytesBefore }, "finished defragment");
 }
 
-/** Only the leader is asked to go; its answer has no header (etcd v3rpc/maintenance.go). */
+/** Must be called on the leader. The response has no header (etcd v3rpc/maintenance.go). */
 async function moveLeader(
   { replica }: MaintenanceServiceOptions,
   bytes: Uint8Array,

@@ -13,18 +13,18 @@ import { SnapshotResponse } from "../../proto/gen/rpc.ts";
 import { type CallContext, CallError } from "../rpc/service.ts";
 import { ETCD_MINOR_VERSION } from "../version.ts";
 
-/** A piece of the file in one message (etcd: 32 KiB). Other work has its turn after each. */
+/** Snapshot bytes per message (etcd: 32 KiB). The stream yields to the event loop after each. */
 const PIECE_BYTES = 32 * 1024;
-/** mkdtemp() puts six characters behind it. */
+/** mkdtemp() appends six characters. */
 const COPY_PREFIX = "snapshot-";
 const COPY_NAME = /^snapshot-[0-9A-Za-z]{6}$/;
 
 export const SNAPSHOT_LIMITS = {
-  /** Each snapshot that is being sent has a copy of the state on the disk. */
+  /** Concurrent snapshot streams. Each keeps a copy of the backend on disk. */
   copies: 2,
-  /** Calls that wait for one of those places. */
+  /** Calls that may wait for a slot. */
   waiting: 16,
-  /** A client loses its place when it takes nothing for so long. */
+  /** A stream is aborted if the client reads nothing for this long. */
   stalledMs: 30_000,
 } as const;
 
@@ -32,7 +32,7 @@ const placesOfSources = new WeakMap<SnapshotSource, ByteSemaphore>();
 
 type Respond = (message: Uint8Array) => Promise<void>;
 
-/** Where a snapshot comes from, and a folder on the same disk for the copy that it is read from. */
+/** The backend to snapshot, and a folder on the same disk for its temporary copy. */
 export interface SnapshotSource {
   readonly backend: Pick<Backend, "copy" | "openCopy">;
   readonly state: { flush(): Promise<void> };
@@ -41,9 +41,9 @@ export interface SnapshotSource {
 }
 
 /**
- * Sends the state as etcd would: a bbolt file, then its SHA-256 (etcd rpc.proto SnapshotResponse). The file is made on the way,
- * from a consistent copy of the backend. The copy is removed however the call ends. Throws CallError RESOURCE_EXHAUSTED
- * at one of {@link SNAPSHOT_LIMITS}, and when the disk has no room for the copy.
+ * Streams the state in etcd's format: a bbolt file followed by its SHA-256 (rpc.proto SnapshotResponse). The file is
+ * generated on the fly from a temporary, consistent copy of the backend. Throws CallError RESOURCE_EXHAUSTED if one of
+ * {@link SNAPSHOT_LIMITS} is reached or the disk is full.
  */
 export async function streamSnapshot(
   source: SnapshotSource,
@@ -68,7 +68,7 @@ export async function streamSnapshot(
   }
 }
 
-/** Removes the copies that a crash left in `folder`. For the start, before any is made. */
+/** Removes copies left by a crash. Call at startup, before any snapshot is streamed. */
 export async function removeSnapshotCopies(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
     if (COPY_NAME.test(name)) await rm(join(folder, name), { recursive: true, force: true });
@@ -98,11 +98,11 @@ async function sendCopy(source: SnapshotSource, respond: Respond, signal: AbortS
   await respond(encodePiece(hash.digest(), 0));
 }
 
-/** Waits until the transport has room again, but not for ever. */
+/** Waits for the transport to accept more, up to `stalledMs`. */
 async function whileTaken(taken: Promise<void>, clock: Clock): Promise<void> {
   const done = new AbortController();
   const stalled = sleepUnlessAborted(clock, SNAPSHOT_LIMITS.stalledMs, done).then(() => true);
-  // A reason spares the error that an abort would make for each piece.
+  // An explicit reason avoids allocating an AbortError per message.
   const isStalled = await Promise.race([taken, stalled]).finally(() => done.abort("taken"));
   if (isStalled === true)
     throw exhausted(
@@ -127,7 +127,7 @@ async function measure(buckets: readonly BoltBucket[], signal: AbortSignal): Pro
   }
 }
 
-/** The same bytes in pieces of one size. Each holds until the next one is asked for. */
+/** Regroups bytes into fixed-size pieces. Each is valid only until the next, because the buffer is reused. */
 function* piecesOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
   const piece = Buffer.allocUnsafe(PIECE_BYTES);
   let filled = 0;

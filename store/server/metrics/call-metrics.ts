@@ -6,7 +6,7 @@ import type { Handler, ServiceTable } from "../rpc/service.ts";
 const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"] as const;
 type MethodLabels = Record<(typeof METHOD_LABELS)[number], string>;
 
-/** The labels of the codes: `invalidArgument` is `InvalidArgument`, and `ok` is `OK`. */
+/** Label values by status code: `invalidArgument` becomes `InvalidArgument`, and `ok` becomes `OK`. */
 const CODE_LABELS = new Map<GrpcCode, string>(
   Object.entries(GRPC_CODE).map(([name, code]) => [
     code,
@@ -14,12 +14,12 @@ const CODE_LABELS = new Map<GrpcCode, string>(
   ]),
 );
 
-/** On these streams the client sends many messages. On all others it sends one. */
+/** All other streams are server-streaming. */
 const TWO_WAY_STREAMS: ReadonlySet<string> = new Set(
   ["Watch/Watch", "Lease/LeaseKeepAlive"].map((name) => `/etcdserverpb.${name}`),
 );
 
-/** The calls of one method since the last scrape. Counting under labels would cost more than a small call. */
+/** One method's calls since the last scrape. Incrementing a labelled counter would cost more than a small call. */
 interface Tally {
   readonly labels: MethodLabels;
   started: number;
@@ -27,9 +27,9 @@ interface Tally {
   readonly handled: number[];
 }
 
-/** What clients have asked of this member, by method, and how many bytes that took. */
+/** gRPC call counts by method, and client traffic. */
 export class CallMetrics {
-  /** The adapters add the size of each message, without framing and compression. A scrape takes the sums. */
+  /** Message bytes before framing and compression. The adapters add to these, and each scrape resets them. */
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
   readonly #tallies = new Map<string, Tally>();
   readonly #registry: Registry;
@@ -37,8 +37,8 @@ export class CallMetrics {
   constructor(registry: Registry) {
     this.#registry = registry;
     const registers = [registry];
-    // Each row is there from the start, with 0. Otherwise `rate()` would miss the first failure of a kind, and the
-    // dashboard could not subtract the streams that ended from those that began.
+    // Every series starts at 0. Otherwise `rate()` would miss the first failure of a kind, and the dashboard couldn't
+    // compute active streams as started minus handled.
     const started = new Counter({
       name: "grpc_server_started_total",
       help: "Calls that began.",
@@ -77,8 +77,8 @@ export class CallMetrics {
   }
 
   /**
-   * The same services, which count each call that begins. A call keeps no memory for that. With the level "extensive"
-   * (etcd `--metrics`) they also measure how long it takes. Call it once.
+   * Interceptor that counts started calls without keeping per-call state. At level "extensive" (etcd `--metrics`) it
+   * also records durations. Call it once.
    */
   measured(
     table: ServiceTable,
@@ -90,14 +90,14 @@ export class CallMetrics {
     return level === "extensive" ? this.#timed(counted, clock) : counted;
   }
 
-  /** A call has ended. `path` is "/package.Service/Method". */
+  /** Counts a finished call. `path` is "/package.Service/Method". */
   handled(path: string, kind: Handler["kind"], code: GrpcCode): void {
     const { handled } = this.#tallyOf(path, kind);
     handled[code] = (handled[code] ?? 0) + 1;
   }
 
   #timed(table: ServiceTable, clock: Pick<Clock, "monotonicMs">): ServiceTable {
-    // The buckets are Prometheus's default ones, as in etcd.
+    // Prometheus's default buckets, as in etcd.
     const durations = new Histogram({
       name: "grpc_server_handling_seconds",
       help: "Duration of calls.",
@@ -148,7 +148,7 @@ export class CallMetrics {
   }
 }
 
-/** As gRPC writes it: `OK`, `InvalidArgument`. */
+/** The status code's name in grpc-go, such as `OK` or `InvalidArgument`. */
 export function codeName(code: GrpcCode): string {
   return CODE_LABELS.get(code) ?? String(code);
 }

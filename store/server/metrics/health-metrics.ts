@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Registry } from "prom-client";
 
-/** How the probes of this member have ended. */
+/** Results of the health probes. */
 export class HealthMetrics {
   readonly #successes: Counter;
   readonly #failures: Counter;
@@ -33,7 +33,7 @@ export class HealthMetrics {
     });
   }
 
-  /** /health was answered. */
+  /** Counts a /health response. */
   answered(isHealthy: boolean): void {
     (isHealthy ? this.#successes : this.#failures).inc();
   }

@@ -3,7 +3,7 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import type { Backend } from "../../backend/port.ts";
 import { wrappedDisk } from "../bootstrap/wrapped-disk.ts";
 
-/** A disk that tells how long each sync of a file took, in seconds. */
+/** Wraps a disk to report the duration of each file sync, in seconds. */
 export function measuredDisk(
   disk: Disk,
   options: { readonly clock: Clock; readonly onSync: (seconds: number) => void },
@@ -19,8 +19,8 @@ export function measuredDisk(
 }
 
 /**
- * Makes a backend tell how long each commit took, in seconds. It replaces the one method, because a wrapper around the
- * whole backend would cost each read and each write.
+ * Reports the duration of each backend commit, in seconds. Patches the one method, because wrapping the whole backend
+ * would slow every read and write.
  */
 export function measureCommits(
   backend: Pick<Backend, "commit">,

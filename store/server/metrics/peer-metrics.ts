@@ -2,15 +2,15 @@ import { Counter, Gauge, type Registry } from "prom-client";
 import type { PeerCounters } from "../../peer/peer-context.ts";
 import { idText } from "../../raft/id-text.ts";
 
-/** The part of a transport that its metrics are read from. */
+/** The part of the transport that the metrics read. */
 export interface MeasuredTransport {
   isActive(id: bigint): boolean;
   counters(): ReadonlyMap<bigint, Readonly<PeerCounters>>;
 }
 
 /**
- * What passes between this member and each other that it knows, under etcd's names (server/etcdserver/api/rafthttp/metrics.go).
- * A peer that leaves the cluster takes its rows along.
+ * Per-peer network metrics with etcd's names (server/etcdserver/api/rafthttp/metrics.go). A removed peer's series
+ * disappear.
  */
 export function registerPeerMetrics(
   registry: Registry,

@@ -4,12 +4,12 @@ import { PEER_LIMITS } from "../../peer/peer-limits.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { MeasuredTransport } from "./peer-metrics.ts";
 
-/** etcd's: 0.1 ms and its doublings. */
+/** etcd's buckets: 0.1 ms, doubling. */
 const BUCKETS_SECONDS = Array.from({ length: 16 }, (_, power) => 0.0001 * 2 ** power);
 
 /**
- * Keeps a histogram of the round trips to each other member, until the signal is aborted. The transport pings anyway, and
- * knows its last round trip. This looks at it as often, and counts no ping twice.
+ * Records each peer's round-trip time in a histogram until the signal aborts. Samples the transport's last ping once
+ * per ping interval, and skips unchanged values so that no ping is counted twice.
  */
 export async function sampleRoundTrips(
   registry: Registry,

@@ -13,12 +13,12 @@ import { measureCommits } from "./measured-disk.ts";
 import { type MeasuredTransport, registerPeerMetrics } from "./peer-metrics.ts";
 import { sampleRoundTrips } from "./round-trips.ts";
 
-/** etcd's: 1 ms and its doublings. */
+/** etcd's buckets: 1 ms, doubling. */
 const DISK_BUCKETS_SECONDS = Array.from({ length: 14 }, (_, power) => 0.001 * 2 ** power);
 
 const UNCOUNTED_SYNCS_MAX = 256;
 
-/** Metrics under etcd's names, each of them measured; beside them Node's own, of which event loop lag is one. */
+/** The member's Prometheus metrics: etcd's names, plus Node's defaults such as event loop lag. */
 export class StoreMetrics {
   readonly registry = new Registry();
   readonly calls = new CallMetrics(this.registry);
@@ -63,11 +63,11 @@ export class StoreMetrics {
   }
 
   walSynced(seconds: number): void {
-    // The answers that waited for the sync do not wait for the histogram too.
+    // Batched, to keep the histogram update off the write path.
     if (this.#syncSeconds.push(seconds) === UNCOUNTED_SYNCS_MAX) this.#countSyncs();
   }
 
-  /** From now on it measures the commits of the backend and the round trips to other members. Resolves after the abort. */
+  /** Measures backend commits and peer round trips. Resolves when the signal aborts. */
   async measure(
     member: { readonly backend: Pick<Backend, "commit">; readonly transport: MeasuredTransport },
     { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
@@ -82,7 +82,7 @@ export class StoreMetrics {
     await sampleRoundTrips(this.registry, { transport: member.transport, clock, signal });
   }
 
-  /** From now on a scrape reads these, each at the moment of the scrape. */
+  /** Registers the gauges that are read at scrape time. */
   observe(member: {
     readonly replica: Replica;
     readonly watchHub: WatchHub;
@@ -135,7 +135,7 @@ export class StoreMetrics {
     for (const seconds of this.#syncSeconds.splice(0)) this.#walSyncs.observe(seconds);
   }
 
-  /** Each that takes over from another, or after there was none (as etcd counts). */
+  /** Counts each new leader, including the same one after a leaderless period, as etcd does. */
   #countLeaders(replica: Replica): void {
     let last = 0n;
     const see = ({ leader }: { readonly leader: bigint }) => {
@@ -146,7 +146,7 @@ export class StoreMetrics {
     replica.onLeadership(see);
   }
 
-  /** Left out of a scrape at which it cannot be read: undefined. */
+  /** Registers a gauge that is omitted from a scrape when `read` returns undefined. */
   #read(name: string, help: string, read: () => number | undefined | Promise<number | undefined>): void {
     new Gauge({
       name,

@@ -8,10 +8,10 @@ import { NONE } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { CallMember } from "./call-member.ts";
 
-/** Between two tries, unless the leader changes before. */
+/** Delay between attempts. A leader change cuts it short. */
 const RETRY_MS = 100;
 
-/** What a leader that is one no longer, or is not yet, says: another may do it. */
+/** Errors that a deposed or not yet ready leader returns. A retry may succeed. */
 const TRY_AGAIN: ReadonlySet<string> = new Set<StoreErrorCode>([
   "NotLeader",
   "NoLeader",
@@ -22,8 +22,8 @@ const TRY_AGAIN: ReadonlySet<string> = new Set<StoreErrorCode>([
 ]);
 
 /**
- * Asks whoever leads, this member too, what nobody else can answer, and resolves with the answer. Rejects with the leader's
- * StoreError, with the signal's reason, and when nobody could be asked in time with NoLeader, or Timeout when somebody leads.
+ * Sends a peer call to the current leader, which may be this member. Rejects with the leader's StoreError or the
+ * signal's reason. On timeout, rejects with NoLeader, or with Timeout if a leader is known.
  */
 export type AskLeader = (call: PeerCall, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
 
@@ -32,31 +32,31 @@ export interface AskLeaderOptions {
     readonly state: Pick<Replica["state"], "members">;
   };
   readonly callMember: CallMember;
-  /** Over all tries. */
+  /** Total for all attempts. */
   readonly timeoutMs: number;
   readonly clock: Clock;
 }
 
-/** A question that needs no bytes while this member leads itself. */
+/** A request to the leader with a local path, which skips serialization when this member is the leader. */
 export interface Question<Answer> {
   here(options: { readonly signal: AbortSignal }): Promise<Answer>;
   there(send: (call: PeerCall) => Promise<Uint8Array>): Promise<Answer>;
 }
 
-/** `answer` answers while this member leads itself. */
+/** `handle` serves the call when this member is the leader. */
 export function leaderAsker(options: AskLeaderOptions & { readonly answer: CallHandler }): AskLeader {
   const ask = questionAsker(options);
   return (call, waits) =>
     ask({ here: (own) => options.answer(call, own), there: (send) => send(call) }, waits);
 }
 
-/** As {@link AskLeader}. */
+/** Like {@link CallLeader}, for a {@link LeaderQuery}. */
 export type AskQuestion = <Answer>(
   question: Question<Answer>,
   options: { readonly signal: AbortSignal },
 ) => Promise<Answer>;
 
-/** The one way to the leader beside the log; goes on while leaders change (etcd v3_server.go LeaseRenew, waitLeader). */
+/** Forwards to the leader outside Raft, retrying across leader changes (etcd v3_server.go LeaseRenew, waitLeader). */
 export function questionAsker(options: AskLeaderOptions): AskQuestion {
   const { replica, timeoutMs, clock } = options;
   return async (question, { signal }) => {
@@ -78,7 +78,7 @@ export function questionAsker(options: AskLeaderOptions): AskQuestion {
   };
 }
 
-/** Undefined: to be tried again. */
+/** Returns undefined if the caller should retry. */
 async function tryOnce<Answer>(
   { replica, callMember }: AskLeaderOptions,
   question: Question<Answer>,
@@ -98,7 +98,7 @@ async function tryOnce<Answer>(
   }
 }
 
-/** A try lasts no longer than the leader that is asked: one that is paused would never answer. */
+/** One attempt, aborted on a leader change: a paused former leader would never respond. */
 class Attempt {
   readonly #controller = new AbortController();
   readonly #forget: () => void;
@@ -121,7 +121,7 @@ class Attempt {
     return this.#controller.signal;
   }
 
-  /** The leader has changed, and nothing else ended the try. */
+  /** True if a leader change, rather than the caller's signal, aborted the attempt. */
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -4,8 +4,8 @@ import { callPeer, type PeerCall } from "../../peer/peer-call.ts";
 import { isStoreErrorCode } from "../../proto/errors.ts";
 
 /**
- * Asks another member beside the log. Rejects with a CodedError whose code and words are the member's, with that of the way
- * there, or with the signal's reason.
+ * Sends an RPC to another member, outside Raft. Rejects with a CodedError from the member or the transport, or with the
+ * signal's reason.
  */
 export type CallMember = (
   member: Pick<Member, "id" | "peerUrls">,
@@ -13,7 +13,7 @@ export type CallMember = (
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ) => Promise<Uint8Array>;
 
-/** At its peer URLs, one after the other, until it answers. For a member that has no transport yet. */
+/** Tries the member's peer URLs in order. Used at startup, before the transport exists. */
 export const callMember: CallMember = async ({ peerUrls }, call, options) => {
   let failure = new CodedError("EPEERCALL", "Cannot ask a member that has no peer URL");
   for (const url of peerUrls) {

@@ -2,9 +2,8 @@ import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 /**
- * Resolves with the term in which this member leads, after a quorum has confirmed it and all of what earlier leaders
- * committed is applied here: one that was paused, and replaced meanwhile, believes itself leader still (etcd v3_server.go
- * ensureLeadership). Throws StoreError: NotLeader, and what {@link Replica.readIndex} rejects with.
+ * Confirms leadership with a ReadIndex round and returns the term. A paused leader may not know that it was deposed
+ * (etcd v3_server.go ensureLeadership). Throws StoreError NotLeader, or the errors of {@link Replica.readIndex}.
  */
 export async function confirmedTerm(
   replica: Pick<Replica, "status" | "readIndex">,

@@ -4,28 +4,28 @@ import type { Member } from "../../membership/types.ts";
 import type { PeerHandler, PeerTransport } from "../../peer/transport.ts";
 import type { WalIdentity } from "../../wal/wal.ts";
 
-/** What a member's transport is made of. */
+/** The identity and callbacks that a peer transport needs. */
 export interface PeerWiring {
   readonly identity: WalIdentity;
   readonly handler: PeerHandler;
-  /** Where this member listens, as the cluster knows it. */
+  /** This member's advertised peer URLs. */
   readonly peerUrls: () => readonly string[];
-  /** Whether this member knows that another one belongs to the cluster no longer. */
+  /** Whether a member is known to have been removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
-  /** Another one says so of this member. */
+  /** Called when a peer reports that this member was removed. */
   readonly onRemoved: () => void;
 }
 
 export interface MemberPeersOptions<Transport> {
   readonly state: Pick<StateMachine, "members" | "removedMembers">;
-  /** Whom a member without data has been told of; until its log names them, they are all it knows. */
+  /** The members from bootstrap. A new member knows no others until it has applied the log. */
   readonly planned: readonly Member[];
   readonly makeTransport: (wiring: PeerWiring) => Transport;
-  /** This member was removed from the cluster, and is to end. May be called more than once. */
+  /** Called when this member was removed from the cluster and must stop. May be called more than once. */
   readonly onRemoved: () => void;
 }
 
-/** A member's way to the others, kept to those that its table of members names. */
+/** Owns the peer transport, and keeps its peer list in sync with the membership. */
 export class MemberPeers<Transport extends PeerTransport> {
   readonly #options: MemberPeersOptions<Transport>;
   #transport: Transport | undefined;
@@ -35,7 +35,7 @@ export class MemberPeers<Transport extends PeerTransport> {
     this.#options = options;
   }
 
-  /** To be called once, before anything else. */
+  /** Call once, before any other method. */
   connect(handler: PeerHandler, identity: WalIdentity): Transport {
     const { state, onRemoved, makeTransport } = this.#options;
     const { memberId: id } = identity;
@@ -56,14 +56,14 @@ export class MemberPeers<Transport extends PeerTransport> {
     return this.#transport;
   }
 
-  /** The table of members may have changed. */
+  /** Call after the membership may have changed. */
   changed(): void {
     const { state, onRemoved } = this.#options;
     this.#transport?.setPeers(this.#known());
     if (state.removedMembers.has(this.#ownId)) onRemoved();
   }
 
-  /** Those of the table, and those of whom it does not say that they have left. */
+  /** Current and bootstrap members, minus the removed ones. */
   #known(): ReadonlyMap<bigint, Member> {
     const { state, planned } = this.#options;
     const known = new Map([...planned, ...state.members].map((member) => [member.id, member]));

@@ -7,15 +7,15 @@ import { TcpTransport } from "../../peer/tcp-transport.ts";
 import type { TlsDialer } from "../../tls/types.ts";
 import type { PeerWiring } from "./member-peers.ts";
 
-/** Around the largest request in the largest message: what an append holds beside it, and the encoding. */
+/** Headroom above the largest request, for the rest of the append message and its encoding. */
 const MESSAGE_OVERHEAD_BYTES = 2 * 1024 * 1024;
 
-/** A member's sockets to the others, and from them. */
+/** Creates the TCP transport between members. */
 export function memberTransport(
   options: {
-    /** etcd `--max-request-bytes`: an entry of this size must pass, or nothing behind it would. */
+    /** etcd `--max-request-bytes`. An entry of this size must fit in a message, or replication would stall on it. */
     readonly requestBytesMax: number;
-    /** Answers what other members ask beside the log. */
+    /** Handles peer calls, which bypass Raft. */
     readonly onCall: CallHandler;
     readonly peerTls?: TlsDialer | undefined;
     readonly clock: Clock;

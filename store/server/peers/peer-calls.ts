@@ -19,15 +19,15 @@ import { decodeLeaseSeconds, encodeLeaseSeconds, type LeasesAtLeader } from "../
 import { decodeRequest } from "../rpc/service.ts";
 
 /**
- * The questions that members ask each other beside the log, as etcd's peer port has `/members`, `/members/promote/`,
- * `/leases`, `/leases/internal` and `/members/hashkv`.
+ * RPCs between members that bypass Raft, like `/members`, `/members/promote/`, `/leases`, `/leases/internal` and
+ * `/members/hashkv` on etcd's peer port.
  */
 export const MEMBERS_CALL = "members";
 export const PROMOTE_CALL = "promote";
 export const RENEW_CALL = "lease-renew";
 export const TIME_TO_LIVE_CALL = "lease-time-to-live";
 export const HASH_CALL = "hash-kv";
-/** Ours: what the compaction at a revision hashed, which etcd asks for with the same question as any other hash. */
+/** The stored hash of the compaction at a revision. etcd has no separate call for this. */
 export const COMPACTION_HASH_CALL = "compaction-hash";
 
 export interface CallsServed {
@@ -39,7 +39,7 @@ export interface CallsServed {
   readonly hashes: Pick<KvHashes, "now" | "ofCompaction">;
 }
 
-/** Answers the calls of other members; a transport is there before what it asks is. */
+/** Handles calls from other members. The transport starts before the services, so `serve()` binds them later. */
 export class PeerCalls {
   #served: CallsServed | undefined;
 
@@ -67,7 +67,7 @@ export class PeerCalls {
       }
       case HASH_CALL: {
         const { revision } = decodeRequest(HashKVRequest, body);
-        // A member that is a little behind has the revision by then.
+        // Let a slightly lagging member catch up to the revision.
         if (revision > replica.state.revision) await replica.readIndex(options);
         const held = await hashes.now(revision, options);
         return HashKVResponse.encode({ header: undefined, ...held }).finish();
@@ -87,7 +87,7 @@ export class PeerCalls {
   };
 }
 
-/** Asks the member at a peer URL for the members of its cluster. */
+/** Fetches the member list from a peer URL. */
 export const fetchMembers: FetchMembers = async (peerUrl, options) => {
   const answer = await callPeer(peerUrl, { method: MEMBERS_CALL, body: Buffer.alloc(0) }, options);
   const { header, members } = MemberListResponse.decode(answer);

@@ -25,12 +25,12 @@ import { Cancellation } from "../../replica/cancellation.ts";
 import type { CallContext, ServiceTable, StreamHandler } from "./service.ts";
 import { StoppableCall } from "./stoppable-call.ts";
 
-/** The fields of a message. Those that are left out have their zero value. */
+/** A partial message. Omitted fields get their zero value. */
 export type Fields<Type extends { fromPartial(fields: never): unknown }> = Parameters<Type["fromPartial"]>[0];
 
 /**
- * Calls into the member's own services, in the name of a caller. Rights, quota and the checks of the leader apply as if the
- * caller had made each call itself. The methods throw what the handlers throw: StoreError, CallError, or the signal's reason.
+ * An in-process client of the member's own services that acts on behalf of a caller, so permission, quota and leader
+ * checks apply as usual. Methods throw StoreError, CallError, or the signal's reason.
  */
 export class LocalCalls {
   readonly caller: CallContext;
@@ -41,7 +41,7 @@ export class LocalCalls {
     this.caller = caller;
   }
 
-  /** The same caller with another signal. It is for work that must go on after the caller has left. */
+  /** The same caller with a different signal, for work that must outlive the call. */
   withSignal(signal: AbortSignal): LocalCalls {
     const { metadata, peer, commonName } = this.caller;
     return new LocalCalls(this.#table, { metadata, peer, commonName, signal });
@@ -79,7 +79,7 @@ export class LocalCalls {
     return LeaseTimeToLiveResponse.decode(await this.#unary("Lease/LeaseTimeToLive", bytes));
   }
 
-  /** Renews once. A TTL of 0 in the answer means that the lease is gone. */
+  /** Renews once. A TTL of 0 in the response means that the lease doesn't exist. */
   async leaseKeepAlive(request: Fields<typeof LeaseKeepAliveRequest>): Promise<LeaseKeepAliveResponse> {
     const answers = this.#stream("Lease/LeaseKeepAlive", encode(LeaseKeepAliveRequest, request));
     const { value: answer } = await answers.next();
@@ -89,8 +89,8 @@ export class LocalCalls {
   }
 
   /**
-   * One watch, which begins at the first `next()` and ends when the loop is left. The first answer has `created`. An answer with
-   * `canceled` is the last: the history is compacted (`compactRevision`), or the watch is refused (`cancelReason`).
+   * Runs one watch until the consumer stops iterating. The first response has `created`. A response with `canceled` is
+   * the last: the watch was compacted (`compactRevision`) or rejected (`cancelReason`).
    */
   async *watch(request: Fields<typeof WatchCreateRequest>): AsyncGenerator<WatchResponse, void> {
     const value = WatchCreateRequest.fromPartial(request);
@@ -115,10 +115,7 @@ export class LocalCalls {
   }
 }
 
-/**
- * Runs a stream's handler, and yields its answers. The handler waits at each answer until the next one is asked for. Leaving
- * the loop cancels the handler.
- */
+/** Runs a streaming handler and yields its responses, with backpressure. Ending the iteration cancels the handler. */
 export async function* answersOf(
   handle: StreamHandler,
   requests: AsyncIterable<Uint8Array>,
@@ -162,7 +159,7 @@ export async function* answersOf(
 
 const LEFT = new DOMException("Nobody takes the answers any more", "AbortError");
 
-/** The requests of a stream that has one. */
+/** A request stream with a single message. */
 export async function* only(request: Uint8Array): AsyncGenerator<Uint8Array, void> {
   yield request;
 }

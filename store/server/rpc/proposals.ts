@@ -10,10 +10,10 @@ import type { CallContext } from "./service.ts";
 
 type Done = Extract<ApplyOutcome, { kind: "done" }>;
 
-/** What a member may propose by itself. All else needs a client's call, whose rights are checked. */
+/** Requests that a member may propose with its own identity. All others need an authorized client call. */
 type OwnKind = "leaseRevoke" | "compaction" | "alarm" | "clusterMemberAttrSet" | "authenticate";
 
-/** The way of every write: size limit, quota, log entry, proposal, answer. */
+/** The write path: checks size and quota, encodes the log entry, proposes it, and builds the response. */
 export class Proposals {
   readonly #replica: Replica;
   readonly #headers: ResponseHeaders;
@@ -22,7 +22,7 @@ export class Proposals {
   readonly #onFailure: () => void;
   #pending = 0;
 
-  /** `requestBytesMax`: of a whole log entry (etcd `--max-request-bytes`). `onFailure` counts, for metrics. */
+  /** `requestBytesMax` (etcd `--max-request-bytes`) limits the whole log entry. `onFailure` is for metrics. */
   constructor(options: {
     readonly replica: Replica;
     readonly headers: ResponseHeaders;
@@ -37,22 +37,22 @@ export class Proposals {
     this.#onFailure = options.onFailure ?? (() => undefined);
   }
 
-  /** Proposals that wait for their outcome. */
+  /** The number of in-flight proposals. */
   get pending(): number {
     return this.#pending;
   }
 
   /**
-   * Proposes a marshalled request and resolves once it is durable and applied. With the context of a call it has the rights of
-   * that client, and otherwise those of the member. Throws StoreError: RequestTooLarge, InvalidAuthToken, what
-   * {@link Replica.propose} rejects with, and the refusal of apply.
+   * Proposes a marshalled request and resolves once it is durable and applied. It runs with the client's permissions if
+   * `options` is a call context, otherwise with the member's. Throws StoreError RequestTooLarge, InvalidAuthToken, or
+   * an error from {@link Replica.propose} or from apply.
    */
   async propose(kind: OwnKind, request: Uint8Array, options: ProposeOptions): Promise<Done> {
     const caller = isCall(options) ? this.#callers.callerOf(options) : THE_MEMBER;
     return this.#done(await this.#send(kind, request, caller, options).catch(this.#failed));
   }
 
-  /** The same for a client, and resolves with its whole answer. */
+  /** Like {@link propose} for a client's request. Resolves with the full response, including its header. */
   answer(kind: RaftRequestKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     try {
       return this.#send(kind, request, this.#callers.callerOf(context), context).then(
@@ -65,8 +65,8 @@ export class Proposals {
   }
 
   /**
-   * Throws NoSpace when the request would take the backend over its quota, after raising the alarm NOSPACE for this member,
-   * which makes every member refuse what grows the store until an operator disarms it.
+   * If the request would exceed the backend quota, raises the NOSPACE alarm and throws NoSpace. All members then reject
+   * writes that grow the store until an operator disarms the alarm.
    */
   async assertRoom(
     request: RaftRequest | PlainPut,

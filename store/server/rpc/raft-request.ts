@@ -31,17 +31,17 @@ export type RaftRequestKind = keyof typeof FIELDS;
 
 const HEADER_KEY = (100 << 3) | 2;
 const HEADER_ID_KEY = (1 << 3) | 0;
-/** The log keeps thousands of entries. Between answers, each of them would hold a whole slab. */
+/** A dedicated slab: the log retains thousands of entries, and each would pin a slab shared with responses. */
 const entries = new Slab();
 const words = new DataView(new ArrayBuffer(8));
 
 /**
- * A log entry for a request: header, and the request's own bytes as the client sent them, without decoding and encoding
- * them again (internal.proto InternalRaftRequest). The result is the caller's.
+ * Encodes an InternalRaftRequest (internal.proto) around the client's bytes, without re-encoding them. The caller owns
+ * the result.
  */
 export function encodeRaftRequest(kind: RaftRequestKind, requestId: bigint, request: Uint8Array): Buffer {
   words.setBigUint64(0, requestId);
-  // The id is cut behind the first four bytes of its varint, so that both parts are numbers.
+  // Split the ID after 28 bits (four varint bytes), so that both halves fit in a number.
   const low = words.getUint32(4) & 0xfffffff;
   const high = words.getUint32(0) * 16 + (words.getUint32(4) >>> 28);
   const headerBytes = 1 + (high === 0 ? varintBytes(low) : 4 + varintBytes(high));
@@ -58,7 +58,7 @@ export function encodeRaftRequest(kind: RaftRequestKind, requestId: bigint, requ
   return entry;
 }
 
-/** The same, with who asks in the header. */
+/** Like {@link encodeRaftRequest}, with the user in the header. */
 export function encodeRaftRequestOf(
   { username, authRevision }: Caller,
   {

@@ -9,8 +9,8 @@ const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 const RANGE = "/etcdserverpb.KV/Range";
 
 /**
- * The same table, where a member that is a learner refuses with NotSupportedForLearner all but its status, its snapshot and
- * serializable reads (etcd v3rpc/interceptor.go).
+ * Interceptor that makes a learner reject everything except Status, Snapshot and serializable reads (etcd
+ * v3rpc/interceptor.go).
  */
 export function refuseLearner(
   table: ServiceTable,

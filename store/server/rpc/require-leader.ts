@@ -5,7 +5,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { CallContext, Handler, ServiceTable, StreamHandler } from "./service.ts";
 import { StoppableCall } from "./stoppable-call.ts";
 
-/** Metadata with which a client says that it wants no answer from a member without a leader (etcd rpctypes). */
+/** Metadata by which a client asks for an error if the member has no leader (etcd rpctypes). */
 const METADATA_KEY = "hasleader";
 
 export interface RequireLeaderOptions {
@@ -14,8 +14,8 @@ export interface RequireLeaderOptions {
 }
 
 /**
- * The same table, where a call that requires a leader is refused with NoLeader while this member knows none, and where a
- * stream that does ends with NoLeader once the leader is lost: its client finds another member. Other streams go on.
+ * Interceptor for calls with `hasleader`. They fail with NoLeader while no leader is known, and open streams end with
+ * NoLeader once the leader is lost, so that the client fails over.
  */
 export function requireLeader(table: ServiceTable, options: RequireLeaderOptions): ServiceTable {
   return new Map([...table].map(([path, handler]) => [path, checked(handler, options)]));
@@ -55,10 +55,10 @@ function whileLed(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): St
   };
 }
 
-/** Election timeouts without a leader, after which it counts as lost (etcd v3rpc/interceptor.go maxNoLeaderCnt). */
+/** Election timeouts without a leader before it counts as lost (etcd v3rpc/interceptor.go maxNoLeaderCnt). */
 const ELECTIONS = 3;
 
-/** Tells when this member has had no leader for so long that who needs one should look elsewhere. */
+/** Notifies listeners when this member has had no leader for several election timeouts. */
 export class LeaderLoss implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #graceMs: number;
@@ -79,13 +79,13 @@ export class LeaderLoss implements AsyncDisposable {
     this.#see(options.replica.status);
   }
 
-  /** `listener` is told once, when the leader is lost. Gives what ends that. */
+  /** Calls `listener` once when the leader is lost. Returns an unsubscribe function. */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Tells nobody from now on. Idempotent. */
+  /** Idempotent. */
   async close(): Promise<void> {
     this.#unsubscribe();
     this.#waiting?.abort();

@@ -5,16 +5,16 @@ import { varintBytes, writeField } from "../../proto/varint.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 const EMPTY = Buffer.alloc(0);
-/** Key byte of field 1, length-delimited: the header is the first field of every response (rpc.proto). */
+/** Tag of field 1, length-delimited. The header is the first field of every response (rpc.proto). */
 const HEADER_TAG = 0x0a;
-/** Key bytes of ResponseHeader.revision and raft_term (fields 3 and 4, varints). */
+/** Tags of ResponseHeader.revision and raft_term (fields 3 and 4, varints). */
 const REVISION_KEY = 3 << 3;
 const RAFT_TERM_KEY = 4 << 3;
 
-/** Puts the response header in front of answers whose other fields are marshalled already (rpc.proto ResponseHeader). */
+/** Prepends the ResponseHeader (rpc.proto) to response bodies that are already marshalled. */
 export class ResponseHeaders {
   readonly #replica: Pick<Replica, "term">;
-  /** Cluster and member id, which never change. */
+  /** The encoded cluster and member IDs, which never change. */
   readonly #ids: Buffer;
 
   constructor(replica: Pick<Replica, "clusterId" | "memberId" | "term">) {
@@ -23,7 +23,7 @@ export class ResponseHeaders {
     this.#ids = ResponseHeader.encode({ clusterId, memberId, revision: 0, raftTerm: 0 }).finish();
   }
 
-  /** The header field with `revision` and today's term, and `body` behind it, in a buffer of the caller's. */
+  /** Returns a new buffer with the header (`revision` and the current term) followed by `body`. */
   before(revision: number, body: Uint8Array = EMPTY): Buffer {
     const { term } = this.#replica;
     const length =
@@ -38,7 +38,7 @@ export class ResponseHeaders {
     return answer;
   }
 
-  /** A writer that holds the header field. The caller adds the other fields. */
+  /** Returns a writer that starts with the header. The caller appends the other fields. */
   begin(revision: number): BinaryWriter {
     return new BinaryWriter().raw(this.before(revision));
   }

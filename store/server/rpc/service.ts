@@ -2,8 +2,8 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
 
 /**
- * Services know nothing of the transport: a table from method path to handler, over marshalled messages. An adapter
- * (grpc-adapter.ts) carries the table; another adapter changes no handler.
+ * Maps method paths to handlers of marshalled messages. Services are independent of the transport: the adapters in
+ * transport/ serve this table.
  */
 export type ServiceTable = ReadonlyMap<string, Handler>;
 
@@ -11,23 +11,23 @@ export type Handler =
   | { readonly kind: "unary"; readonly call: UnaryHandler }
   | { readonly kind: "stream"; readonly call: StreamHandler };
 
-/** Metadata keys are lower case; of repeated ones the first counts. */
+/** Metadata keys are lower case. If a key is repeated, the first value wins. */
 export interface CallContext {
   readonly metadata: ReadonlyMap<string, string>;
-  /** Aborted when the client cancelled, its deadline passed or the connection broke. */
+  /** Aborted when the client cancels, the deadline passes or the connection breaks. */
   readonly signal: AbortSignal;
   /** The client's address, for logs. */
   readonly peer: string;
-  /** The common name of the client's certificate, if a trusted authority has signed it. */
+  /** The common name of the client's certificate, if a trusted CA signed it. */
   readonly commonName?: string | undefined;
-  /** Aborts the signal, and makes the requests throw. Not every adapter has it. */
+  /** Aborts the signal and makes the request iterator throw. Not all adapters implement it. */
   stop?(reason: unknown): void;
 }
 
-/** Takes and gives one marshalled message; throws StoreError or {@link CallError}. The request bytes are the handler's to keep. */
+/** The handler may keep the request bytes. Throws StoreError or {@link CallError}. */
 export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promise<Uint8Array>;
 
-/** Requests come as they arrive; `respond` resolves when the transport has room for more. Returning ends the stream with OK. */
+/** `respond` resolves when the transport can accept more. Returning ends the stream with OK. */
 export type StreamHandler = (
   requests: Requests,
   respond: (message: Uint8Array) => Promise<void>,
@@ -35,13 +35,13 @@ export type StreamHandler = (
 ) => Promise<void>;
 
 export interface Requests extends AsyncIterable<Uint8Array> {
-  /** See {@link eachRequest}. `handle` never throws at once. Not every adapter has it. */
+  /** See {@link eachRequest}. `handle` must not throw synchronously. Not all adapters implement it. */
   each?(handle: (request: Uint8Array) => Promise<void>): Promise<void>;
 }
 
 /**
- * Handles one request after the other, as `for await` does. That loop waits with a new promise for each request. On a stream that
- * speaks seldom the promise grows old, and only a full collection frees it. An adapter may do without.
+ * Handles requests sequentially, like `for await`, but lets the adapter avoid allocating a promise per read. On a
+ * mostly idle stream those promises reach the old generation, where only a full GC frees them.
  */
 export function eachRequest(
   requests: Requests,
@@ -54,7 +54,7 @@ async function iterate(requests: Requests, handle: (request: Uint8Array) => Prom
   for await (const request of requests) await handle(request);
 }
 
-/** An answer that is not in the store's table: a gRPC status of its own. */
+/** An error with an arbitrary gRPC status, for cases that StoreError doesn't cover. */
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly grpcCode: GrpcCode;
@@ -65,10 +65,7 @@ export class CallError extends Error {
   }
 }
 
-/**
- * Decodes a client's message with one of the generated decoders. Throws CallError INTERNAL for bytes that are not such a
- * message, as grpc-go does.
- */
+/** Decodes a client's message. Throws CallError INTERNAL if it is malformed, as grpc-go does. */
 export function decodeRequest<Message>(
   type: { decode(bytes: Uint8Array): Message },
   bytes: Uint8Array,

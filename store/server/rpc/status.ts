@@ -3,15 +3,14 @@ import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE, type GrpcCode, StoreError } from "../../proto/errors.ts";
 import { CallError } from "./service.ts";
 
-/** A call's end as gRPC carries it: code and text. */
 export interface GrpcStatus {
   readonly code: GrpcCode;
   readonly details: string;
 }
 
 /**
- * The status for what a handler threw. A store error has etcd's code and words; a cancelled call is CANCELLED; anything
- * else is a fault of ours: logged, and INTERNAL without its inside.
+ * Maps a handler's error to a gRPC status. Store errors keep etcd's code and message, and an abort becomes CANCELLED.
+ * Anything else is a bug: it is logged, and returned as INTERNAL without details.
  */
 export function statusOf(
   error: unknown,

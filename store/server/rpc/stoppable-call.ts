@@ -2,8 +2,8 @@ import { type CancelListener, Cancellation } from "../../replica/cancellation.ts
 import type { CallContext } from "./service.ts";
 
 /**
- * The context and the requests of a stream that the store can end while its client is silent. It is for adapters whose calls
- * have no `stop()`.
+ * Wraps a stream's context and requests so that the server can end it while the client is idle. For adapters that don't
+ * implement `stop()`.
  */
 export class StoppableCall
   extends Cancellation
@@ -33,12 +33,12 @@ export class StoppableCall
     return this.#outer.commonName;
   }
 
-  /** The client has given up. */
+  /** Called when the outer call is cancelled. */
   handleEvent(): void {
     this.stop(Cancellation.reasonOf(this.#outer));
   }
 
-  /** The signal is aborted, and the requests throw. The first reason counts. */
+  /** Aborts the signal and makes the request iterator throw. The first reason wins. */
   stop(reason: unknown): void {
     this.cancel(reason);
     this.#rejectNext?.(reason);
@@ -53,7 +53,7 @@ export class StoppableCall
     });
   }
 
-  /** The handler is done. This does not wait: the requests may stand at one that never comes. */
+  /** Call when the handler is done. Doesn't wait, because a pending read may never complete. */
   close(): void {
     this.#requests.return?.()?.catch(() => undefined);
   }

@@ -2,12 +2,12 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { type Later, systemLater } from "../../../base/async/clock.ts";
 import { runSlice } from "../../../base/async/steps.ts";
 
-/** A put needs about six turns of the event loop, and waits for a slice in each of them. */
+/** Kept short: a put takes about six event loop turns, and may wait for a slice in each. */
 const SLICE_MS = 2;
 
 /**
- * Shares the event loop between pieces of long work: one slice a turn, first come first served, whatever their number, so
- * that a hundred large reads delay a heartbeat as little as one does.
+ * Time-slices long-running work. One slice runs per event loop turn, in FIFO order, so a hundred large reads delay a
+ * heartbeat no more than one does.
  */
 export class Turns {
   readonly #clock: Clock;
@@ -19,10 +19,7 @@ export class Turns {
     this.#later = later;
   }
 
-  /**
-   * Runs a generator to its end and gives its result; throws what it throws, or the signal's reason between slices. The
-   * generator is always finished or closed.
-   */
+  /** Runs a generator to completion, checking the signal between slices. Always closes the generator. */
   async run<Result>(
     steps: Generator<undefined, Result>,
     options: { readonly signal: AbortSignal },
@@ -35,12 +32,12 @@ export class Turns {
         options.signal.throwIfAborted();
       }
     } finally {
-      // After its end this does nothing; before it, it lets go of the revision that the generator reads.
+      // Releases the revision that an unfinished generator is reading. A no-op for a finished one.
       steps.return(undefined as never);
     }
   }
 
-  /** Resolves in a later turn of the event loop, when those who asked before have had theirs. */
+  /** Resolves in a later event loop turn, after earlier waiters have had theirs. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);

@@ -10,7 +10,7 @@ import type { GrpcAdapter } from "./grpc-adapter.ts";
 import type { AnswerHttp } from "./http/exchange.ts";
 import { Http1Server } from "./http/http1-server.ts";
 
-/** What is listened on, for the log. The port is the real one where 0 was asked for. */
+/** A bound address. If port 0 was requested, it has the assigned port. */
 export interface BoundAddress {
   readonly flag: string;
   readonly address: string;
@@ -20,13 +20,13 @@ export interface ClientListenersOptions {
   readonly grpc: GrpcAdapter;
   /** For --listen-client-http-urls. */
   readonly answerHttp: AnswerHttp;
-  /** For --listen-metrics-urls. It must serve no data, because these ports are often open to everybody. */
+  /** For --listen-metrics-urls. Must not serve keys, because these ports are often unprotected. */
   readonly answerMetrics: AnswerHttp;
   readonly tls: TlsSide | undefined;
   readonly logger: Logger;
 }
 
-/** All ports on which a member serves clients. */
+/** The member's client, HTTP and metrics listeners. */
 export class ClientListeners {
   readonly #options: ClientListenersOptions;
   readonly #http: HttpPorts;
@@ -38,7 +38,7 @@ export class ClientListeners {
     this.#metrics = httpPorts(options.answerMetrics, options.logger);
   }
 
-  /** Throws CodedError ELISTEN, naming address and flag. */
+  /** Throws CodedError ELISTEN. */
   async listen(settings: StoreSettings): Promise<readonly BoundAddress[]> {
     const { grpc, tls } = this.#options;
     const kinds = [
@@ -56,7 +56,7 @@ export class ClientListeners {
     return bound;
   }
 
-  /** Ends every call and every connection. */
+  /** Ends all calls and closes all connections. */
   async close(): Promise<void> {
     const plain = [this.#http, this.#metrics];
     const stopped = plain.map(({ server, ports }) => stopServers([server], ports.close()));
@@ -74,7 +74,7 @@ function httpPorts(answer: AnswerHttp, logger: Logger): HttpPorts {
   return { server, ports: new ClientPorts((socket, client) => server.accept(socket, client), logger) };
 }
 
-/** Runs `listen`. Its failure becomes CodedError ELISTEN, in a sentence that names the address and the flag that it came from. */
+/** Runs `listen`, and wraps a failure in CodedError ELISTEN with the address and the flag it came from. */
 export async function bind(address: ListenAddress, listen: () => Promise<number>): Promise<BoundAddress> {
   const { flag, url } = address;
   try {

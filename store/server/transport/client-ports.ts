@@ -9,7 +9,7 @@ import { STOP_LIMIT_MS } from "./grpc-adapter.ts";
 
 type OnConnection = (socket: Socket, client: Client) => void;
 
-/** The ports of one kind of server. It gets the connections when they are ready for use. */
+/** A server's listening sockets. Connections are handed over after the TLS handshake, if there is one. */
 export class ClientPorts {
   readonly #onConnection: OnConnection;
   readonly #logger: Logger;
@@ -22,7 +22,10 @@ export class ClientPorts {
     this.#logger = logger;
   }
 
-  /** Listens on an address ("127.0.0.1:2379", "[::]:0", "unix:/run/a") and resolves with its port. `tls` is closed with it. Throws CodedError ELISTEN. */
+  /**
+   * Listens on "127.0.0.1:2379", "[::]:0" or "unix:/run/a" and resolves with the port. Takes ownership of `tls`. Throws
+   * CodedError ELISTEN.
+   */
   async listen(address: string, tls?: TlsAcceptor): Promise<number> {
     const listener = createServer({ noDelay: true }, (socket) => {
       const peer = socket.remotePort === undefined ? address : `${socket.remoteAddress}:${socket.remotePort}`;
@@ -44,7 +47,7 @@ export class ClientPorts {
     return port;
   }
 
-  /** Takes no more connections, and resolves when the last one has closed. */
+  /** Stops accepting, and resolves when the last connection has closed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const acceptor of this.#acceptors) acceptor.close();
@@ -55,12 +58,12 @@ export class ClientPorts {
 }
 
 interface Stoppable {
-  /** Asks the calls under way to end. */
+  /** Asks in-flight calls to finish. */
   drain(): void;
   destroy(): void;
 }
 
-/** Gives the calls some time to end, and then cuts them off. `closed` resolves when the last connection has closed. */
+/** Drains the servers, then destroys them after the grace period. `closed` resolves when all connections have closed. */
 export async function stopServers(servers: readonly Stoppable[], closed: Promise<unknown>): Promise<void> {
   const destroy = () => {
     for (const server of servers) server.destroy();

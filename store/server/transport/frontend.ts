@@ -25,18 +25,18 @@ export interface ClientSideOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The member stops. */
+  /** Aborted when the member shuts down. */
   readonly signal: AbortSignal;
   readonly onFatal: (error: unknown) => void;
 }
 
 export interface ClientSide {
   readonly listeners: ClientListeners;
-  /** Resolves when the signal has ended the work in the background. */
+  /** Resolves when background work has ended after the signal aborts. */
   readonly stopped: Promise<void>;
 }
 
-/** Every way in which a client reaches a member's services: gRPC, JSON and the v2 API. The probes and the metrics stand beside them. */
+/** Exposes the member's services over gRPC, the JSON gateway and the v2 API, along with health probes and metrics. */
 export function clientSide(options: ClientSideOptions): ClientSide {
   const { flags, replica, metrics, clock, logger } = options;
   const { calls } = metrics;

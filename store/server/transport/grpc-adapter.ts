@@ -4,33 +4,33 @@ import type { TlsAcceptor } from "../../tls/types.ts";
 import type { ServiceTable } from "../rpc/service.ts";
 import type { AnswerHttp } from "./http/exchange.ts";
 
-/** Room above the store's own limit, so that a request a little over it is refused in the store's words (as in etcd). */
+/** Headroom above --max-request-bytes, so a slightly oversized request gets etcd's error instead of gRPC's. */
 export const RECEIVE_OVERHEAD_BYTES = 512 * 1024;
-/** How long calls that are under way may take to end when the server stops. */
+/** Grace period for in-flight calls at shutdown. */
 export const STOP_LIMIT_MS = 2_000;
 
 export interface GrpcAdapterOptions {
   readonly table: ServiceTable;
-  /** Only the own adapter takes requests that are not gRPC. */
+  /** Serves non-gRPC requests. Only OwnAdapter supports them. */
   readonly answerHttp: AnswerHttp;
   readonly logger: Logger;
   /** etcd `--max-request-bytes`. */
   readonly requestBytesMax: number;
-  /** etcd `--max-concurrent-streams`, of one connection. */
+  /** etcd `--max-concurrent-streams`, per connection. */
   readonly concurrentStreamsMax: number;
   readonly keepaliveIntervalMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** Told of every call's end, for metrics. */
+  /** Called when a call ends, for metrics. */
   readonly onHandled: (path: string, kind: "unary" | "stream", code: GrpcCode) => void;
-  /** The size of each message is added here, for metrics. */
+  /** Accumulates message sizes, for metrics. */
   readonly traffic?: { sentBytes: number; receivedBytes: number };
 }
 
-/** Carries a service table as gRPC. `--grpc-transport` chooses between grpc/own-adapter.ts and grpc-js/grpc-js-adapter.ts. */
+/** Serves a service table over gRPC. `--grpc-transport` selects the implementation in grpc/ or grpc-js/. */
 export interface GrpcAdapter {
-  /** Listens on an address ("127.0.0.1:2379", "[::]:0") and resolves with its port. Throws CodedError ELISTEN. */
+  /** Listens on "127.0.0.1:2379" or "[::]:0" and resolves with the port. Throws CodedError ELISTEN. */
   listen(address: string, tls?: TlsAcceptor): Promise<number>;
-  /** Takes no more calls, ends those under way with "server stopped", and closes. Idempotent. */
+  /** Rejects new calls, fails in-flight ones with "server stopped", and closes. Idempotent. */
   stop(): Promise<void>;
 }
 

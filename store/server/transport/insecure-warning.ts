@@ -3,7 +3,7 @@ import { isLoopback } from "../../../base/net/address.ts";
 import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 
-/** Warns if other machines can reach a port that has no TLS, or that asks nobody who they are. */
+/** Warns if a non-loopback listener lacks TLS or authentication. */
 export function warnIfOpenToAll(
   { clientAddresses, httpAddresses, peerAddresses, clientTls, peerTls }: StoreSettings,
   { hasLogins, logger }: { readonly hasLogins: boolean; readonly logger: Pick<Logger, "warn"> },

@@ -9,13 +9,13 @@ import { LocalCalls } from "../rpc/local-calls.ts";
 import type { CallContext, ServiceTable } from "../rpc/service.ts";
 import type { HttpRequest } from "../transport/http/exchange.ts";
 
-/** Logins whose tokens are kept. Above it, the oldest is forgotten. */
+/** Maximum number of cached tokens. The oldest is evicted first. */
 export const LOGINS_MAX = 10_000;
-/** Tries of one call that the store refuses because a token has ended or rights have just changed. */
+/** Attempts per call when a token has expired or permissions have just changed. */
 const TRIES_MAX = 3;
 const OUT_OF_DATE: ReadonlySet<string> = new Set(["InvalidAuthToken", "AuthOldRevision", "AuthNotEnabled"]);
 
-/** Runs one call with the rights of a user. The call runs again if it was refused for a login that is out of date. */
+/** Runs a call as a user, and retries it if the login turns out to be stale. */
 export type AsUser = <Result>(call: (calls: LocalCalls) => Promise<Result>) => Promise<Result>;
 
 export type Asker = Pick<HttpRequest, "headers" | "signal" | "peer" | "commonName">;
@@ -23,7 +23,7 @@ export type Asker = Pick<HttpRequest, "headers" | "signal" | "peer" | "commonNam
 export interface BasicLoginsOptions {
   readonly table: ServiceTable;
   readonly auth: Pick<AuthView, "isEnabled">;
-  /** The member stops. */
+  /** Aborted when the member shuts down. */
   readonly signal: AbortSignal;
 }
 
@@ -34,8 +34,8 @@ interface Login {
 }
 
 /**
- * Turns HTTP's basic authentication into v3 logins. A v2 client sends its password each time, and bcrypt is too slow for that.
- * So the token is kept, for one address and name. Another password from there drops it: guesses can't pass the login's brake.
+ * Maps HTTP basic auth to v3 tokens. v2 clients send their password with every request and bcrypt is slow, so tokens
+ * are cached per address and user. A different password evicts the entry, so guesses can't bypass the login throttle.
  */
 export class BasicLogins {
   readonly #options: BasicLoginsOptions;
@@ -45,7 +45,7 @@ export class BasicLogins {
     this.#options = options;
   }
 
-  /** Without a password, the certificate names the user. The calls throw StoreError. */
+  /** Without a password, the certificate identifies the user. The calls throw StoreError. */
   userOf(asker: Asker): AsUser {
     const { table, auth } = this.#options;
     const { headers, signal, peer, commonName } = asker;
@@ -56,7 +56,7 @@ export class BasicLogins {
         try {
           const metadata = new Map<string, string>();
           if (login !== undefined) metadata.set("token", await untilAborted(login.token, asker));
-          // Logins may become required before the call is applied. Then the certificate must not stand in for the password.
+          // Auth may be enabled before the call is applied. The certificate must not replace the password then.
           const name = header === undefined ? commonName : undefined;
           return await call(new LocalCalls(table, { metadata, signal, peer, commonName: name }));
         } catch (error) {
@@ -77,7 +77,7 @@ export class BasicLogins {
     const digest = hash("sha256", text, "base64");
     const known = this.#logins.get(source);
     if (known?.digest === digest) return known;
-    // Other requests may come to wait for this login, so it does not end with this one.
+    // Other requests may share this login, so it isn't tied to this request's signal.
     const context = { metadata: new Map(), signal: this.#options.signal, peer };
     const login = { source, digest, token: this.#logIn({ name, password: text.slice(colon + 1) }, context) };
     login.token.catch(() => this.#forget(login));
@@ -100,7 +100,7 @@ export class BasicLogins {
   }
 }
 
-/** True if the store has refused the caller, and not the request. */
+/** True for authentication and authorization errors. */
 export function isRefusedLogin(error: unknown): boolean {
   const codes = [
     "UserEmpty",

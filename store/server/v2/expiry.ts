@@ -7,15 +7,15 @@ import { deadlineOf, dueSpan } from "./core/layout.ts";
 import { planExpiry } from "./core/plan.ts";
 import type { Tree } from "./tree.ts";
 
-/** How often the deadlines are looked at, as in etcd. */
+/** Expiry check interval, as in etcd. */
 const TICK_MS = 500;
-/** Nodes that are removed side by side. Each is a revision of its own, so a watcher that asks for the next index misses none. */
+/** Nodes removed concurrently. Each gets its own revision, so a watcher that polls by index misses none. */
 const BATCH_NODES_MAX = 256;
-/** A follower removes what is overdue for so long. The leader may run without `--enable-v2`. */
+/** Followers remove nodes that are overdue by this much, because the leader may run without `--enable-v2`. */
 export const FOLLOWER_DELAY_MS = 2_000;
 
 export interface ExpiryOptions {
-  /** With the rights of root. */
+  /** With root permissions. */
   readonly tree: Tree;
   readonly replica: Pick<Replica, "status">;
   readonly clock: Clock;
@@ -25,8 +25,8 @@ export interface ExpiryOptions {
 }
 
 /**
- * Removes the nodes whose time has come, until the signal is aborted. It keeps nothing in memory: the deadlines are keys. So a
- * new leader, or a member after a restart, goes on where the last one stopped.
+ * Removes expired v2 nodes until the signal aborts. Deadlines are stored as keys, so expiry survives restarts and
+ * leader changes.
  */
 export async function runExpiry(options: ExpiryOptions): Promise<void> {
   const { clock, logger, signal } = options;
@@ -47,7 +47,7 @@ export async function runExpiry(options: ExpiryOptions): Promise<void> {
   }
 }
 
-/** True if more may be due. */
+/** Returns true if more may be due. */
 async function expireBatch({ tree, replica, clock, requestTimeoutMs }: ExpiryOptions): Promise<boolean> {
   const { role, leader, isLearner } = replica.status;
   if (leader === 0n || isLearner) return false;
@@ -58,7 +58,7 @@ async function expireBatch({ tree, replica, clock, requestTimeoutMs }: ExpiryOpt
     found.flat().map(({ key }) => {
       const due = deadlineOf(key);
       if (due === undefined) return tree.asUser((calls) => calls.deleteRange({ key }));
-      // The ancestors of a whole batch of deep nodes could take gigabytes.
+      // Skip the ancestors, which could take gigabytes for a batch of deep nodes.
       return tree.write({
         path: due.path,
         needsAncestors: false,

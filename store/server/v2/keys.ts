@@ -14,7 +14,7 @@ import { openWait } from "./wait.ts";
 import type { WriteLines } from "./write-queues.ts";
 
 const FORM_TYPE = /^\s*application\/x-www-form-urlencoded\s*(?:;|$)/i;
-/** A byte of a value takes up to three in a form. */
+/** Percent-encoding triples a byte. */
 const FORM_BYTES_PER_BYTE = 3;
 
 export interface KeysOptions {
@@ -26,14 +26,14 @@ export interface KeysOptions {
   readonly tree: Tree;
 }
 
-/** What follows /v2/keys in a request. */
+/** The part of a request after /v2/keys. */
 export interface KeyTarget {
   readonly method: KeyMethod;
   readonly path: string;
   readonly query: string;
 }
 
-/** Answers a request to /v2/keys. */
+/** Handles a request to /v2/keys. */
 export async function answerKeys(
   http: HttpRequest,
   { method, path, query }: KeyTarget,
@@ -87,14 +87,14 @@ async function write(request: Write, http: HttpRequest, options: KeysOptions): P
   const needsChildren = kind === "delete" && request.isDirectory && !request.isRecursive;
   const run = () =>
     tree.write({ path, needsChildren, deadlineMs, plan: (view, nowMs) => planWrite(request, view, nowMs) });
-  // Sets of one file do not disturb each other.
+  // Concurrent sets of one file don't conflict.
   if (kind === "set" && !request.isRefresh) return run();
-  // Who may not read gets no place in a line.
+  // Check read permission first, so that unauthorized callers can't fill the queue.
   await tree.read([], { isLocal: true });
   return lines.run(path, run, http);
 }
 
-/** A client takes status 500 for the fault of this member, and asks the next. So a request that no member takes gets 400. */
+/** Clients retry status 500 on another member, so a request that every member would reject gets 400. */
 function asV2Error(error: unknown): V2Error {
   if (error instanceof V2Error) return error;
   if (!(error instanceof StoreError)) throw error;

@@ -13,7 +13,7 @@ export interface MembersOptions {
   readonly asUser: AsUser;
 }
 
-/** Answers a GET of /v2/members or /v2/machines. Clients ask there for the addresses of the cluster before anything else. */
+/** Handles GET /v2/members and /v2/machines, which clients call first to discover the cluster's endpoints. */
 export async function answerMembers(
   path: string,
   { table, replica, asUser }: MembersOptions,

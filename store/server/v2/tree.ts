@@ -19,9 +19,9 @@ import { packed, type Read, rangesOf, readTxn } from "./core/operations.ts";
 import type { Plan } from "./core/plan.ts";
 import { findNode, type View } from "./core/view.ts";
 
-/** Keys in the first page of a listing. Each further page may have twice as many, because the store counts the rest for each. */
+/** Size of a listing's first page. Page sizes double, because the store counts the remaining keys for each page. */
 const FIRST_PAGE_KEYS = 256;
-/** Tries of a listing whose revision is compacted between two of its pages. */
+/** Attempts for a listing whose revision is compacted between pages. */
 const LISTING_TRIES_MAX = 3;
 
 export interface TreeOptions {
@@ -33,14 +33,14 @@ export interface TreeOptions {
 export interface Writing<Result> {
   readonly path: string;
   readonly needsChildren?: boolean;
-  /** False: the view has only the node itself. */
+  /** If false, the view contains only the node itself. */
   readonly needsAncestors?: boolean;
-  /** By the monotonic clock. No try begins after it. */
+  /** Monotonic time after which no new attempt starts. */
   readonly deadlineMs: number;
   readonly plan: (view: View, nowMs: number) => Plan<Result>;
 }
 
-/** The v2 tree as one user may read and write it. The methods throw V2Error and StoreError. */
+/** The v2 tree, accessed as one user. Methods throw V2Error and StoreError. */
 export class Tree {
   readonly asUser: AsUser;
   readonly #options: TreeOptions;
@@ -50,7 +50,7 @@ export class Tree {
     this.#options = options;
   }
 
-  /** Gives the keys of each read. A local read does not ask the leader. */
+  /** Returns the key-values of each read. A local read is serializable. */
   async read(
     reads: readonly Read[],
     { isLocal }: { readonly isLocal: boolean },
@@ -74,12 +74,12 @@ export class Tree {
     }
   }
 
-  /** Reads, plans and writes, and does so again as long as another writer comes between. */
+  /** An optimistic read-plan-write loop that retries on conflict until the deadline. */
   async write<Result>(writing: Writing<Result>): Promise<Result> {
     const { clock } = this.#options;
     const { needsChildren = false, needsAncestors = true } = writing;
     let { path } = writing;
-    // After its own transaction, this member has all that was written before the request came.
+    // Retries can read locally: once our transaction is applied, this member has all earlier writes.
     for (let isLocal = false; clock.monotonicMs() < writing.deadlineMs; isLocal = true) {
       const view = await this.#view(path, { isLocal, needsChildren, needsAncestors });
       const plan = writing.plan(view, clock.wallMs());
@@ -117,7 +117,7 @@ export class Tree {
     return { revision, nodes: new Map(nodes.map((node) => [node.path, node])), hasChildren };
   }
 
-  /** A page that ends in a subtree which is not wanted is followed by one that begins behind that subtree. */
+  /** Lists in pages. If a page ends inside a subtree that isn't listed, the next page skips that subtree. */
   async #list({ path, isRecursive }: Get, revision: number): Promise<readonly TreeNode[]> {
     const isShown = (below: string) =>
       !isHiddenFrom(path, { path: below }) && (isRecursive || parentOf(below) === path);

@@ -24,23 +24,23 @@ export interface V2ApiOptions {
   readonly requestBytesMax: number;
   readonly requestTimeoutMs: number;
   readonly txnOpsMax: number;
-  /** The member stops. */
+  /** Aborted when the member shuts down. */
   readonly signal: AbortSignal;
 }
 
 export interface V2Api {
-  /** For the paths that begin with /v2/. */
+  /** Handles paths under /v2/. */
   readonly answer: AnswerHttp;
-  /** Resolves after the signal, when the work in the background has ended. A rejection is a bug. */
+  /** Resolves when background work has ended after the signal aborts. A rejection is a bug. */
   readonly stopped: Promise<void>;
 }
 
-/** The v2 API of one member. It is a client of the member's own v3 services, so it can do nothing that its caller could not. */
+/** Starts the v2 API. It calls the member's v3 services on the caller's behalf, so v3 permissions apply. */
 export function startV2Api(options: V2ApiOptions): V2Api {
   const { replica, signal } = options;
   const logins = new BasicLogins({ ...options, auth: replica.state.auth });
   const parts = { ...options, logins, lines: new WriteLines() };
-  // The user root exists whenever logins are required.
+  // The root user exists whenever auth is enabled.
   const asRoot = logins.userOf({ headers: new Map(), signal, peer: "this member", commonName: ROOT });
   return {
     answer: (request) => route(request, parts),

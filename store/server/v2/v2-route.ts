@@ -3,7 +3,7 @@ import type { V2Api, V2ApiOptions } from "./v2-api.ts";
 
 const prefix = "/v2/";
 
-/** The route of the v2 API. Without `--enable-v2` it finds nothing, and the API's code is not loaded. */
+/** The route for the v2 API. Without `--enable-v2` it returns 404, and the implementation isn't loaded. */
 export function v2Route(
   flags: {
     readonly "enable-v2": boolean;

@@ -15,8 +15,8 @@ export interface WaitOptions {
 }
 
 /**
- * Checks the caller's rights and the index, and gives the revision of this moment and the lines of the answer. The lines end
- * early if the watch can't go on. A client then asks again, and learns the reason. Throws V2Error and StoreError.
+ * Checks permissions and waitIndex, and returns the current revision and the response lines. If the watch fails, the
+ * lines end early, and the client gets the error when it retries. Throws V2Error and StoreError.
  */
 export async function openWait(
   request: Wait,
@@ -24,7 +24,7 @@ export async function openWait(
 ): Promise<{ readonly revision: number; readonly lines: AsyncIterable<string> }> {
   const { revision } = await options.tree.read([], { isLocal: true });
   const from = request.waitIndex || revision + 1;
-  // The event of the compacted revision itself has lost its previous node.
+  // The event at the compact revision itself has no previous value any more.
   const oldest = options.state.compactRevision + 1;
   if (from < oldest)
     throw new V2Error(
@@ -59,7 +59,7 @@ async function* linesFrom(
   }
 }
 
-/** Of the events of one revision. Undefined: it was a refresh, or it made only directories on the way to another node. */
+/** The change for one revision's events. Undefined for a refresh, or if only ancestor directories were created. */
 async function changeOf(events: readonly Event[], { tree, clock }: WaitOptions): Promise<Change | undefined> {
   for (const { type, kv, prevKv } of events) {
     if (kv === undefined) continue;

@@ -2,14 +2,14 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
 import { StoreError } from "../../proto/errors.ts";
 
-/** Writes that wait for one path. */
+/** Writes that may wait for one path. */
 export const LINE_LENGTH_MAX = 5_000;
 
-/** Lets the writes of one path go one after the other. Side by side, all but one of them would fail and try again. */
+/** Serializes writes per path. Run concurrently, all but one would conflict and retry. */
 export class WriteLines {
   readonly #lines = new Map<string, ByteSemaphore>();
 
-  /** Throws StoreError TooManyRequests, the signal's reason, and what `write` throws. */
+  /** Throws StoreError TooManyRequests, the signal's reason, or the error of `write`. */
   async run<Result>(path: string, write: () => Promise<Result>, options: Abortable): Promise<Result> {
     const line = this.#lines.get(path) ?? new ByteSemaphore(1);
     if (line.waiting >= LINE_LENGTH_MAX) throw new StoreError("TooManyRequests");

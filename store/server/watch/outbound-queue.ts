@@ -2,13 +2,13 @@ import { errorMessage } from "../../../base/errors.ts";
 
 interface Item {
   readonly bytes: number;
-  /** Encodes when it is sent, so that what waits is shared and not copied. */
+  /** Encoding is deferred until sending, so that queued events are shared rather than copied. */
   readonly encode: () => Iterable<Uint8Array>;
 }
 
 /**
- * Responses of one stream that wait for the client, in order. It counts bytes: who fills it asks `isFull` first, and hears
- * through `onRoom` when half of it is free again.
+ * A stream's queue of unsent responses, bounded in bytes. Producers check `isFull` before adding, and `onDrain` fires
+ * once the queue is at most half full.
  */
 export class OutboundQueue {
   readonly #respond: (message: Uint8Array) => Promise<void>;
@@ -30,7 +30,7 @@ export class OutboundQueue {
     this.#onRoom = options.onRoom;
   }
 
-  /** True when nothing more should be put; what is put nevertheless (one control message) is sent all the same. */
+  /** Advisory: `put()` still accepts items, so a control message is never dropped. */
   get isFull(): boolean {
     return this.#bytes >= this.#bytesMax;
   }
@@ -42,7 +42,7 @@ export class OutboundQueue {
     this.#sending ??= this.#send();
   }
 
-  /** Resolves when the queue is not full, or will never be sent. */
+  /** Resolves when the queue is no longer full, or has failed. */
   async room(): Promise<void> {
     while (this.isFull && this.#failure === undefined) {
       this.#room ??= Promise.withResolvers();
@@ -50,13 +50,13 @@ export class OutboundQueue {
     }
   }
 
-  /** Resolves when all that was put has been taken by the transport; throws what it failed with. */
+  /** Resolves when the transport has accepted everything queued. Throws if sending failed. */
   async drained(): Promise<void> {
     await this.#sending;
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Forgets what waits. */
+  /** Drops all queued and future items. */
   discard(): void {
     this.#failure ??= new Error("the stream has ended");
     this.#items.length = 0;
@@ -65,7 +65,7 @@ export class OutboundQueue {
 
   async #send(): Promise<void> {
     try {
-      // The first message leaves after the turn that put it, so that what belongs together is queued together.
+      // Defer sending, so that the items of the current tick are queued together.
       await Promise.resolve();
       for (let item = this.#items.shift(); item !== undefined; item = this.#items.shift()) {
         for (const message of item.encode()) await this.#respond(message);
@@ -79,7 +79,7 @@ export class OutboundQueue {
       this.discard();
     } finally {
       this.#sending = undefined;
-      // An idle stream keeps no room for items.
+      // Release the array's capacity while the stream is idle.
       this.#items = [];
     }
   }

@@ -1,8 +1,8 @@
 import type { Turns } from "../rpc/time-slicer.ts";
 
 /**
- * Work in the background that comes as bounded steps (moving watchers forward): `kick` starts it, and it goes on, a slice
- * a turn of the event loop, until a step says that nothing is left.
+ * Runs background work, such as watcher catch-up, in time slices. `kick()` starts it, and it continues until a step
+ * reports that nothing remains.
  */
 export class StepPump {
   readonly #turns: Turns;
@@ -12,7 +12,7 @@ export class StepPump {
   #kicked = false;
   #closed = false;
 
-  /** `step` returns true while there is more to do; what it throws ends the pump and goes to `onError`. */
+  /** `step` returns true while work remains. If it throws, the pump closes and calls `onError`. */
   constructor(options: {
     readonly turns: Turns;
     readonly step: () => boolean;
@@ -23,19 +23,19 @@ export class StepPump {
     this.#onError = options.onError;
   }
 
-  /** There may be work. The first step runs in a later turn, so that a caller's own work comes first. */
+  /** Signals that there may be work. The first step runs in a later event loop turn. */
   kick(): void {
     if (this.#closed) return;
     this.#kicked = true;
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing is left to do; at once when nothing is. */
+  /** Resolves when no work remains. */
   async idle(): Promise<void> {
     await this.#running;
   }
 
-  /** Stops after the step at hand. Idempotent. */
+  /** Stops after the current step. Idempotent. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#running;

@@ -2,13 +2,13 @@ import { varintBytes } from "../../proto/varint.ts";
 import type { EventBatch } from "../../watch/types.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 
-/** Key byte of WatchResponse.events (field 11, length-delimited). */
+/** Tag of WatchResponse.events (field 11, length-delimited). */
 const EVENTS_TAG = 0x5a;
 
-/** What a WatchResponse says beside its events (rpc.proto WatchResponse). */
+/** The fields of a WatchResponse (rpc.proto). */
 export interface WatchNotice {
   readonly watchId: number;
-  /** For the header. */
+  /** The header's revision. */
   readonly revision: number;
   readonly created?: boolean;
   readonly canceled?: boolean;
@@ -16,11 +16,11 @@ export interface WatchNotice {
   readonly cancelReason?: string;
   readonly fragment?: boolean;
   readonly complete?: boolean;
-  /** Marshalled `mvccpb.Event` each. */
+  /** Marshalled `mvccpb.Event` messages. */
   readonly events?: readonly Uint8Array[];
 }
 
-/** A marshalled WatchResponse, spliced from events that are marshalled already. The result is the caller's. */
+/** Encodes a WatchResponse around events that are already marshalled. The caller owns the result. */
 export function encodeWatchResponse(headers: ResponseHeaders, notice: WatchNotice): Buffer {
   const fields = headers.begin(notice.revision);
   if (notice.watchId !== 0) fields.uint32(2 << 3).int64(notice.watchId);
@@ -34,7 +34,7 @@ export function encodeWatchResponse(headers: ResponseHeaders, notice: WatchNotic
   return fields.finish();
 }
 
-/** A response for each piece. It is marshalled when it is taken. `isComplete`: only of the pieces of one revision. */
+/** Lazily encodes one response per piece. Set `isComplete` only if the pieces cover a single revision. */
 export function* encodeEvents(
   headers: ResponseHeaders,
   { watchId, isComplete }: { readonly watchId: number; readonly isComplete: boolean },
@@ -50,17 +50,17 @@ export function* encodeEvents(
     });
 }
 
-/** The part of a watcher's events that goes into one response. */
+/** The events that go into one response. */
 export interface EventPiece {
   readonly revision: number;
   readonly events: readonly Uint8Array[];
-  /** More of the same revision follows. */
+  /** More events of the same revision follow. */
   readonly fragment: boolean;
 }
 
 /**
- * Cuts batches into responses of about `bytesMax`: between revisions always, inside one only with `fragment`, where a piece
- * holds at least one event. The last piece names the revision `through`, if that is given.
+ * Splits batches into responses of about `bytesMax`. A revision is split only if `fragment` is set, and a piece has at
+ * least one event. The last piece carries the revision `through`, if given.
  */
 export function* cutIntoPieces(
   batches: readonly EventBatch[],
@@ -89,7 +89,7 @@ export function* cutIntoPieces(
   if (events.length > 0) yield { revision: options.through ?? revision, events, fragment: false };
 }
 
-/** Bytes that events take in a response. */
+/** The encoded size of events in a response. */
 export function eventsBytes(events: readonly Uint8Array[]): number {
   return events.reduce((total, event) => total + eventBytes(event), 0);
 }

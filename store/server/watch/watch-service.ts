@@ -25,20 +25,20 @@ export interface WatchServiceOptions {
   readonly hub: WatchHub;
   readonly guard: WatchGuard;
   readonly headers: ResponseHeaders;
-  /** Moves watchers that are behind forward; kicked whenever there may be one. */
+  /** Catches up unsynced watchers. Kicked whenever there may be one. */
   readonly catchUp: StepPump;
   readonly clock: Clock;
   readonly random: Random;
-  /** How often a watcher that asked for it and got no events is told how far it is. */
+  /** Interval of progress notifications for idle watchers that requested them. */
   readonly progressIntervalMs: number;
-  /** Size above which a response is cut, where it may be. */
+  /** Larger responses are split where possible. */
   readonly responseBytesMax: number;
-  /** Bytes of responses that wait for a slow client, by stream, before its watchers are set aside. */
+  /** Bytes queued per stream for a slow client before its watchers are paused. */
   readonly streamBufferBytesMax: number;
   readonly onWatchOpened?: () => void;
 }
 
-/** The service Watch (etcd rpc.proto): any number of watchers on one stream. */
+/** The Watch service (etcd rpc.proto), which multiplexes any number of watchers on one stream. */
 export function watchService(options: WatchServiceOptions): ServiceTable {
   return new Map<string, Handler>([
     [
@@ -54,35 +54,32 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
   ]);
 }
 
-/**
- * Throws the signal's reason when the call is over. A client that has said all it wants to say goes on receiving events
- * (as in etcd; grpcurl ends its side at once).
- */
+/** Rejects when the call ends. As in etcd, a client that half-closes keeps receiving events (grpcurl does this). */
 function cancelled(context: CallContext): Promise<never> {
   return untilAborted(Promise.withResolvers<never>().promise, context);
 }
 
-/** Stands for the whole stream in a response (etcd clientv3 InvalidWatchID). */
+/** The watch ID of a response for the whole stream (etcd clientv3 InvalidWatchID). */
 const NO_WATCH_ID = -1;
-/** Words of etcd's mvcc package, which clients match on. */
+/** Error messages of etcd's mvcc package, which clients match on. */
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
-/** What a response without events is counted as in the queue. */
+/** The queue size charged for a response without events. */
 const NOTICE_BYTES = 64;
-/** Watchers of a stream times changes of a revision. Above it, no response is marked as complete. */
+/** If watchers × changes in a revision exceeds this, responses aren't marked as complete. */
 const COMPLETE_CHECKS_MAX = 1_024;
 const FROM_FIRST_KEY = Buffer.from([0]);
 
-/** One Watch stream: its watchers, and what waits to be sent to its client. */
+/** One Watch stream: its watchers and its outbound queue (etcd v3rpc/watch.go serverWatchStream). */
 export class WatchStream implements EntryHost, GuardedStream {
   readonly #options: WatchServiceOptions;
   readonly #context: CallContext;
   readonly #queue: OutboundQueue;
   readonly #entries = new Map<number, WatchEntry>();
-  /** Those for which the hub had something while the queue was full. */
+  /** Watches whose output was refused because the queue was full. */
   #refused: Set<WatchEntry> | undefined;
   #nextId = 0;
-  /** Ends the notices of progress. Undefined until a watcher asks for them. */
+  /** Stops progress notifications. Undefined until a watcher requests them. */
   #progress: AbortController | undefined;
 
   constructor(
@@ -99,17 +96,17 @@ export class WatchStream implements EntryHost, GuardedStream {
     });
   }
 
-  /** Serves until the requests fail, or until they and `linger` have ended. All watchers are gone after it. */
+  /** Serves until the requests fail, or until both they and `linger` end. Then cancels all watchers. */
   serve(requests: AsyncIterable<Uint8Array>, linger?: () => Promise<void>): Promise<void> {
     this.#options.guard.add(this);
     const iterator = requests[Symbol.asyncIterator]();
-    // A `for await` would hold its frame, the last request and the buffer around it for as long as the stream is idle.
+    // `for await` would keep its frame, the last request and that request's buffer alive while the stream is idle.
     return new Promise((resolve) => {
       const fail = (error: unknown) => resolve(this.#end(iterator, () => Promise.reject(error)));
       const take = async (next: IteratorResult<Uint8Array>): Promise<void> => {
         if (next.done === true) return resolve(this.#end(iterator, linger));
         try {
-          // Answers to requests are queued too: a client that only asks and never reads is not read from either.
+          // Responses to requests are queued too, so stop reading from a client that doesn't read.
           await this.#queue.room();
           const preparing = this.#options.guard.prepare(this.#context);
           if (preparing !== undefined) await preparing;
@@ -156,7 +153,7 @@ export class WatchStream implements EntryHost, GuardedStream {
         this.#tellAllProgress();
         break;
       case undefined:
-        // A request of a newer kind is passed over, as etcd does.
+        // Ignore unknown request types, as etcd does.
         break;
       default:
         request satisfies never;
@@ -218,7 +215,7 @@ export class WatchStream implements EntryHost, GuardedStream {
         this.#notify({ watchId, revision: output.revision });
         break;
       case "compacted":
-        // As in etcd, the id is taken until the client cancels it, and the header names no revision.
+        // As in etcd, the ID stays reserved until the client cancels it, and the header has revision 0.
         entry.watcher = undefined;
         this.#notify({ watchId, revision: 0, canceled: true, compactRevision: output.compactRevision });
         break;
@@ -267,7 +264,7 @@ export class WatchStream implements EntryHost, GuardedStream {
     });
   }
 
-  /** A manual progress request: one answer for the stream when every watcher on it has everything, else none (as etcd). */
+  /** Handles a progress request. As in etcd, responds only if all watchers on the stream are synced. */
   #tellAllProgress(): void {
     if (this.#entries.size === 0) return;
     for (const { watcher } of this.#entries.values()) if (watcher?.synced !== true) return;
@@ -282,7 +279,7 @@ export class WatchStream implements EntryHost, GuardedStream {
 
   async #runProgress(signal: AbortSignal): Promise<void> {
     const { clock, random, progressIntervalMs } = this.#options;
-    // Up to a tenth later, so that streams opened together (after a restart) do not all speak together.
+    // Add up to 10% jitter, so that streams opened together after a restart don't fire together.
     const intervalMs = progressIntervalMs * (1 + random.next() / 10);
     while (!signal.aborted) {
       await sleepUnlessAborted(clock, intervalMs, { signal });
@@ -312,7 +309,7 @@ export class WatchStream implements EntryHost, GuardedStream {
 function specOf(request: WatchCreateRequest): WatchSpec {
   const { key, rangeEnd, startRevision, prevKv, filters } = request;
   return {
-    // etcd takes an empty key for the smallest one.
+    // etcd treats an empty key as the smallest key.
     key: key.length === 0 ? FROM_FIRST_KEY : key,
     rangeEnd,
     startRevision,
@@ -322,20 +319,20 @@ function specOf(request: WatchCreateRequest): WatchSpec {
   };
 }
 
-/** The stream that a watch belongs to. */
+/** The stream that owns a watch. */
 export interface EntryHost {
   offer(entry: WatchEntry, output: WatchOutput): boolean;
 }
 
-/** One watch of a stream. It is its own outlet, because a closure would cost each idle watch a hundred bytes. */
+/** One watch on a stream. It implements WatchOutlet itself, because a closure would add 100 bytes per idle watch. */
 export class WatchEntry implements WatchOutlet {
   readonly watchId: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
   readonly claim: WatchClaim | undefined;
-  /** Undefined once its revision is compacted. */
+  /** Undefined after the watch was compacted. */
   watcher: Watcher | undefined;
-  /** No events since the last progress tick. */
+  /** True if there were no events since the last progress tick. */
   quiet = true;
   readonly #host: EntryHost;
 

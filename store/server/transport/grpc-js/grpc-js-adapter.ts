@@ -20,18 +20,18 @@ import { type GrpcAdapter, type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } fro
 import { incomingMessages, writeMessage } from "./incoming-messages.ts";
 import { slicedAnswers } from "./sliced-responses.ts";
 
-// Its own lines would stand between our JSON ones; all that matters in them reaches us as an error.
+// grpc-js would mix plain text into our JSON log. Anything important also reaches us as an error.
 setLogVerbosity(logVerbosity.NONE);
 
-/** Carries a service table on `@grpc/grpc-js`: bytes in, bytes out. */
+/** Serves a service table with `@grpc/grpc-js`, passing messages as raw bytes. */
 export class GrpcJsAdapter implements GrpcAdapter {
   readonly #options: GrpcAdapterOptions;
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
   readonly #ports: ClientPorts;
-  /** A session closes its socket only when the network has taken what was written. A client that stands still would prevent that. */
+  /** Kept for forced shutdown: a session closes its socket only after flushing, which a stalled client prevents. */
   readonly #sockets = new Set<Socket>();
-  /** Common names count as users. The library tells the certificate of a call, but not its socket. */
+  /** Whether common names identify users. Tracked per server, because grpc-js doesn't expose a call's socket. */
   #namesUsers = false;
   readonly #calls = new Set<AbortController>();
   #stopped: Promise<void> | undefined;
@@ -43,7 +43,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
       "grpc.max_receive_message_length": options.requestBytesMax + RECEIVE_OVERHEAD_BYTES,
       "grpc.max_send_message_length": -1,
       "grpc.max_concurrent_streams": options.concurrentStreamsMax,
-      // grpc-js takes its own default for 0, and etcd switches the pings off.
+      // In etcd, 0 disables pings. grpc-js would treat it as "use the default".
       ...(options.keepaliveIntervalMs > 0 && { "grpc.keepalive_time_ms": options.keepaliveIntervalMs }),
       ...(options.keepaliveTimeoutMs > 0 && { "grpc.keepalive_timeout_ms": options.keepaliveTimeoutMs }),
     });
@@ -127,7 +127,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         (error: unknown) => {
           const status = this.#statusOf(error, path);
           end(status.code);
-          // grpc-js ends a stream with a status by this event, and offers no other way.
+          // Emitting "error" is the only way to end a grpc-js stream with a status.
           if (!call.cancelled) call.emit("error", status);
         },
       );
@@ -135,7 +135,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
     this.#server.register(path, call, asBuffer, this.#deserialize, "bidi");
   }
 
-  /** It is not done when a message is serialized, because large ones go another way. */
+  /** Counted here rather than in the serializer, which large messages bypass. */
   #countSent(message: Uint8Array): Uint8Array {
     if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += message.length;
     return message;
@@ -166,7 +166,7 @@ function contextOf(
 ): CallContext {
   let metadata: ReadonlyMap<string, string> | undefined;
   return {
-    // Few handlers look at it, and every call would pay for it.
+    // Computed lazily, because few handlers read it.
     get metadata() {
       metadata ??= firstValues(call.metadata);
       return metadata;

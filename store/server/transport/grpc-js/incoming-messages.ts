@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 
-/** Messages of one stream that may wait before the client is asked to hold on. */
+/** Messages buffered per stream before it is paused. */
 const WAITING_MAX = 16;
 
 /**
- * The messages that a client sends on a stream, in order, until it ends its side; throws the signal's reason when the call
- * is over before that. Reading stops while nobody takes them, which HTTP/2 flow control carries to the client. Unlike
- * the stream's own iterator it never destroys the stream, which is still to be answered on.
+ * Yields a stream's requests until the client half-closes, with backpressure through HTTP/2 flow control. Throws the
+ * signal's reason if the call ends first. Unlike the stream's own iterator, it never destroys the stream, which is
+ * still needed for responses.
  */
 export async function* incomingMessages(
   call: ServerDuplexStream<Uint8Array, Uint8Array>,
@@ -47,10 +47,7 @@ export async function* incomingMessages(
   }
 }
 
-/**
- * Writes one message and resolves when the transport has room for the next; rejects with the signal's reason when the call
- * is over.
- */
+/** Writes one message and waits for "drain" if necessary. Rejects if the signal aborts. */
 export async function writeMessage(
   call: ServerDuplexStream<Uint8Array, Uint8Array>,
   message: Uint8Array,

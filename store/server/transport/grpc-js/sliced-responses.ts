@@ -7,17 +7,17 @@ type NextCall = Parameters<ServerInterceptor>[1];
 type Listener = Parameters<NextCall["start"]>[0];
 type Status = Parameters<NextCall["sendStatus"]>[0];
 
-/** Longer messages leave in slices of this size. */
+/** Larger messages are written in slices of this size. */
 const SLICE_BYTES = 1024 * 1024;
 /** In front of a message: whether it is compressed (1 byte; never), and its length (gRPC over HTTP/2, Length-Prefixed-Message). */
 const PREFIX_BYTES = 5;
 
-/** Lets large messages leave in slices; small ones, and everything else, go the library's way. */
+/** Interceptor that writes large messages in slices. Everything else passes through. */
 export const slicedAnswers: ServerInterceptor = (_method, nextCall) => new SlicedAnswers(nextCall);
 
 /**
- * grpc-js copies a message to put five bytes in front of it, all in one turn of the event loop: for 1 GiB that takes longer
- * than an election. It has no way to hand a message over in parts, so that these are written to the HTTP/2 stream below it.
+ * grpc-js copies each message synchronously to add the 5-byte prefix, which for 1 GiB exceeds an election timeout. It
+ * has no API for partial messages, so we write the slices to the underlying HTTP/2 stream.
  */
 class SlicedAnswers extends ServerInterceptingCall {
   readonly #next: NextCall;
@@ -44,7 +44,7 @@ class SlicedAnswers extends ServerInterceptingCall {
     else void this.#sendSliced(message, callback);
   }
 
-  /** As the library does it, `callback` is not called when the call is over before the message is. */
+  /** As in grpc-js, `callback` isn't called if the call ends before the message is written. */
   async #sendSliced(message: Uint8Array, callback: () => void): Promise<void> {
     const { stream } = this.#next as { readonly stream?: ServerHttp2Stream };
     invariant(stream !== undefined, "a call of grpc-js has its HTTP/2 stream");
@@ -65,7 +65,7 @@ function isOver(stream: ServerHttp2Stream): boolean {
   return stream.destroyed || stream.writableEnded;
 }
 
-/** Resolves when there is room, or never will be. */
+/** Resolves when the stream drains or ends. */
 async function drained(stream: ServerHttp2Stream): Promise<void> {
   const over = new AbortController();
   try {
@@ -73,7 +73,7 @@ async function drained(stream: ServerHttp2Stream): Promise<void> {
       ["drain", "close", "finish"].map((event) => once(stream, event, { signal: over.signal })),
     );
   } catch {
-    // An error of the stream: whoever owns it is told, and it is over.
+    // A stream error: its owner handles it, and the stream has ended.
   } finally {
     over.abort();
   }

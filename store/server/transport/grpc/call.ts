@@ -12,30 +12,30 @@ import { decompress } from "./decompress.ts";
 import { Inbox } from "./receive-buffer.ts";
 import { ANSWER_HEAD, OK_TRAILERS, prefixOf, trailersOf, trailersOnly } from "./wire.ts";
 
-/** What the calls of one connection share. */
+/** State shared by the calls of one connection. */
 export interface Caller {
   readonly options: GrpcAdapterOptions;
   readonly client: Client;
-  /** Request bytes that no handler has taken. */
+  /** Request bytes that handlers haven't consumed yet. */
   unreadBytes: number;
-  /** A connection unpacks one message at a time, because the WAL needs the same threads. */
+  /** Decompression is serialized per connection, because it shares the thread pool with the WAL. */
   unpacking: Promise<void> | undefined;
 }
 
-/** The part in which unary and streaming calls differ. */
+/** The behaviour that differs between unary and streaming calls. */
 export interface Exchange {
-  /** The inbox has changed, or the request has ended. */
+  /** Called when request bytes arrive or the request ends. */
   onRequestBytes(): void;
   onRoom?(): void;
   onAbort?(reason: unknown): void;
 }
 
-/** Of one connection, on top of one largest message. */
+/** Per connection, in addition to one maximum-size message. */
 export const UNREAD_BYTES_MAX = 256 * 1024 * 1024;
-/** All calls share it, because a stack trace costs more than a call. */
+/** Shared by all calls, because capturing a stack trace costs more than a call. */
 const CANCELLED = new DOMException("The call is over", "AbortError");
 
-/** One gRPC call on its stream: messages, size limits, deadline, cancellation and status. */
+/** One gRPC call on an HTTP/2 stream: framing, size limits, deadline, cancellation and status. */
 export class Call extends Cancellation implements StreamListener, CallContext {
   readonly stream: Stream;
   readonly inbox: Inbox;
@@ -106,7 +106,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     this.exchange?.onAbort?.(reason);
   }
 
-  /** Returns true if a whole message is in the inbox. Otherwise it asks for the rest, or refuses the call. */
+  /** Returns true if a complete message is buffered. Otherwise replenishes the window, or rejects the call. */
   wantMessage(): boolean {
     const { inbox, stream } = this;
     if (inbox.messageBytes > this.#messageBytesMax()) {
@@ -119,7 +119,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     return false;
   }
 
-  /** Takes a whole compressed message from the inbox. `use` gets it later, unless the call is over by then. */
+  /** Decompresses the next buffered message asynchronously and passes it to `use`, unless the call has ended. */
   unpack(use: (message: Buffer) => void): void {
     const encoding = this.metadata.get("grpc-encoding") ?? "identity";
     this.#caller.unpacking = Promise.resolve(this.#caller.unpacking)
@@ -131,7 +131,6 @@ export class Call extends Cancellation implements StreamListener, CallContext {
       .catch((error: unknown) => this.refuse(this.#statusOf(error)));
   }
 
-  /** The handler gets this message. */
   countReceived(message: Uint8Array): void {
     const { traffic } = this.#caller.options;
     if (traffic !== undefined) traffic.receivedBytes += message.length;
@@ -146,22 +145,22 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     this.stream.write(prefixOf(message.length), message);
   }
 
-  /** The handler has returned. */
+  /** Ends the call with OK after the handler returns. */
   succeed(kind: Handler["kind"]): void {
-    // A stream's handler may leave a read or a write behind. After a unary handler, nobody listens.
+    // A streaming handler may leave a read or write pending. A unary handler leaves nothing to abort.
     if (kind === "unary") this.#needsAbort = false;
     this.#caller.options.onHandled(this.#path, kind, GRPC_CODE.ok);
     this.#end(OK_TRAILERS);
   }
 
-  /** The handler has thrown. */
+  /** Ends the call with the status for the handler's error. */
   fail(kind: Handler["kind"], error: unknown): void {
     const status = this.#statusOf(error);
     this.#caller.options.onHandled(this.#path, kind, status.code);
     if (!this.isOver) this.#end(trailersOf(status));
   }
 
-  /** Ends the call without its handler, which sees a cancelled call. */
+  /** Ends the call with a status, bypassing the handler, which sees a cancellation. */
   refuse(status: GrpcStatus): void {
     this.#end(trailersOf(status));
     this.stop(CANCELLED);
@@ -172,7 +171,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   }
 
   #expire(): void {
-    // A status would wait behind bytes that the client may never take.
+    // Trailers would queue behind data that the client may never read.
     if (this.stream.unsentBytes > 0) this.stream.reset(ERROR.cancel);
     else this.refuse({ code: GRPC_CODE.deadlineExceeded, details: "Deadline exceeded" });
   }

@@ -9,7 +9,7 @@ const CODECS = new Map([
   ["deflate", promisify(inflate)],
 ]);
 
-/** Unpacks a message off the main thread, and stops at `bytesMax`. Throws CallError. */
+/** Decompresses a message on the thread pool, up to `bytesMax`. Throws CallError. */
 export async function decompress(
   message: Buffer,
   { encoding, bytesMax }: { readonly encoding: string; readonly bytesMax: number },

@@ -9,12 +9,12 @@ import type { GrpcAdapter, GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { Http1Server } from "../http/http1-server.ts";
 import { router } from "./route.ts";
 
-/** etcd's default of `--max-concurrent-streams`, which means that nobody chose a limit. */
+/** etcd's default for `--max-concurrent-streams`, treated as "not set". */
 const STREAMS_NOT_SET = 2 ** 32 - 1;
-/** gRPC's default, for a timeout of 0. */
+/** gRPC's default, used when the timeout is 0. */
 const KEEPALIVE_TIMEOUT_MS = 20_000;
 
-/** Carries a service table on the store's own HTTP/2. */
+/** Serves a service table on our own HTTP/2 implementation (`--grpc-transport own`). */
 export class OwnAdapter implements GrpcAdapter {
   readonly #logger: Logger;
   readonly #http2: Http2Server;

@@ -2,8 +2,8 @@ import { NO_BYTES, type Span } from "../../../http2/protocol.ts";
 import { PREFIX_BYTES } from "./wire.ts";
 
 /**
- * The bytes of a call that its handler has not taken yet. A message that comes in one frame and is taken at once is not
- * copied. Memory grows with what has arrived, and not with the length that a prefix announces.
+ * Buffers a call's unread request bytes. A message that arrives in one frame and is consumed immediately isn't copied.
+ * The buffer grows with the bytes received, not with the length that the prefix claims.
  */
 export class Inbox {
   readonly #total: { unreadBytes: number };
@@ -12,7 +12,7 @@ export class Inbox {
   #end = 0;
   #isBorrowed = false;
 
-  /** `total` counts for all inboxes of a connection. */
+  /** `total` is shared by all buffers of a connection. */
   constructor(total: { unreadBytes: number }) {
     this.#total = total;
   }
@@ -21,7 +21,7 @@ export class Inbox {
     return this.#end - this.#start;
   }
 
-  /** The length of the first message; 0 until its prefix is here. */
+  /** Length of the first message, or 0 until its prefix has arrived. */
   get messageBytes(): number {
     return this.length < PREFIX_BYTES ? 0 : this.#bytes.readUInt32BE(this.#start + 1);
   }
@@ -34,7 +34,7 @@ export class Inbox {
     return this.#bytes[this.#start] === 1;
   }
 
-  /** Borrows the bytes if it is empty. `keep()` must follow before the next `add()`. */
+  /** Borrows the bytes without copying if the buffer is empty. Call `keep()` before the next `add()`. */
   add({ bytes, start, end }: Span): void {
     if (start === end) return;
     this.#total.unreadBytes += end - start;
@@ -53,12 +53,12 @@ export class Inbox {
     this.#end += bytes.copy(this.#bytes, this.#end, start, end);
   }
 
-  /** Copies what is still borrowed. Otherwise a few bytes would keep a whole chunk of the socket in memory. */
+  /** Copies any borrowed bytes, so that they don't pin a whole socket chunk in memory. */
   keep(): void {
     if (this.#isBorrowed) this.#move(this.length);
   }
 
-  /** Takes the first message, which must be whole. Nobody writes over the result. */
+  /** Removes and returns the first message, which must be complete. The bytes are never overwritten. */
   take(): Buffer {
     const start = this.#start + PREFIX_BYTES;
     const message = this.#bytes.subarray(start, start + this.messageBytes);

@@ -11,7 +11,7 @@ import { StreamExchange } from "./stream-exchange.ts";
 import { UnaryExchange } from "./unary-exchange.ts";
 import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
 
-/** Leads the requests of one connection to the handlers of the table. */
+/** Routes the requests of one connection to gRPC handlers or to the HTTP handler. */
 export function router(options: GrpcAdapterOptions, client: Client): RequestHandler {
   const caller: Caller = { options, client, unreadBytes: 0, unpacking: undefined };
   return (stream, head) => (isGrpc(head) ? beginCall(stream, head, caller) : beginHttp(stream, head, caller));

@@ -5,13 +5,13 @@ import type { Call, Exchange } from "./call.ts";
 
 const HAS_ROOM = Promise.resolve();
 
-/** Waits for the next request. */
+/** A pending read of the next request. */
 interface Reader {
   resolve(result: IteratorResult<Uint8Array>): void;
   reject(reason: unknown): void;
 }
 
-/** Runs a stream's handler, and is the iterator of its requests. A generator would cost each idle watch much more memory. */
+/** Runs a streaming handler and serves as its request iterator. A generator would use far more memory per idle watch. */
 export class StreamExchange implements Exchange, Requests, AsyncIterableIterator<Uint8Array> {
   readonly #call: Call;
   #reader: Reader | undefined;
@@ -42,7 +42,7 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
     return this;
   }
 
-  /** Rejects with the signal's reason when the call is over. */
+  /** Rejects with the signal's reason if the call has ended. */
   next(): Promise<IteratorResult<Uint8Array>> {
     const reader = Promise.withResolvers<IteratorResult<Uint8Array>>();
     this.#read(reader);
@@ -105,7 +105,7 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
     const reason = Cancellation.reasonOf(call);
     if (reason !== undefined) return Promise.reject(reason);
     call.send(message);
-    // After the end, a writer waits for the abort. Otherwise its loop would never let the event loop turn.
+    // After the call ends, block writers until the abort. Otherwise a write loop would starve the event loop.
     if (!call.stream.isFull && !call.isOver) return HAS_ROOM;
     this.#room ??= Promise.withResolvers();
     return this.#room.promise;

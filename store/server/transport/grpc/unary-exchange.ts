@@ -8,7 +8,7 @@ const NOT_ONE_MESSAGE = {
   details: "logstore: this method takes exactly one message",
 };
 
-/** Runs a unary handler when its request has ended. */
+/** Runs a unary handler once its request is complete. */
 export class UnaryExchange implements Exchange {
   readonly #call: Call;
   readonly #handle: UnaryHandler;

@@ -1,13 +1,13 @@
-// The headers and prefixes of "gRPC over HTTP2" (grpc/doc/PROTOCOL-HTTP2.md).
+// Headers and message framing of gRPC over HTTP/2 (grpc/doc/PROTOCOL-HTTP2.md).
 import { encodeHeaders } from "../../../http2/hpack-encoder.ts";
 import type { GrpcStatus } from "../../rpc/status.ts";
 
-/** In front of a message: whether it is compressed (1 byte), and its length (4 bytes). */
+/** The message prefix: compressed flag (1 byte) and length (4 bytes). */
 export const PREFIX_BYTES = 5;
 export const ANSWER_HEAD = encodeHeaders({ ":status": "200", "content-type": "application/grpc" });
 export const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 
-/** Escaped, a text of this size still fits into the 8 KiB of trailers that clients take. */
+/** Even when percent-encoded, this fits the 8 KiB of trailers that clients accept. */
 const DETAILS_BYTES_MAX = 2048;
 const KEPT_PREFIXES_MAX = 1024;
 const prefixes = new Array<Uint8Array | undefined>(KEPT_PREFIXES_MAX).fill(undefined);
@@ -20,7 +20,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 1e-6,
 };
 
-/** The prefix of a message that is not compressed. The result may be shared. */
+/** The prefix of an uncompressed message. The result may be shared, so don't modify it. */
 export function prefixOf(length: number): Uint8Array {
   if (length >= KEPT_PREFIXES_MAX) return newPrefix(length);
   prefixes[length] ??= newPrefix(length);
@@ -32,14 +32,14 @@ export function trailersOf({ code, details }: GrpcStatus): Buffer {
   return encodeHeaders({ "grpc-status": String(code), "grpc-message": encodeURI(text) });
 }
 
-/** The one header block of an answer without messages. It names the encodings, in case the request's was the trouble. */
+/** A Trailers-Only response. Lists the accepted encodings, in case the request's was unsupported. */
 export function trailersOnly(trailers: Uint8Array): Buffer {
   return Buffer.concat([ANSWER_HEAD, ENCODINGS, trailers]);
 }
 
 const ENCODINGS = encodeHeaders({ "grpc-accept-encoding": "identity,deflate,gzip" });
 
-/** Reads `grpc-timeout`, and rounds up. Returns undefined if the text is no timeout. */
+/** Parses `grpc-timeout`, rounding up. Returns undefined if it is malformed. */
 export function parseTimeoutMs(text: string): number | undefined {
   // The protocol allows 8 digits. grpc-js may round up to 9.
   if (!/^\d{1,9}[HMSmun]$/.test(text)) return undefined;

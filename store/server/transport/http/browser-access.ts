@@ -1,6 +1,6 @@
 import { type AnswerHttp, type HttpAnswer, type HttpRequest, textAnswer } from "./exchange.ts";
 
-/** etcd's `--cors` and `--host-whitelist`. A list that is empty, or has "*", lets all read. */
+/** etcd's `--cors` and `--host-whitelist`. An empty list, or one with "*", allows all reads. */
 export interface BrowserAccess {
   readonly cors: readonly string[];
   readonly "host-whitelist": readonly string[];
@@ -10,10 +10,10 @@ const READING_METHODS = ["GET", "HEAD", "OPTIONS"];
 const PREFLIGHT: HttpAnswer = { status: 200, type: "", body: "" };
 
 /**
- * The same answers, with the rules for web pages: which origins may read them, and under which names the member may be asked
- * without TLS. The second keeps a page from reaching the member by pointing its own name at it.
+ * Middleware for CORS and for the host whitelist, which prevents DNS rebinding on connections without TLS.
  *
- * A browser sends a POST without asking. So only a page that `--cors` allows in so many words may read or write keys. In etcd, any may.
+ * Browsers send simple POSTs without a preflight, so only origins explicitly allowed by `--cors` may read or write
+ * keys. etcd allows any origin.
  */
 export function withBrowserAccess(answer: AnswerHttp, access: BrowserAccess): AnswerHttp {
   const { cors: origins, "host-whitelist": hosts } = access;
@@ -45,7 +45,7 @@ function allowsAll(names: readonly string[]): boolean {
   return names.length === 0 || names.includes("*");
 }
 
-/** Without the port. */
+/** The Host header without the port. */
 function hostOf({ headers }: HttpRequest): string {
   const host = headers.get("host") ?? "";
   const [, inBrackets, plain] = /^(?:\[([^\]]*)\]|([^:]*)):[^:]*$/.exec(host) ?? [];

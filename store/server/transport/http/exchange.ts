@@ -1,28 +1,28 @@
-/** A request that is not gRPC, in any version of HTTP. */
+/** A non-gRPC request, over HTTP/1 or HTTP/2. */
 export interface HttpRequest {
   readonly method: string;
-  /** The path with its query. */
+  /** Path and query string. */
   readonly url: string;
-  /** Names are lower case. `host` is there in HTTP/2 too. */
+  /** Names are lower case. `host` is also set for HTTP/2. */
   readonly headers: ReadonlyMap<string, string>;
-  /** The client sends more only while this is read. It throws when the client leaves. */
+  /** Applies backpressure. Throws if the client disconnects. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** Aborted when the exchange is over: the client has left, the server stops, or the answer is sent. */
+  /** Aborted when the client disconnects, the server stops, or the response has been sent. */
   readonly signal: AbortSignal;
   /** The client's address, for logs. */
   readonly peer: string;
-  /** The connection has TLS. */
+  /** Whether the connection uses TLS. */
   readonly isSecure: boolean;
-  /** Of the client's certificate, if that names the user. */
+  /** The client certificate's common name, if it identifies the user. */
   readonly commonName?: string | undefined;
 }
 
 export interface HttpAnswer {
   readonly status: number;
-  /** Empty: the answer has no content type. */
+  /** The content type, or empty for none. */
   readonly type: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The head of a stream leaves at once. The next piece is asked for when the client has room. A throw breaks the answer off. */
+  /** For an iterable, headers are sent immediately and chunks are pulled with backpressure. Throwing aborts the response. */
   readonly body: string | AsyncIterable<string>;
 }
 
@@ -31,7 +31,7 @@ export type AnswerHttp = (request: HttpRequest) => Promise<HttpAnswer>;
 export const JSON_TYPE = "application/json";
 export const NOT_FOUND: HttpAnswer = textAnswer(404, "404 page not found");
 
-/** The whole body. Undefined: it has more than `bytesMax`. */
+/** Reads the whole body. Returns undefined if it exceeds `bytesMax`. */
 export async function readBody({ body }: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
@@ -43,12 +43,12 @@ export async function readBody({ body }: HttpRequest, bytesMax: number): Promise
   return Buffer.concat(pieces);
 }
 
-/** One line of text, as Go's servers write their errors. */
+/** A one-line text response, like Go's http.Error. */
 export function textAnswer(status: number, line: string): HttpAnswer {
   return { status, type: "text/plain", body: `${line}\n` };
 }
 
-/** All headers of an answer, with names in lower case. */
+/** All response headers, with lower-case names. */
 export function headersOf({ type, headers = {} }: HttpAnswer): Record<string, string> {
   const named = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]);
   return { ...(type !== "" && { "content-type": type }), ...Object.fromEntries(named) };

@@ -5,20 +5,20 @@ import type { Client } from "../../../http2/client-socket.ts";
 import { StoreError } from "../../../proto/errors.ts";
 import { type AnswerHttp, type HttpAnswer, type HttpRequest, headersOf } from "./exchange.ts";
 
-/** A connection of HTTP/1 is closed when its client owes us bytes, or takes none, for this long. The headers have this long in all. */
+/** Idle timeout while we wait for an HTTP/1 client to send or read. Also the total deadline for the headers. */
 export const HTTP1_SILENCE_MS = 60_000;
-/** A client may send so many requests ahead of their answers. One more ends its connection. */
+/** A connection with more pipelined requests is closed. */
 export const PIPELINED_REQUESTS_MAX = 256;
-/** A watch may be silent for days. TCP finds out whether its client is still there. */
+/** A watch may be idle for days, so TCP keepalive detects dead clients. */
 const KEEPALIVE_IDLE_MS = 30_000;
 
 interface Connection {
   readonly client: Client;
-  /** One for each request that is not answered yet. */
+  /** One per in-flight request. */
   readonly exchanges: Set<AbortController>;
 }
 
-/** Serves HTTP/1 on the sockets that it is given. */
+/** Serves HTTP/1 on sockets that were accepted elsewhere. */
 export class Http1Server {
   readonly #server: Server;
   readonly #connections = new Map<Duplex, Connection>();
@@ -26,7 +26,7 @@ export class Http1Server {
   #isDraining = false;
 
   constructor(answer: AnswerHttp, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
-    // The body of a watch never ends, so only the headers have a deadline.
+    // A watch request's body never ends, so only the headers have a deadline.
     const limits = {
       headersTimeout: headersMs,
       connectionsCheckingInterval: headersMs / 2,
@@ -43,16 +43,16 @@ export class Http1Server {
     this.#server.keepAliveTimeout = HTTP1_SILENCE_MS;
   }
 
-  /** `first`: bytes that were read from the socket already. */
+  /** `first` holds bytes that were already read from the socket. */
   accept(socket: Duplex, client: Client, first?: Buffer): void {
-    // Node checks the deadline only on a server that listens. Until the first client, an idle member needs no timer for it.
+    // Node enforces headersTimeout only after "listening". Emitting it late saves an idle member the timer.
     if (!this.#isChecking) this.#server.emit("listening");
     this.#isChecking = true;
     const exchanges = new Set<AbortController>();
     this.#connections.set(socket, { client, exchanges });
     socket.once("close", () => {
       this.#connections.delete(socket);
-      // Not each Node 24 closes the answers that wait behind the first.
+      // Some Node 24 releases don't close the pipelined responses queued behind the first.
       for (const over of exchanges) over.abort();
     });
     if (first !== undefined) socket.pause().unshift(first);
@@ -60,7 +60,7 @@ export class Http1Server {
     socket.resume();
   }
 
-  /** Tells each request that the server stops. A connection ends after its answer, and an idle one at once. */
+  /** Aborts in-flight requests. Idle connections close now, the others after their response. */
   drain(): void {
     this.#isDraining = true;
     for (const [socket, { exchanges }] of this.#connections) {
@@ -69,7 +69,7 @@ export class Http1Server {
     }
   }
 
-  /** Ends all connections at once. */
+  /** Closes all connections immediately. */
   destroy(): void {
     for (const socket of this.#connections.keys()) socket.destroy();
     this.#server.close();
@@ -94,7 +94,7 @@ async function exchange(
   });
   const request = requestOf(incoming, client, over.signal);
   await send(await answer(request), response, request);
-  // What the answer has left unread would stand before the next request.
+  // Discard the unread body, which would block the next request.
   incoming.resume();
 }
 

@@ -6,16 +6,16 @@ import type { Stream, StreamListener } from "../../../http2/stream.ts";
 import { StoreError } from "../../../proto/errors.ts";
 import { type AnswerHttp, type HttpAnswer, headersOf, textAnswer } from "./exchange.ts";
 
-/** The headers of an answer leave in one frame. A redirect may have more, because it repeats the request's path. */
+/** Response headers must fit in one frame. A redirect can exceed this, because it repeats the request path. */
 const HEAD_BYTES_MAX = PAYLOAD_BYTES_MAX - EMPTY_TABLE.length;
-/** A whole answer waits so long for the end of its request. What comes meanwhile is thrown away. */
+/** How long a non-streaming response waits for the request to end, discarding its body. */
 const SKIP_REQUEST_MS = 2_000;
 
-/** One request of HTTP/2 that is not gRPC, and its answer. Over TLS, curl and Prometheus ask in this way. */
+/** One non-gRPC request over HTTP/2, as curl and Prometheus send over TLS. */
 export class Http2Exchange implements StreamListener {
   readonly #stream: Stream;
   readonly #over = new AbortController();
-  /** At most one window of the stream, because the client gets a new one only when this is empty. */
+  /** Bounded by the stream window, which is replenished only when this is empty. */
   #unread: Buffer[] = [];
   #changed: PromiseWithResolvers<void> | undefined;
 
@@ -39,7 +39,7 @@ export class Http2Exchange implements StreamListener {
   }
 
   onData({ bytes, start, end }: Span): void {
-    // A copy, or a few bytes would keep a whole chunk of the socket in memory.
+    // Copy, so that a few bytes don't pin a whole socket chunk in memory.
     if (start < end) this.#unread.push(Buffer.from(bytes.subarray(start, end)));
     this.#wake();
   }
@@ -81,7 +81,7 @@ export class Http2Exchange implements StreamListener {
     stream.begin(head);
     if (typeof answer.body === "string") stream.write(Buffer.from(answer.body));
     else {
-      // The head leaves only with what follows it.
+      // An empty write flushes the headers.
       stream.write();
       for await (const piece of answer.body) {
         stream.write(Buffer.from(piece));
@@ -92,7 +92,7 @@ export class Http2Exchange implements StreamListener {
     stream.end();
   }
 
-  /** An answer before the end of the request resets the stream, and curl then drops the answer. */
+  /** Responding before the request ends would reset the stream, and curl would then discard the response. */
   async #skipRequest(): Promise<void> {
     if (this.#stream.hasRequestEnded) return;
     const late = AbortSignal.timeout(SKIP_REQUEST_MS);

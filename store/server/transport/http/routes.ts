@@ -2,10 +2,10 @@ import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { type AnswerHttp, NOT_FOUND, textAnswer } from "./exchange.ts";
 
-/** The first route whose prefix begins the request's path answers it. */
+/** The first route whose prefix matches the path handles the request. */
 export type Routes = readonly { readonly prefix: string; readonly answer: AnswerHttp }[];
 
-/** Leads each request to its route. The result never rejects. */
+/** Dispatches requests by prefix. The returned handler never rejects. */
 export function routeHttp(routes: Routes, logger: Logger): AnswerHttp {
   return async (request) => {
     const route = routes.find(({ prefix }) => request.url.startsWith(prefix));

@@ -2,7 +2,7 @@ import { GRPC_CODE, type GrpcCode } from "../../../proto/errors.ts";
 import type { GrpcStatus } from "../../rpc/status.ts";
 import { type HttpAnswer, JSON_TYPE } from "../http/exchange.ts";
 
-/** As google/rpc/code.proto has them. All other codes are 500. */
+/** The mapping in google/rpc/code.proto. All other codes map to 500. */
 const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
   [GRPC_CODE.canceled]: 499,
   [GRPC_CODE.invalidArgument]: 400,
@@ -19,7 +19,7 @@ const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
   [GRPC_CODE.unauthenticated]: 401,
 };
 
-/** The answer to a call that has failed, or that could not begin. */
+/** The response for a failed call. */
 export function errorAnswer(status: GrpcStatus): HttpAnswer {
   const { code, details } = status;
   return {
@@ -30,12 +30,12 @@ export function errorAnswer(status: GrpcStatus): HttpAnswer {
   };
 }
 
-/** The answer to a stream that has failed before its first message. */
+/** The response for a stream that fails before its first message. */
 export function streamErrorAnswer(status: GrpcStatus): HttpAnswer {
   return { status: HTTP_STATUS[status.code] ?? 500, type: JSON_TYPE, body: errorLine(status) };
 }
 
-/** The last line of a stream that has failed. */
+/** The last line of a failed stream. */
 export function errorLine(status: GrpcStatus): string {
   return `{"error":${errorText(status)}}\n`;
 }

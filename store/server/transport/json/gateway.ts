@@ -11,7 +11,7 @@ export interface JsonGatewayOptions
   readonly clock: Clock;
 }
 
-/** The services as JSON over HTTP, as etcd's grpc-gateway has them. The code and its library are loaded at the first request. */
+/** JSON over HTTP, compatible with etcd's grpc-gateway. The implementation is loaded on the first request. */
 export function jsonGateway(options: JsonGatewayOptions): Routes {
   let loading: Promise<AnswerHttp> | undefined;
   const answer: AnswerHttp = async (request) => {

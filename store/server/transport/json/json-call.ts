@@ -17,16 +17,16 @@ import { writeAnswer } from "./write-response.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-/** A request in JSON may be so many times as large as the largest message of gRPC. Base64 alone takes four thirds. */
+/** Size limit of a JSON request, as a multiple of the gRPC limit. Base64 alone adds a third. */
 export const JSON_SIZE_FACTOR = 2;
-/** Of one marshalled answer. Its JSON has to fit into one string. */
+/** Limit for one marshalled response, whose JSON must fit in a single string. */
 export const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
 
 const BODY_BROKEN = new DOMException("The client has left", "AbortError");
 
 type Options = JsonGatewayOptions & { readonly turns: Turns };
 
-/** One call of a method, from the JSON of its request to the JSON of its answer. */
+/** One gateway call: transcodes the JSON request, invokes the handler, and transcodes the response. */
 export class JsonCall {
   readonly #request: HttpRequest;
   readonly #method: DescMethod;
@@ -59,7 +59,7 @@ export class JsonCall {
     }
   }
 
-  /** The head waits for the first message, so that a refusal has its status. */
+  /** Holds the headers until the first message, so that an early error gets its HTTP status. */
   async #stream(
     handle: StreamHandler,
     requests: AsyncIterable<Uint8Array>,
@@ -75,7 +75,7 @@ export class JsonCall {
     }
   }
 
-  /** A message is one line, and one piece of the body. Python's etcd3gw parses each piece by itself. */
+  /** One message per line and per chunk, because Python's etcd3gw parses each chunk separately. */
   async *#lines(
     first: Uint8Array,
     rest: AsyncIterable<Uint8Array>,
@@ -90,7 +90,7 @@ export class JsonCall {
     }
   }
 
-  /** An empty body is an empty request. What follows the first object is passed over, as at etcd. */
+  /** An empty body is an empty request. As in etcd, anything after the first object is ignored. */
   async #firstRequest(): Promise<Uint8Array> {
     const bytesMax = JSON_SIZE_FACTOR * this.#messageBytesMax;
     const body = await readBody(this.#request, bytesMax);
@@ -124,7 +124,7 @@ export class JsonCall {
     );
   }
 
-  /** The metrics count the call as one of gRPC, as etcd's do. */
+  /** Counts the call in the gRPC metrics, as etcd does. */
   async #counted<Result>(kind: Handler["kind"], running: Promise<Result>): Promise<Result> {
     try {
       const result = await running;
@@ -142,7 +142,7 @@ export class JsonCall {
   }
 }
 
-/** A body that breaks off is a cancelled call, and no fault of ours. */
+/** Treats an interrupted body as a cancelled call rather than an internal error. */
 async function* untilBroken(body: HttpRequest["body"]): AsyncGenerator<Uint8Array, void> {
   try {
     yield* body;
@@ -152,8 +152,8 @@ async function* untilBroken(body: HttpRequest["body"]): AsyncGenerator<Uint8Arra
 }
 
 /**
- * What a handler sees of a request: Authorization, the headers `Grpc-Metadata-*`, and the deadline of `Grpc-Timeout`. It does not
- * see the certificate. Throws CallError.
+ * Builds the call context from the Authorization, `Grpc-Metadata-*` and `Grpc-Timeout` headers. Deliberately omits the
+ * client certificate. Throws CallError.
  */
 export function contextOf({ headers, peer, signal }: HttpRequest, clock: Pick<Clock, "sleep">): CallContext {
   const metadata = new Map<string, string>();

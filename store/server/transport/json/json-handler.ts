@@ -6,15 +6,15 @@ import type { JsonGatewayOptions } from "./gateway.ts";
 import { JsonCall } from "./json-call.ts";
 import { ROUTES } from "./routes.ts";
 
-/** Words of etcd. */
+/** etcd's error message. */
 const NAME_IS_IGNORED =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
-/** Answers the requests below /v3/ and /v3beta/. */
+/** Handles requests under /v3/ and /v3beta/. */
 export function jsonAnswerer(options: JsonGatewayOptions): AnswerHttp {
   const turns = new Turns(options.clock);
   return async (request) => {
-    // A browser sends its certificate also with a request that a stranger's page makes. So here a certificate is no login.
+    // Browsers also send client certificates on cross-site requests (CSRF), so a certificate can't authenticate here.
     if (request.commonName && options.auth.isEnabled) return textAnswer(400, NAME_IS_IGNORED);
     const method = ROUTES.get(request.url.replace(/\?.*/s, "").replace(/^\/v3beta\//, "/v3/"));
     if (method === undefined) return errorAnswer({ code: GRPC_CODE.notFound, details: "Not Found" });

@@ -4,16 +4,16 @@ import { errorMessage } from "../../../../base/errors.ts";
 import { GRPC_CODE } from "../../../proto/errors.ts";
 import { CallError } from "../../rpc/service.ts";
 
-/** Of the text that says what is wrong. It may quote the request. */
+/** Limit for the error message, which may quote the request. */
 const PROBLEM_CHARACTERS_MAX = 300;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Such a number may be beyond what JSON.parse() keeps exactly. */
+/** Integers this long may lose precision in JSON.parse(). */
 const LONG_INTEGER = /^-?\d{16,}$/;
 const INTEGER = /^-?(?:0|[1-9]\d*)$/;
 
 /**
- * Marshals a request from protobuf's JSON form. As at etcd, a field has two spellings, and unknown fields and unknown names of an
- * enum's values are passed over. Throws CallError INVALID_ARGUMENT.
+ * Converts a request from protobuf JSON to binary. As in etcd, both proto and camelCase field names work, and unknown
+ * fields and enum names are ignored. Throws CallError INVALID_ARGUMENT.
  */
 export function readRequest(type: DescMessage, json: Buffer): Uint8Array {
   try {
@@ -29,15 +29,15 @@ export function readRequest(type: DescMessage, json: Buffer): Uint8Array {
   }
 }
 
-/** Clients in Python send the id of a lease as a number. Rounded, it would name another lease. */
+/** Python clients send lease IDs as JSON numbers. Rounding one would refer to a different lease. */
 function withExactIntegers(text: string): string {
   if (!/\d{16}/.test(text)) return text;
   return text.replace(STRING_OR_NUMBER, (token) => (LONG_INTEGER.test(token) ? `"${token}"` : token));
 }
 
 /**
- * The library takes texts that etcd refuses. It would read the value "my text" as base64, and "0x10" as a number. `json` is what
- * the library has accepted, so its shape and depth are known.
+ * Rejects values that the library accepts but etcd doesn't, such as "my text" for base64 or "0x10" for an integer. The
+ * library has already validated the shape and depth of `json`.
  */
 function checkValues(type: DescMessage, json: unknown): void {
   if (typeof json !== "object" || json === null) return;
@@ -53,7 +53,7 @@ function checkValues(type: DescMessage, json: unknown): void {
 
 function checkValue({ name, scalar }: DescField, value: unknown): void {
   const isLong = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
-  // The library has seen it in quotes.
+  // withExactIntegers() quoted this number, so the library accepted it as a string.
   if (typeof value === "number" && !isLong && Math.abs(value) >= 1e15)
     throw new Error(`${name} cannot be ${value}`);
   if (typeof value !== "string") return;
@@ -61,7 +61,7 @@ function checkValue({ name, scalar }: DescField, value: unknown): void {
   if (isLong && !INTEGER.test(value)) throw new Error(`${name} is not a whole number in decimal digits`);
 }
 
-/** One of the two alphabets, with all its padding or with none. The length with the line breaks says which, as in Go's protojson. */
+/** Standard or URL-safe base64. As in Go's protojson, the length including newlines decides whether it is padded. */
 function isBase64(text: string): boolean {
   const bare = text.replace(/[\r\n]/g, "");
   if (!/^[A-Za-z0-9+/]*={0,2}$/.test(bare) && !/^[\w-]*={0,2}$/.test(bare)) return false;

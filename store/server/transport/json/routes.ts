@@ -3,7 +3,7 @@ import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { invariant } from "../../../../base/invariant.ts";
 import { DESCRIPTORS } from "../../../proto/gen/descriptors.ts";
 
-/** By service: the paths below /v3/, and their methods. etcd has no path for RangeStream. */
+/** Paths under /v3/ and their methods, by service. etcd has no path for RangeStream. */
 const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "etcdserverpb.KV": {
     "kv/range": "Range",
@@ -71,7 +71,7 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(DESCRIPTORS, "base64")));
 
-/** From a path such as "/v3/kv/put" to its method, as the .proto files describe it. */
+/** Maps a path such as "/v3/kv/put" to its method descriptor. */
 export const ROUTES: ReadonlyMap<string, DescMethod> = new Map(
   Object.entries(PATHS).flatMap(([service, paths]) =>
     Object.entries(paths).map(([path, name]) => {

@@ -1,7 +1,7 @@
 import { GRPC_CODE } from "../../../proto/errors.ts";
 import { CallError } from "../../rpc/service.ts";
 
-/** Objects in one request. They are parsed in one piece, before any login is checked, and a million would stop the heartbeats. */
+/** Objects per request. Parsing is synchronous and precedes auth, and a million would stall Raft heartbeats. */
 export const NESTED_OBJECTS_MAX = 100_000;
 
 const OPEN = 0x7b;
@@ -11,16 +11,15 @@ const BACKSLASH = 0x5c;
 const BLANKS = [0x20, 0x09, 0x0a, 0x0d];
 
 /**
- * Yields the JSON objects of a body, each as soon as its last byte has come. Only blanks may stand between them. What is inside
- * an object is not checked here. Throws CallError, also for an object of more than `bytesMax`, or with too many
- * objects in it.
+ * Splits a body into whitespace-separated JSON objects, yielding each as soon as it is complete. Doesn't validate their
+ * contents. Throws CallError, also if an object exceeds `bytesMax` or {@link NESTED_OBJECTS_MAX}.
  */
 export async function* splitObjects(
   body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   bytesMax: number,
 ): AsyncGenerator<Buffer, void> {
   const scanner = new Scanner();
-  // One buffer, because a list would cost a hundred bytes for each piece of one byte.
+  // A single buffer, because a list of one-byte chunks would cost about 100 bytes per chunk.
   let held: Buffer = Buffer.alloc(0);
   let heldBytes = 0;
   for await (const chunk of body) {
@@ -47,7 +46,7 @@ export function tooLarge(bytesMax: number): CallError {
   );
 }
 
-/** Counts the braces outside strings. */
+/** Tracks brace depth outside strings. */
 class Scanner {
   #depth = 0;
   #objects = 0;
@@ -58,7 +57,7 @@ class Scanner {
     return this.#depth > 0;
   }
 
-  /** Gives the place where an object begins or goes on, or else the chunk's end. */
+  /** Returns the offset where an object starts or continues, or the chunk's length. */
   skipBlanks(chunk: Uint8Array, start: number): number {
     if (this.isInside) return start;
     let at = start;
@@ -70,7 +69,7 @@ class Scanner {
     );
   }
 
-  /** Gives the place behind the object, or else the chunk's end. */
+  /** Returns the offset after the object, or the chunk's length if the object continues. */
   scan(chunk: Uint8Array, start: number): number {
     for (let at = start; at < chunk.length; at++) {
       const byte = chunk[at];

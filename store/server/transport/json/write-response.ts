@@ -2,7 +2,7 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import { invariant } from "../../../../base/invariant.ts";
 import { BinaryReader } from "../../../proto/binary-reader.ts";
 
-/** How the values look that JSON leaves out, by type. */
+/** Default values by type, which protobuf JSON omits. */
 const ZERO: Readonly<Record<number, string>> = {
   [ScalarType.INT64]: '"0"',
   [ScalarType.UINT64]: '"0"',
@@ -13,8 +13,8 @@ const ZERO: Readonly<Record<number, string>> = {
 };
 
 /**
- * Writes a marshalled answer in protobuf's JSON form, with the names of the .proto files. It yields after each item of a list.
- * The library's toJson() can't pause, and builds base64 character by character: a large range would stop the heartbeats.
+ * Converts a marshalled response to protobuf JSON with the proto field names, yielding after each list item. The
+ * library's toJson() can't yield and encodes base64 slowly, so a large range would stall Raft heartbeats.
  */
 export function* writeAnswer(type: DescMessage, bytes: Uint8Array): Generator<undefined, string> {
   const reader = new BinaryReader(bytes);
@@ -42,7 +42,7 @@ export function* writeAnswer(type: DescMessage, bytes: Uint8Array): Generator<un
   return `{${members}}`;
 }
 
-/** Answers have no other types, and no lists of numbers. A test holds that. */
+/** Responses use no other scalar types and no repeated numbers. A test enforces that. */
 function plainText(field: DescField, reader: BinaryReader): string {
   if (field.enum !== undefined) {
     const number = reader.int32();
@@ -65,7 +65,7 @@ function plainText(field: DescField, reader: BinaryReader): string {
   }
 }
 
-/** Undefined: the field is written whenever it is there. */
+/** Undefined if the field has explicit presence, and so is written whenever it is set. */
 function zeroOf(field: DescField): string | undefined {
   if (field.oneof !== undefined || field.proto.proto3Optional) return undefined;
   if (field.enum !== undefined) return `"${field.enum.value[0]?.name}"`;

@@ -1,11 +1,11 @@
 import type { KeyValue } from "../../../proto/gen/kv.ts";
 import { type Action, decodeRecord, type NodeRecord, nodeOf, type TreeNode } from "./layout.ts";
 
-/** What one revision did to the tree. The writer's answer and the watchers' event are both made from it. */
+/** One revision's change to the tree. Both the write's response and the watch event are built from it. */
 export interface Change {
   readonly action: Action;
   readonly atMs: number;
-  /** Its modifiedIndex is the revision, also for a directory. */
+  /** Its modifiedIndex is the revision, even for a directory. */
   readonly node: TreeNode;
   readonly isRemoval: boolean;
   readonly previous: TreeNode | undefined;
@@ -35,8 +35,8 @@ export function removalChange(previous: TreeNode, { action, atMs, revision }: Ha
 }
 
 /**
- * The removal that a watcher has seen a part of. `first` is the first node in its range that `revision` deleted, and `note` is
- * the removal key at that revision. A v3 client leaves no note, and neither does a store that is full.
+ * Reconstructs a removal from a watch event. `first` is the first deleted node in the watched range, and `tombstone` is
+ * the removal key at that revision. There is no tombstone if a v3 client deleted the key or the store was full.
  */
 export function seenRemoval(
   first: TreeNode,
@@ -52,7 +52,7 @@ export function seenRemoval(
   return removalChange(removed, { ...record.event, revision });
 }
 
-/** A name that begins with `_` hides its node, and all below it, from who looks at `above`. */
+/** A name that starts with `_` hides its subtree from listings and watches of `above`. */
 export function isHiddenFrom(above: string, { path }: Pick<TreeNode, "path">): boolean {
   return path.includes("/_", above.length);
 }

@@ -1,14 +1,14 @@
-// URLs and forms as Go reads them. Keys and values are bytes, so each character of these strings stands for one byte.
+// Parses URLs and forms as Go does. Keys and values are bytes, held as Latin-1 strings.
 import { V2Error } from "./v2-error.ts";
 
-/** Of a body, and of a query. A form is read in one piece, before any login is checked. */
+/** Per body and per query string. Forms are parsed synchronously, before auth. */
 export const FIELDS_MAX = 1_000;
 const BAD_ESCAPE = /%(?![0-9a-f]{2}).{0,2}/is;
 
 /** The first value of each field. */
 export type Form = ReadonlyMap<string, string>;
 
-/** Reads the texts in their order, so a field of an earlier one counts. Throws V2Error BadForm. */
+/** If a field is repeated, the first occurrence wins. Throws V2Error BadForm. */
 export function parseForm(texts: readonly string[]): Form {
   const form = new Map<string, string>();
   for (const pair of texts.flatMap(pairsOf)) {
@@ -21,7 +21,7 @@ export function parseForm(texts: readonly string[]): Form {
   return form;
 }
 
-/** Undefined if the path has a broken escape. */
+/** Undefined if the path has an invalid escape. */
 export function decodePath(text: string): string | undefined {
   return BAD_ESCAPE.test(text) ? undefined : decodeEscapes(text);
 }
@@ -31,7 +31,7 @@ export function encodePath(path: string): string {
   return path.replace(/[^\w$&+,./:;=@~-]/g, escapeOf);
 }
 
-/** The path without `.`, `..` and double slashes. A slash at its end stays. */
+/** Resolves `.`, `..` and repeated slashes. Keeps a trailing slash. */
 export function cleanPath(path: string): string {
   const names: string[] = [];
   for (const name of path.split("/")) {

@@ -1,10 +1,10 @@
-// The bodies of the answers, with the fields in etcd's order.
+// v2 response bodies, with fields in etcd's order.
 import { Buffer } from "node:buffer";
 import type { Change } from "./change.ts";
 import { parentOf, type TreeNode } from "./layout.ts";
 import { V2_ERRORS, type V2Error } from "./v2-error.ts";
 
-/** A node with those below it that the answer shows. */
+/** A node and the descendants to include in the response. */
 export interface Listing {
   readonly node: TreeNode;
   readonly below: readonly TreeNode[];
@@ -42,7 +42,7 @@ export function errorJson({ code, message, detail, index }: V2Error): string {
   return lineOf({ errorCode: V2_ERRORS[code][0], message, cause: detail || undefined, index });
 }
 
-/** Go leaves out what is zero, but for the value of a file. */
+/** Zero values are omitted as in Go, except for a file's value. */
 function nodeFields(node: TreeNode, nowMs: number, nodes?: readonly object[]): object {
   const { path, isDirectory, value, expiresMs, modifiedIndex, createdIndex } = node;
   return {
@@ -58,7 +58,7 @@ function nodeFields(node: TreeNode, nowMs: number, nodes?: readonly object[]): o
   };
 }
 
-/** The strings hold bytes, which become text here. Go escapes five characters more than JSON needs. */
+/** Decodes the Latin-1 byte strings as UTF-8, and escapes the five extra characters that Go's encoder does. */
 function lineOf(fields: object): string {
   const text = Buffer.from(JSON.stringify(fields), "latin1").toString();
   const escapeOf = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

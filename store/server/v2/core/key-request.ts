@@ -7,7 +7,7 @@ const UINT64_MAX = 2n ** 64n - 1n;
 
 export type KeyMethod = "HEAD" | "GET" | "PUT" | "POST" | "DELETE";
 
-/** A request to /v2/keys. A path is `/a/b`, and that of the root is empty. */
+/** A request to /v2/keys. Paths look like `/a/b`, and the root's is empty. */
 export type KeyRequest = Get | Wait | Write;
 
 export interface Get {
@@ -22,11 +22,11 @@ export interface Wait {
   readonly path: string;
   readonly isRecursive: boolean;
   readonly isStream: boolean;
-  /** 0: from now on. */
+  /** 0 waits for the next change. */
   readonly waitIndex: number;
 }
 
-/** `kind` is v2's name of the action, but for "append", which is a POST. */
+/** `kind` is the v2 action name, except for "append", which is a POST. */
 export interface Write {
   readonly kind: "set" | "create" | "append" | "update" | "compareAndSwap" | "delete" | "compareAndDelete";
   readonly path: string;
@@ -34,22 +34,22 @@ export interface Write {
   readonly isDirectory: boolean;
   readonly isRecursive: boolean;
   readonly ttlSeconds: number | undefined;
-  /** The value stays, and no watcher is told. */
+  /** Updates only the TTL, without notifying watchers. */
   readonly isRefresh: boolean;
-  /** Empty: it is not compared. */
+  /** Not compared if empty. */
   readonly prevValue: string;
-  /** 0: it is not compared. */
+  /** Not compared if 0. */
   readonly prevIndex: bigint;
-  /** The answer leaves out the nodes. */
+  /** Omits the nodes from the response (`noValueOnSuccess`). */
   readonly isBrief: boolean;
 }
 
-/** Every field is checked for every method, in the order of etcd 3.4. Throws V2Error. */
+/** Validates every field regardless of method, in the same order as etcd 3.4. Throws V2Error. */
 export function parseKeyRequest(method: KeyMethod, path: string, form: Form): KeyRequest {
   const prevIndex = unsigned(form, "prevIndex", "BadIndex");
   const waitIndex = Math.min(Number(unsigned(form, "waitIndex", "BadIndex")), Number.MAX_SAFE_INTEGER);
   const isRecursive = flag(form, "recursive");
-  // A listing is always sorted.
+  // Only validated, because listings are always sorted.
   flag(form, "sorted");
   const isWait = flag(form, "wait");
   const isDirectory = flag(form, "dir");

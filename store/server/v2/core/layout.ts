@@ -1,4 +1,4 @@
-// How the v2 tree lies in v3 keys (docs/operations/v2-api.md). This is data on disk: later versions must read it.
+// The mapping of the v2 tree to v3 keys (docs/operations/v2-api.md). This format is persisted and must stay readable.
 import { Buffer } from "node:buffer";
 import type { KeyValue } from "../../../proto/gen/kv.ts";
 
@@ -6,12 +6,12 @@ const PREFIX = "__v2/";
 const NODES = `${PREFIX}keys`;
 const DEADLINES = `${PREFIX}expiry/`;
 const DEADLINE_DIGITS = 15;
-/** The last second of the year 9999. Clients can't read a later time. */
+/** The last second of the year 9999. Clients can't parse later times. */
 export const DEADLINE_MS_MAX = 253_402_300_799_000;
-/** Names in the path of a node. Each ancestor is a key that holds its whole path, so the cost is this times the path's length. */
+/** Maximum path depth. Each ancestor's key holds its full path, so the cost is depth times path length. */
 export const DEPTH_MAX = 500;
 export const PATH_BYTES_MAX = 16 * 1024;
-/** The name of an in-order key has so many digits. */
+/** Digits in the name of an in-order key. */
 export const ORDER_DIGITS = 20;
 const NODE_PATH = new RegExp(`^(?:/[^/]+){1,${DEPTH_MAX}}$`);
 const RECORD = /^(file|dir) (\{.*\})\n/;
@@ -29,30 +29,30 @@ export type Action = (typeof ACTIONS)[number];
 
 export interface Span {
   readonly key: Buffer;
-  /** Absent for one key. */
+  /** Absent for a single key. */
   readonly rangeEnd?: Buffer;
 }
 
-/** A file or a directory. Path and value have one character for each byte. */
+/** A file or directory. Path and value are Latin-1 byte strings. */
 export interface TreeNode {
   readonly path: string;
   readonly isDirectory: boolean;
   readonly value: string;
   readonly createdIndex: number;
-  /** That of a directory never changes. */
+  /** Never changes for a directory. */
   readonly modifiedIndex: number;
-  /** By the wall clock. */
+  /** Wall-clock time. */
   readonly expiresMs: number | undefined;
 }
 
-/** What the value of a node's key holds. */
+/** The decoded value of a node's key. */
 export interface NodeRecord {
   readonly isDirectory: boolean;
   readonly value: string;
-  /** Absent: the node was made by the revision that wrote this record. */
+  /** Absent if the revision that wrote this record created the node. */
   readonly createdIndex?: number | undefined;
   readonly expiresMs?: number | undefined;
-  /** What watchers are told of the revision that wrote this record. Absent: nothing. */
+  /** The watch event for the revision that wrote this record. Absent if watchers aren't notified. */
   readonly event?: { readonly action: Action; readonly atMs: number } | undefined;
 }
 
@@ -61,29 +61,29 @@ export interface StoredNode extends TreeNode {
   readonly kv: KeyValue;
 }
 
-/** One entry of the index by time. Its node may be gone, or may have another deadline by now. */
+/** An entry in the expiry index. It may be stale: the node may be gone, or have a new deadline. */
 export interface Deadline {
   readonly path: string;
   readonly expiresMs: number;
 }
 
 export const WHOLE_PREFIX: Span = prefixSpan(PREFIX);
-/** Each removal writes the record of its node here, with the path as the value, because a deleted key can't say why it is gone. */
+/** The tombstone. Each removal writes the node's record here, with the path as value, so watchers can tell the action. */
 export const REMOVAL_KEY: Buffer = bytesOf(`${PREFIX}removed`);
-/** The record of a file sorts above this, and that of a directory below. */
+/** File records sort above this value, and directory records below it. */
 export const BELOW_FILES: Buffer = bytesOf("e");
 
-/** The key ends with a slash, so a directory and all below it are one range. */
+/** Keys end with a slash, so a directory and its descendants form one range. */
 export function nodeKey(path: string): Buffer {
   return bytesOf(`${NODES}${path}/`);
 }
 
-/** The node, and all below it. */
+/** The node and its descendants. */
 export function subtreeSpan(path: string): Required<Span> {
   return prefixSpan(`${NODES}${path}/`);
 }
 
-/** All below the node. */
+/** The descendants, without the node itself. */
 export function descendantsSpan(path: string): Required<Span> {
   return { ...subtreeSpan(path), key: bytesOf(`${NODES}${path}/\0`) };
 }
@@ -92,12 +92,12 @@ export function deadlineKey({ path, expiresMs }: Deadline): Buffer {
   return bytesOf(`${DEADLINES}${String(expiresMs).padStart(DEADLINE_DIGITS, "0")}${path}`);
 }
 
-/** The entries whose time has come at `nowMs`. */
+/** The expiry index entries that are due at `nowMs`. */
 export function dueSpan(nowMs: number): Span {
   return { key: bytesOf(DEADLINES), rangeEnd: deadlineKey({ path: "", expiresMs: nowMs + 1 }) };
 }
 
-/** Undefined for a key that this API has not made. Any v3 client can write here. */
+/** Undefined for a malformed key, which any v3 client could write. */
 export function deadlineOf(key: Buffer): Deadline | undefined {
   const text = key.toString("latin1", DEADLINES.length);
   const deadline = { path: text.slice(DEADLINE_DIGITS), expiresMs: Number(text.slice(0, DEADLINE_DIGITS)) };
@@ -105,7 +105,7 @@ export function deadlineOf(key: Buffer): Deadline | undefined {
   return isOfNode && deadlineKey(deadline).equals(key) ? deadline : undefined;
 }
 
-/** `/a/b` gives `/a` and `/a/b`. The root is not stored, so it is left out. */
+/** Returns `/a` and `/a/b` for `/a/b`. The root isn't stored, so it is omitted. */
 export function chainOf(path: string): readonly string[] {
   return [...path.matchAll(/\/[^/]+/g)].map((match) => path.slice(0, match.index + match[0].length));
 }
@@ -119,7 +119,7 @@ export function encodeRecord({ isDirectory, value, createdIndex, expiresMs, even
   return bytesOf(`${isDirectory ? "dir" : "file"} ${head}\n${value}`);
 }
 
-/** Any v3 client can write here. What is no record counts as a file with these bytes. */
+/** Any v3 client can write here, so a malformed record is treated as a file with those bytes. */
 export function decodeRecord(bytes: Buffer): NodeRecord {
   const text = bytes.toString("latin1");
   const match = RECORD.exec(text);
@@ -135,7 +135,7 @@ export function decodeRecord(bytes: Buffer): NodeRecord {
   };
 }
 
-/** The node that a record describes when `revision` has written it. */
+/** The node for a record written at `revision`. */
 export function nodeOf(path: string, record: NodeRecord, revision: number): TreeNode {
   const { isDirectory, value, expiresMs, createdIndex = revision } = record;
   return {
@@ -169,7 +169,7 @@ function wholeNumber(value: unknown, max: number): number | undefined {
     : undefined;
 }
 
-/** `prefix` ends with a slash, and "0" is the byte after that. */
+/** `prefix` ends with "/", and "0" is the next byte value. */
 function prefixSpan(prefix: string): Required<Span> {
   return { key: bytesOf(prefix), rangeEnd: bytesOf(`${prefix.slice(0, -1)}0`) };
 }

@@ -1,4 +1,4 @@
-// The pieces of v3 transactions that the v2 tree is read and written with.
+// Building blocks for the v3 transactions that read and write the v2 tree.
 import {
   Compare,
   Compare_CompareResult,
@@ -17,7 +17,7 @@ const TARGET = Compare_CompareTarget;
 
 export type Read = Span & Partial<Pick<RangeRequest, "limit" | "revision" | "keysOnly">>;
 
-/** Reads at one revision. The branch that never runs makes the store check that the caller may read the whole prefix. */
+/** Reads at a single revision. The failure branch never runs, but forces a permission check on the whole prefix. */
 export function readTxn(
   reads: readonly Read[],
   { isLocal, opsMax }: { readonly isLocal: boolean; readonly opsMax: number },
@@ -28,7 +28,7 @@ export function readTxn(
   return { compare: [], success: packed(reads.map(range), opsMax), failure: [range(WHOLE_PREFIX)] };
 }
 
-/** The answers to the reads of {@link readTxn}, in their order. */
+/** The range responses of a {@link readTxn}, in order. */
 export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
   return responses.flatMap(({ response }) => {
     if (response?.$case === "responseTxn") return rangesOf(response.value);
@@ -36,7 +36,7 @@ export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
   });
 }
 
-/** A nested transaction may have as many operations as its parent leaves. So 64 groups of 64 fit under a limit of 128. */
+/** Nests operations to get past --max-txn-ops. A child gets its parent's remaining budget, so 128 allows 64 × 64. */
 export function packed(ops: readonly RequestOp[], opsMax: number): RequestOp[] {
   if (ops.length <= opsMax) return [...ops];
   const size = Math.max(1, Math.floor(opsMax / 2));
@@ -64,7 +64,7 @@ export function isAbsent(span: Span): Compare {
   });
 }
 
-/** The key was not deleted. So a directory is still a directory, and all its ancestors are there. */
+/** The key hasn't been deleted, so a directory is still a directory and its ancestors still exist. */
 export function isStillThere({ kv: { key, createRevision: value } }: StoredNode): Compare {
   return Compare.fromPartial({ key, target: TARGET.CREATE, targetUnion: { $case: "createRevision", value } });
 }
@@ -73,7 +73,7 @@ export function isUnwritten({ kv: { key, modRevision: value } }: StoredNode): Co
   return Compare.fromPartial({ key, target: TARGET.MOD, targetUnion: { $case: "modRevision", value } });
 }
 
-/** The node is as it was read. Each POST writes its directory's record again, and that does not count. */
+/** The node is unchanged. For a directory, ignores the identical rewrite that each POST makes. */
 export function isUnchanged(node: StoredNode): Compare[] {
   if (!node.isDirectory) return [isUnwritten(node)];
   const { key, value } = node.kv;
@@ -83,7 +83,7 @@ export function isUnchanged(node: StoredNode): Compare[] {
   ];
 }
 
-/** The node is a file, with any value. */
+/** The node is still a file, with any value. */
 export function isStillFile(node: StoredNode): Compare {
   if (node.kv.value.compare(BELOW_FILES) <= 0) return isUnwritten(node);
   return Compare.fromPartial({

@@ -1,5 +1,5 @@
-// From a request and what was read, to a transaction. Its comparisons hold as long as the decision is right. They are no
-// stricter than that, so writers of different keys never stand in each other's way.
+// Turns a v2 write and a view of the tree into a v3 transaction. Its comparisons guard only what the plan depends on,
+// so writes to different keys don't conflict.
 import type { Compare, RequestOp, TxnResponse } from "../../../proto/gen/rpc.ts";
 import { type Change, removalChange, writeChange } from "./change.ts";
 import type { Write } from "./key-request.ts";
@@ -25,13 +25,13 @@ import { findNode, type View, walk } from "./view.ts";
 const PLAIN_DIRECTORY = encodeRecord({ isDirectory: true, value: "" });
 
 export interface Plan<Result> {
-  /** The node that is written. The next read must cover it if a comparison fails. */
+  /** The node being written. If a comparison fails, the next read must cover it. */
   readonly path: string;
   readonly compare: readonly Compare[];
   readonly ops: readonly RequestOp[];
-  /** It tells watchers why a node is gone. A store that is full refuses it, and takes the rest without it. */
+  /** Tells watchers why the node was removed. Dropped if the store is over its quota. */
   readonly note?: RequestOp;
-  /** For the answer to a transaction whose comparisons held. */
+  /** Builds the result from a successful transaction. */
   resultOf(response: TxnResponse): Result;
 }
 
@@ -67,7 +67,7 @@ export function planWrite(request: Write, view: View, nowMs: number): Plan<Chang
   }
 }
 
-/** Removes the node whose time has come, or else the entry that is out of date. Of two members that try it, one succeeds. */
+/** Removes an expired node, or a stale index entry. If two members race, only one removal succeeds. */
 export function planExpiry(deadline: Deadline, view: View, nowMs: number): Plan<unknown> {
   const { path, expiresMs } = deadline;
   const node = view.nodes.get(path);
@@ -76,7 +76,7 @@ export function planExpiry(deadline: Deadline, view: View, nowMs: number): Plan<
   return { path, compare, ops: [remove({ key: deadlineKey(deadline) })], resultOf: () => undefined };
 }
 
-/** A set makes a new node, with a new createdIndex, also where it replaces a file. */
+/** A set always creates a new node with a new createdIndex, even when it replaces a file. */
 function planSet(asked: Asked): Plan<Change> {
   const { request, view } = asked;
   const { path, isRefresh } = request;
@@ -87,7 +87,7 @@ function planSet(asked: Asked): Plan<Change> {
   return { ...plan, compare: isRefresh ? isUnchanged(old) : [isStillFile(old)] };
 }
 
-/** Makes the node, and the directories above it that are missing. */
+/** Creates the node and any missing ancestor directories. */
 function planNew(
   asked: Asked,
   { action, path }: { readonly action: Action; readonly path: string },
@@ -105,15 +105,15 @@ function planNew(
 }
 
 /**
- * The name is the next revision as it was read. Each POST writes its directory's key and needs it unwritten. So names grow in
- * the order of the writes, and none comes twice, even if a consumer deletes each key at once.
+ * Names the key after the revision that was read, plus one. Each POST rewrites the directory's key and compares its mod
+ * revision, so names increase in write order and never repeat, even if a consumer deletes each key immediately.
  */
 function planAppend(asked: Asked): Plan<Change> {
   const { request, view } = asked;
   const path = `${request.path}/${String(view.revision + 1).padStart(ORDER_DIGITS, "0")}`;
   const plan = planNew(asked, { action: "create", path });
   const directory = view.nodes.get(request.path);
-  // The plan makes a missing directory. The root has a key only for the sake of POST.
+  // planNew() creates a missing directory. The root has a key only to order POSTs.
   if (directory === undefined && request.path !== "") return plan;
   const key = nodeKey(request.path);
   const { createdIndex, expiresMs } = directory ?? {};
@@ -146,7 +146,7 @@ function planDelete({ request, view, nowMs }: Asked): Plan<Change> {
   return { ...plan, compare: [...plan.compare, isAbsent(descendantsSpan(path))] };
 }
 
-/** One operation removes a directory of any size. The deadlines below it are dropped when their time comes. */
+/** One range delete removes a whole subtree. Its descendants' index entries are dropped when they fall due. */
 function planRemoval(node: StoredNode, event: NonNullable<NodeRecord["event"]>): Plan<Change> {
   const { path, isDirectory, createdIndex, expiresMs } = node;
   const deadlines = expiresMs === undefined ? [] : [remove({ key: deadlineKey({ path, expiresMs }) })];
@@ -169,7 +169,7 @@ interface Putting {
   readonly record: NodeRecord;
 }
 
-/** Writes one node with the request's TTL, and keeps the index of deadlines in step. */
+/** Writes one node with the request's TTL, and updates the expiry index. */
 function planPut({ request, nowMs }: Asked, putting: Putting): Omit<Plan<Change>, "compare"> {
   const { action, path, old } = putting;
   const { ttlSeconds } = request;
@@ -183,7 +183,7 @@ function planPut({ request, nowMs }: Asked, putting: Putting): Omit<Plan<Change>
   if (old?.expiresMs !== undefined && old.expiresMs !== expiresMs)
     ops.push(remove({ key: deadlineKey({ path, expiresMs: old.expiresMs }) }));
   const resultOf = ({ header, responses: [first] }: TxnResponse): Change => {
-    // A set may have replaced a later file than the one that was read.
+    // A set may have replaced a newer file than the one we read.
     const replaced = first?.response?.$case === "responsePut" ? first.response.value.prevKv : undefined;
     const previous = replaced === undefined ? old : decodeNode(replaced);
     return writeChange({ ...event, path, record, previous, revision: header?.revision ?? 0 });
@@ -195,7 +195,7 @@ function newRecord({ isDirectory, value }: Write): NodeRecord {
   return { isDirectory, value: isDirectory ? "" : value };
 }
 
-/** The file of the request, if it has the value and the index that the request expects. */
+/** Returns the request's file if it matches prevValue and prevIndex. */
 function comparedFile({ request: { path, prevValue, prevIndex }, view }: Asked): StoredNode {
   const node = findNode(view, path);
   if (node.isDirectory) throw new V2Error("NotFile", path, view.revision);

@@ -1,6 +1,6 @@
 import { CodedError } from "../../../../base/errors.ts";
 
-/** Number, HTTP status and text of each error, as etcd 3.4 answers. Clients match on all three. */
+/** Code, HTTP status and message of each error in etcd 3.4. Clients match on all three. */
 export const V2_ERRORS = {
   KeyNotFound: [100, 404, "Key not found"],
   CompareFailed: [101, 412, "Compare failed"],
@@ -21,12 +21,11 @@ export const V2_ERRORS = {
   HistoryCleared: [401, 400, "The event in requested index is outdated and cleared"],
 } as const satisfies Record<string, readonly [number, number, string]>;
 
-/** A request that the v2 API refuses. */
 export class V2Error extends CodedError<keyof typeof V2_ERRORS> {
   override readonly name = "V2Error";
-  /** The field `cause` of the answer. It has one character for each byte. */
+  /** The response's `cause` field, as a Latin-1 byte string. */
   readonly detail: string;
-  /** The revision at which the tree was read, or 0 if it was not read. */
+  /** The revision at which the tree was read, or 0 if it wasn't. */
   readonly index: number;
 
   constructor(code: keyof typeof V2_ERRORS, detail: string, index = 0) {

@@ -1,24 +1,24 @@
 import { chainOf, type StoredNode } from "./layout.ts";
 import { V2Error } from "./v2-error.ts";
 
-/** What was read of the tree for one request: the nodes on the way to its path. */
+/** A snapshot of the nodes along one request's path. */
 export interface View {
   readonly revision: number;
   /** By path. */
   readonly nodes: ReadonlyMap<string, StoredNode>;
-  /** It is read only for the deletion of a directory that has to be empty. */
+  /** Read only when deleting a directory that must be empty. */
   readonly hasChildren: boolean;
 }
 
-/** How far a path exists. */
+/** How much of a path exists. */
 export interface Walk {
-  /** The last node that is there. Undefined: only the root is. */
+  /** The deepest existing node. Undefined if only the root exists. */
   readonly deepest: StoredNode | undefined;
-  /** The paths below that one, from the top. Empty: `deepest` is the node of the path. */
+  /** The missing paths, from the top down. Empty if the whole path exists. */
   readonly missing: readonly string[];
 }
 
-/** Throws V2Error NotDirectory if the way leads through a file. */
+/** Throws V2Error NotDirectory if an ancestor is a file. */
 export function walk({ nodes, revision }: View, path: string): Walk {
   const chain = chainOf(path);
   let deepest: StoredNode | undefined;
@@ -31,7 +31,7 @@ export function walk({ nodes, revision }: View, path: string): Walk {
   return { deepest, missing: [] };
 }
 
-/** The node of a path other than the root. Throws V2Error KeyNotFound, which names the first missing step, and NotDirectory. */
+/** Looks up a non-root path. Throws V2Error KeyNotFound with the first missing component, or NotDirectory. */
 export function findNode(view: View, path: string): StoredNode {
   const { deepest, missing } = walk(view, path);
   if (deepest === undefined || missing.length > 0)
