@@ -6,7 +6,7 @@ import { fleetHosts } from "../fleet/hosts.ts";
 import { planJson } from "../fleet/plan/plan-json.ts";
 import { planText } from "../fleet/plan/plan-text.ts";
 import { readPlan } from "../fleet/plan/read-plan.ts";
-import { clearLeftovers, makeChange, waitIfAsked } from "../fleet/rollout/cli/make-change.ts";
+import { cleanUpAbandonedRollout, makeChange, waitIfAsked } from "../fleet/rollout/cli/make-change.ts";
 import {
   addFileOptions,
   addMessageOption,
@@ -51,7 +51,7 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const { file, prune, message, overwrite } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
-  await clearLeftovers(ports);
+  await cleanUpAbandonedRollout(ports);
   // Use the shared input, because a password may precede the file on stdin.
   const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
   const {

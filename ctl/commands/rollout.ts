@@ -5,7 +5,7 @@ import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import {
-  clearLeftovers,
+  cleanUpAbandonedRollout,
   endingLine,
   expectApplied,
   makeChange,
@@ -128,7 +128,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
       throw new UsageError("--to and --steps need a group, or --host");
     return undoRunning(run, flags);
   }
-  await clearLeftovers(ports);
+  await cleanUpAbandonedRollout(ports);
   // The user probably means the running rollout, but this would undo the change before it.
   const running = await rolloutOf(ports, owner);
   if (running !== undefined) {

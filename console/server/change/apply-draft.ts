@@ -1,7 +1,11 @@
 import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import { type FleetKeys, readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import type { Change } from "../../../ctl/fleet/plan/changes.ts";
-import { applyChanges, type ChangeRequest, finishLeftovers } from "../../../ctl/fleet/rollout/engine.ts";
+import {
+  applyChanges,
+  type ChangeRequest,
+  finishAbandonedRollout,
+} from "../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../ctl/fleet/rollout/gates/gates.ts";
 import {
   bakeWarning,
@@ -37,7 +41,8 @@ export async function applyDraft(visit: Visit, apply: Apply, breather: Breather)
 async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promise<ChangeRequest> {
   // Fails fast if the store is unavailable. The engine would wait, and apply the change when nobody expects it.
   const before = await readFleetKeys(visit);
-  const fleet = (await toTheEnd(visit, finishLeftovers)) === undefined ? before : await readFleetKeys(visit);
+  const fleet =
+    (await toTheEnd(visit, finishAbandonedRollout)) === undefined ? before : await readFleetKeys(visit);
   const key = keyOfSetting(fleet.prefix, settingOf(apply.target));
   if (digestOrNull(fleet.keys.get(key)?.value) !== apply.seen)
     throw new Refusal(

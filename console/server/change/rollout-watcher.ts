@@ -4,7 +4,7 @@ import { mayTouch } from "../../../ctl/fleet/live-keys.ts";
 import { Observer, shownHosts } from "../../../ctl/fleet/rollout/gates/observer.ts";
 import { type History, readEdits, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
 import type { Ports } from "../../../ctl/fleet/rollout/storage/context.ts";
-import { readStanding, type Standing } from "../../../ctl/fleet/rollout/storage/lock.ts";
+import { type RolloutSnapshot, readRolloutSnapshot } from "../../../ctl/fleet/rollout/storage/lock.ts";
 import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { ChangeMessage, Rollout, Target } from "../../protocol/change.ts";
@@ -28,7 +28,7 @@ export class Ledger {
   #isDenied = false;
   #failure: { readonly error: unknown } | undefined;
   /** This and `#history` are undefined when they need to be read again. */
-  #standing: Promise<Standing> | undefined;
+  #standing: Promise<RolloutSnapshot> | undefined;
   #history: Promise<History> | undefined;
   #running: Running | undefined;
   #told: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
@@ -62,7 +62,7 @@ export class Ledger {
 
   async #read() {
     if (this.#failure !== undefined) throw this.#failure.error;
-    this.#standing ??= readStanding(this.#ports);
+    this.#standing ??= readRolloutSnapshot(this.#ports);
     const standing = await this.#standing;
     if (!this.#isWatching) this.#watch(standing.revision);
     const running = await this.#runningOf(standing.state);
@@ -115,7 +115,7 @@ export class Ledger {
   }
 
   #rolloutOf(
-    { state, steerer }: Standing,
+    { state, driver: steerer }: RolloutSnapshot,
     { running, fleet }: { readonly running: Running; readonly fleet: FleetKeys },
   ): Rollout | undefined {
     if (state === undefined) return undefined;

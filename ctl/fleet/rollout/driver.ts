@@ -15,18 +15,18 @@ import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./hi
 import { inBatches, type Writes } from "./storage/batches.ts";
 import { isUnanswered, type PatientPorts, timeNow } from "./storage/context.ts";
 import { digestOrNull } from "./storage/edits.ts";
-import { busyError, LOCK_LOOK_MS, readStanding, type Seat } from "./storage/lock.ts";
+import { busyError, LOCK_POLL_MS, type RolloutLock, readRolloutSnapshot } from "./storage/lock.ts";
 import type { ChangeRecord, Edit, Pace, RolloutState } from "./storage/schema.ts";
 import {
+  beginRollback,
+  beginSettling,
+  beginStep,
   changedMeanwhile,
   disturbance,
   keyWithRevision,
   overtaken,
   setSwitch,
-  settlingBegins,
   settlingWrites,
-  stepBegins,
-  sweepingBegins,
   sweepingWrites,
 } from "./storage/staging.ts";
 
@@ -37,104 +37,108 @@ export interface Staging {
   readonly batches: Writes[];
 }
 
-interface Ride {
+interface Drive {
   readonly ports: PatientPorts;
-  readonly seat: Seat;
+  readonly lock: RolloutLock;
   readonly id: string;
   readonly staging?: Staging;
 }
 
 /** Throws CodedError "EBUSY" if another process takes over. */
-export async function steer(ride: Ride): Promise<Ending> {
-  const { ports, seat, id } = ride;
+export async function driveRollout(drive: Drive): Promise<Ending> {
+  const { ports, lock, id } = drive;
   for (;;) {
-    for (let state = await seat.look(); state !== undefined; state = await seat.look())
-      await advance(ride, state);
-    const standing = await readStanding(ports);
+    for (let state = await lock.refresh(); state !== undefined; state = await lock.refresh())
+      await advance(drive, state);
+    const snapshot = await readRolloutSnapshot(ports);
     const record = await readRecord(ports, id);
     if (record !== undefined) {
       await trimHistory(ports);
       return record;
     }
-    if (standing.state?.change.id !== id || standing.state.phase !== "sweeping") throw busyError(standing);
+    if (snapshot.state?.change.id !== id || snapshot.state.phase !== "sweeping") throw busyError(snapshot);
     // Another process is rolling it back. Wait until it finishes or its lease expires.
-    await ports.clock.sleep(LOCK_LOOK_MS, ports);
+    await ports.clock.sleep(LOCK_POLL_MS, ports);
   }
 }
 
 /** Returns when the phase ends or a write fails. The caller then reads the state again. */
-function advance(ride: Ride, state: RolloutState): Promise<unknown> {
-  const { ports, seat } = ride;
+function advance(drive: Drive, state: RolloutState): Promise<unknown> {
+  const { ports, lock } = drive;
   switch (state.phase) {
     case "staging":
-      return stage(ride, state);
+      return stage(drive, state);
     case "stepping":
       invariant(state.pace !== undefined, "a rollout in steps has a pace");
-      return goThroughSteps({ ports, seat, pace: state.pace }, state);
+      return runSteps({ ports, lock, pace: state.pace }, state);
     case "settling":
-      return settle(ride, state);
+      return settle(drive, state);
     case "sweeping":
-      return sweep(ride, state);
+      return sweep(drive, state);
     default:
       return state.phase satisfies never;
   }
 }
 
-async function stage({ ports, seat, id, staging }: Ride, state: RolloutState): Promise<unknown> {
-  const takeBack = (why: string) => seat.write(sweepingBegins(ports.prefix, state, why));
+async function stage({ ports, lock, id, staging }: Drive, state: RolloutState): Promise<unknown> {
+  const rollBack = (why: string) => lock.write(beginRollback(ports.prefix, state, why));
   if (staging === undefined)
-    return takeBack("its terminal ended while the values were staged; no host has run them");
+    return rollBack("its terminal ended while the values were staged; no host has run them");
   const { edits, batches } = staging;
   try {
-    while (batches[0] !== undefined && (await seat.write(batches[0]))) batches.shift();
+    while (batches[0] !== undefined && (await lock.write(batches[0]))) batches.shift();
   } catch (error) {
     if (!(error instanceof ClientError) || isUnanswered(error)) throw error;
-    return takeBack(`the store refused a write: ${error.detail}`);
+    return rollBack(`the store refused a write: ${error.detail}`);
   }
   const { keys } = await readFleetKeys(ports);
   const changed = overtaken(edits, keys);
-  if (changed.length > 0) return takeBack(changedMeanwhile(changed, keys));
+  if (changed.length > 0) return rollBack(changedMeanwhile(changed, keys));
   if (batches.length > 0) return undefined;
   const why = disturbance(id, edits, keys);
-  if (why !== undefined) return takeBack(why);
-  if (state.pace === undefined) return seat.write(settlingBegins(ports.prefix, state));
-  return seat.write({ state: { ...state, phase: "stepping" } });
+  if (why !== undefined) return rollBack(why);
+  if (state.pace === undefined) return lock.write(beginSettling(ports.prefix, state));
+  return lock.write({ state: { ...state, phase: "stepping" } });
 }
 
-async function settle(ride: Ride, { change }: RolloutState): Promise<void> {
-  const { ports, id } = ride;
-  const edits = ride.staging?.edits ?? (await readEdits(ports, change));
+async function settle(drive: Drive, { change }: RolloutState): Promise<void> {
+  const { ports, id } = drive;
+  const edits = drive.staging?.edits ?? (await readEdits(ports, change));
   const fleet = await readFleetKeys(ports);
   const kept = edits.flatMap(({ key, beforeDigest, after }) => {
     const digest = digestOrNull(fleet.keys.get(key)?.value);
     return digest === beforeDigest || digest === digestOrNull(after) ? [] : keyWithRevision(key, fleet.keys);
   });
   const why = kept.length === 0 ? undefined : `what somebody wrote at its very end stays: ${someOf(kept)}`;
-  await end(ride, settlingWrites(id, fleet), { ...change, outcome: "applied", why });
+  await end(drive, settlingWrites(id, fleet), { ...change, outcome: "applied", why });
 }
 
-async function sweep(ride: Ride, { change, why }: RolloutState): Promise<void> {
-  await end(ride, sweepingWrites(await readFleetKeys(ride.ports)), { ...change, outcome: "taken back", why });
+async function sweep(drive: Drive, { change, why }: RolloutState): Promise<void> {
+  await end(drive, sweepingWrites(await readFleetKeys(drive.ports)), {
+    ...change,
+    outcome: "taken back",
+    why,
+  });
 }
 
 /** The last batch also ends the rollout, so a small change has the same revision in its keys and in the history. */
-async function end({ ports, seat }: Ride, writes: readonly Writes[], record: ChangeRecord): Promise<void> {
+async function end({ ports, lock }: Drive, writes: readonly Writes[], record: ChangeRecord): Promise<void> {
   const { prefix } = ports;
   const closing = { compare: [], success: [setSwitch(prefix, null), putRecord(prefix, record)] };
   const batches = inBatches([...writes, closing]);
   for (const batch of batches) {
     const write = batch === batches.at(-1) ? { ...batch, state: null } : batch;
-    if (!(await seat.write(write))) return;
+    if (!(await lock.write(write))) return;
   }
 }
 
 /** The poll interval. It grows with the fleet, because each evaluation takes longer. */
-const LOOK_MS_MIN = 250;
-const LOOK_MS_PER_HOST = 0.2;
+const POLL_MS_MIN = 250;
+const POLL_MS_PER_HOST = 0.2;
 
-interface Steering {
+interface SteppedDrive {
   readonly ports: PatientPorts;
-  readonly seat: Seat;
+  readonly lock: RolloutLock;
   readonly pace: Pace;
 }
 
@@ -144,16 +148,16 @@ interface Decision {
 }
 
 /** Runs the stepping phase: observe, decide, write. Returns when the phase changes or another process takes over. */
-export async function goThroughSteps(steering: Steering, first: RolloutState): Promise<void> {
-  const { ports, seat } = steering;
-  const stepper = new Stepper(steering, new Lookout(first.change.id, await readEdits(ports, first.change)));
+export async function runSteps(drive: SteppedDrive, first: RolloutState): Promise<void> {
+  const { ports, lock } = drive;
+  const stepper = new Stepper(drive, new Lookout(first.change.id, await readEdits(ports, first.change)));
   await using live = await LiveKeys.open(ports);
-  for (let state = await seat.look(); state?.phase === "stepping"; state = await seat.look())
-    await stepper.turn(state, live);
+  for (let state = await lock.refresh(); state?.phase === "stepping"; state = await lock.refresh())
+    await stepper.tick(state, live);
 }
 
 class Stepper {
-  readonly #steering: Steering;
+  readonly #drive: SteppedDrive;
   readonly #lookout: Lookout;
   #timers: Timers = {};
   #outages: number;
@@ -162,14 +166,14 @@ class Stepper {
   /** The last direct read. Used until the watch catches up with it. */
   #read: FleetKeys | undefined;
 
-  constructor(steering: Steering, lookout: Lookout) {
-    this.#steering = steering;
+  constructor(drive: SteppedDrive, lookout: Lookout) {
+    this.#drive = drive;
     this.#lookout = lookout;
-    this.#outages = steering.ports.outages();
+    this.#outages = drive.ports.outages();
   }
 
-  async turn(state: RolloutState, live: LiveKeys): Promise<void> {
-    const { ports } = this.#steering;
+  async tick(state: RolloutState, live: LiveKeys): Promise<void> {
+    const { ports } = this.#drive;
     await this.#findBaseline(state);
     const watched = live.current;
     const isBehind = this.#read !== undefined && watched.revision < newestIn(this.#read);
@@ -183,7 +187,7 @@ class Stepper {
 
   /** The baseline is read from the store's MVCC history, so it survives a change of driver. */
   async #findBaseline({ reaches }: RolloutState): Promise<void> {
-    const { ports } = this.#steering;
+    const { ports } = this.#drive;
     const revision = reaches.at(-1)?.revision;
     if (revision === undefined || revision === this.#baseRevision) return;
     const before = this.#read?.revision === revision ? this.#read : await readFleetAt(ports, revision);
@@ -199,7 +203,7 @@ class Stepper {
   }
 
   #decide(state: RolloutState, fleet: FleetKeys): Decision {
-    const { ports, pace } = this.#steering;
+    const { ports, pace } = this.#drive;
     const nowMs = ports.clock.monotonicMs();
     if (ports.outages() !== this.#outages) {
       this.#outages = ports.outages();
@@ -216,31 +220,31 @@ class Stepper {
     { reaches }: RolloutState,
     { move, hosts }: { readonly move: Extract<Move, { kind: "wait" }>; readonly hosts: readonly Subject[] },
   ): Promise<void> {
-    const { ports, seat, pace } = this.#steering;
+    const { ports, lock, pace } = this.#drive;
     this.#timers = move.timers;
     const note = `${stepName(pace, reaches.at(-1)?.step ?? 0)}: ${move.note}`;
-    if (await seat.note(note)) ports.report(note);
-    const lookMs = Math.max(LOOK_MS_MIN, hosts.length * LOOK_MS_PER_HOST);
-    await ports.clock.sleep(Math.min(lookMs, Math.ceil(move.leftMs ?? lookMs)), ports);
+    if (await lock.note(note)) ports.report(note);
+    const pollMs = Math.max(POLL_MS_MIN, hosts.length * POLL_MS_PER_HOST);
+    await ports.clock.sleep(Math.min(pollMs, Math.ceil(move.leftMs ?? pollMs)), ports);
   }
 
   async #act(
     state: RolloutState,
     { move, hosts, fleet }: Decision & { readonly fleet: FleetKeys },
   ): Promise<void> {
-    const { ports, seat, pace } = this.#steering;
+    const { ports, lock, pace } = this.#drive;
     const { prefix, report } = ports;
     if (move.kind === "wait") return this.#wait(state, { move, hosts });
-    if (move.kind === "take back") return void (await seat.write(sweepingBegins(prefix, state, move.why)));
+    if (move.kind === "take back") return void (await lock.write(beginRollback(prefix, state, move.why)));
     const reach = move.kind === "step" && {
       step: move.step,
       percent: move.percent,
       revision: fleet.revision,
     };
     const write = reach
-      ? stepBegins(prefix, state, { ...reach, at: timeNow(ports) })
-      : settlingBegins(prefix, state);
-    if (!(await seat.write(write))) return;
+      ? beginStep(prefix, state, { ...reach, at: timeNow(ports) })
+      : beginSettling(prefix, state);
+    if (!(await lock.write(write))) return;
     for (const trouble of toleratedTrouble(hosts, pace.gates)) report(`Passed over, ${trouble}`);
     if (!reach) return;
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));

@@ -18,24 +18,24 @@
  */
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
-import { steer } from "./driver.ts";
+import { driveRollout } from "./driver.ts";
 import { type Ending, newChange, readRecord, recordKey } from "./history/history.ts";
 import { refuseOverwriting } from "./history/overwrite-check.ts";
-import { applyDirectly, clearWay, inOneTransaction } from "./single-transaction.ts";
+import { applyDirectly, ensureNotBlocked, inOneTransaction } from "./single-transaction.ts";
 import { inBatches, setKey, unchanged, unguarded } from "./storage/batches.ts";
 import { type PatientPorts, type Ports, patiently, timeNow } from "./storage/context.ts";
 import { editOf, type KeyChange } from "./storage/edits.ts";
 import {
   busyError,
-  LOCK_LOOK_MS,
+  LOCK_POLL_MS,
   LOCK_TTL_SECONDS,
-  readStanding,
-  Seat,
-  type Standing,
+  RolloutLock,
+  type RolloutSnapshot,
+  readRolloutSnapshot,
   TRIES_MAX,
 } from "./storage/lock.ts";
 import { type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
-import { setSwitch, stagingWrites, sweepingBegins } from "./storage/staging.ts";
+import { beginRollback, setSwitch, stagingWrites } from "./storage/staging.ts";
 
 /** Longer than the TTL, because the store expires a lease with some delay. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
@@ -55,12 +55,12 @@ export interface ChangeRequest {
 }
 
 /** Finishes a rollout whose driver died, unless it's stepping and so needs a decision. Undefined if there is none. */
-export async function finishLeftovers(given: Ports): Promise<Ending | undefined> {
-  const first = await readStanding(given);
+export async function finishAbandonedRollout(given: Ports): Promise<Ending | undefined> {
+  const first = await readRolloutSnapshot(given);
   if (first.state === undefined || first.state.phase === "stepping") return undefined;
   const ports = patiently(given);
   const seen = await waitForLock(ports, first);
-  if (seen.state === undefined || seen.state.phase === "stepping" || seen.steerer !== undefined)
+  if (seen.state === undefined || seen.state.phase === "stepping" || seen.driver !== undefined)
     return undefined;
   return takeOver(ports, { seen, id: seen.state.change.id });
 }
@@ -72,35 +72,35 @@ export async function applyChanges(given: Ports, request: ChangeRequest): Promis
   const edits = request.changes.map(editOf);
   const { change, parts } = newChange(ports, { edits, message });
   const direct = pace === undefined ? inOneTransaction(prefix, { change, edits, parts }) : undefined;
-  const seen = await clearWay(ports, direct && edits);
+  const seen = await ensureNotBlocked(ports, direct && edits);
   if (request.overwrite !== true) await refuseOverwriting(ports, { ...request, edits });
   if (direct !== undefined) return applyDirectly(ports, { seen, change, edits, direct });
 
   const { id } = change;
-  await using seat = new Seat(ports, { id, seen });
+  await using lock = new RolloutLock(ports, { id, seen });
   const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
-  const begun = await seat.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
+  const begun = await lock.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
   if (begun) ports.report(`Rollout ${id} begins: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
-  return await steer({ ports, seat, id, staging: { edits, batches } });
+  return await driveRollout({ ports, lock, id, staging: { edits, batches } });
 }
 
 /** Unpauses the rollout and drives it to its end. Returns undefined if its current driver is alive and continues. */
-export async function resumeRollout(given: Ports, meant?: string): Promise<Ending | undefined> {
-  const first = await readStanding(given);
-  const { change, paused } = standingRollout(first, meant);
+export async function resumeRollout(given: Ports, expectedId?: string): Promise<Ending | undefined> {
+  const first = await readRolloutSnapshot(given);
+  const { change, paused } = activeRollout(first, expectedId);
   const ports = patiently(given);
   if (paused !== undefined) await rewriteState(ports, change.id, ({ paused: _, ...state }) => state);
   const seen = await waitForLock(ports, first);
   if (seen.state?.change.id !== change.id) return endingOf(ports, change.id);
-  if (seen.steerer === undefined) return takeOver(ports, { seen, id: change.id });
+  if (seen.driver === undefined) return takeOver(ports, { seen, id: change.id });
   if (paused === undefined) throw busyError(seen);
   return undefined;
 }
 
 /** Prevents further steps until {@link resumeRollout}. The driver keeps evaluating the gates. */
-export async function pauseRollout(given: Ports, meant?: string): Promise<RolloutState> {
-  const { id } = standingRollout(await readStanding(given), meant).change;
+export async function pauseRollout(given: Ports, expectedId?: string): Promise<RolloutState> {
+  const { id } = activeRollout(await readRolloutSnapshot(given), expectedId).change;
   const paused = { user: given.user, at: timeNow(given) };
   return rewriteState(patiently(given), id, (state) => {
     if (state.pace !== undefined && (state.phase === "staging" || state.phase === "stepping"))
@@ -110,24 +110,24 @@ export async function pauseRollout(given: Ports, meant?: string): Promise<Rollou
 }
 
 /** Takes the lock from the current driver and rolls back. A rollout that is already settling is finished instead. */
-export async function undoRollout(given: Ports, message: string, meant?: string): Promise<Ending> {
-  let seen = await readStanding(given);
-  const { id } = standingRollout(seen, meant).change;
+export async function undoRollout(given: Ports, message: string, expectedId?: string): Promise<Ending> {
+  let seen = await readRolloutSnapshot(given);
+  const { id } = activeRollout(seen, expectedId).change;
   const ports = patiently(given);
   const why = `undone by ${ports.user}${message && `: ${message}`}`;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readStanding(ports)) {
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readRolloutSnapshot(ports)) {
     const { state } = seen;
     if (state?.change.id !== id) return endingOf(ports, id);
-    if (state.phase === "settling" && seen.steerer !== undefined) {
-      if ((await waitForLock(ports, seen)).steerer === undefined) continue;
+    if (state.phase === "settling" && seen.driver !== undefined) {
+      if ((await waitForLock(ports, seen)).driver === undefined) continue;
       const next = "logctl rollout undo GROUP makes a new change when it has ended";
       throw new CodedError("ETOOLATE", `rollout ${id} counts for all hosts already. ${next}`);
     }
-    await using seat = new Seat(ports, { id, seen });
+    await using lock = new RolloutLock(ports, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
-    const write = isOpen ? sweepingBegins(ports.prefix, state, why) : {};
-    if (await seat.write(write).catch((error) => deleteSwitchIfFull(ports, { seen, error })))
-      return await steer({ ports, seat, id });
+    const write = isOpen ? beginRollback(ports.prefix, state, why) : {};
+    if (await lock.write(write).catch((error) => deleteSwitchIfFull(ports, { seen, error })))
+      return await driveRollout({ ports, lock, id });
   }
   throw busyError(seen);
 }
@@ -138,7 +138,7 @@ export async function undoRollout(given: Ports, message: string, meant?: string)
  */
 async function deleteSwitchIfFull(
   { client, prefix, signal }: Ports,
-  { seen, error }: { readonly seen: Standing; readonly error: unknown },
+  { seen, error }: { readonly seen: RolloutSnapshot; readonly error: unknown },
 ): Promise<never> {
   if (errorCode(error) !== "NoSpace" || seen.state?.phase !== "stepping") throw error;
   const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision)];
@@ -151,31 +151,31 @@ async function deleteSwitchIfFull(
 }
 
 /** Waits until the lock is free, or its holder proves to be alive by writing or by outlasting the lease's TTL. */
-async function waitForLock(ports: Ports, first: Standing): Promise<Standing> {
+async function waitForLock(ports: Ports, first: RolloutSnapshot): Promise<RolloutSnapshot> {
   const { clock, report } = ports;
   const endsAtMs = clock.monotonicMs() + LOCK_WAIT_MS;
-  for (let looks = 0; ; looks += 1) {
-    const seen = await readStanding(ports);
+  for (let polls = 0; ; polls += 1) {
+    const seen = await readRolloutSnapshot(ports);
     if (
-      seen.steerer === undefined ||
+      seen.driver === undefined ||
       seen.lockRevision !== first.lockRevision ||
       clock.monotonicMs() >= endsAtMs
     )
       return seen;
-    if (looks === 4)
+    if (polls === 4)
       report(
-        `${seen.steerer.user} holds the lock. If that terminal is dead, it is free within ${LOCK_TTL_SECONDS}s`,
+        `${seen.driver.user} holds the lock. If that terminal is dead, it is free within ${LOCK_TTL_SECONDS}s`,
       );
-    await clock.sleep(LOCK_LOOK_MS, ports);
+    await clock.sleep(LOCK_POLL_MS, ports);
   }
 }
 
 async function takeOver(
   ports: PatientPorts,
-  place: { readonly seen: Standing; readonly id: string },
+  place: { readonly seen: RolloutSnapshot; readonly id: string },
 ): Promise<Ending> {
-  await using seat = new Seat(ports, place);
-  return await steer({ ports, seat, id: place.id });
+  await using lock = new RolloutLock(ports, place);
+  return await driveRollout({ ports, lock, id: place.id });
 }
 
 /** Updates the state by compare-and-swap, without holding the lock. */
@@ -187,7 +187,7 @@ async function rewriteState(
   const { client, prefix, signal } = ports;
   const key = rolloutKeys(prefix).state;
   for (let tries = 1; ; tries += 1) {
-    const seen = await readStanding(ports);
+    const seen = await readRolloutSnapshot(ports);
     if (seen.state?.change.id !== id)
       throw new CodedError("ETOOLATE", `rollout ${id} has just ended: logctl rollout history says how`);
     if (tries > TRIES_MAX) throw busyError(seen);
@@ -208,9 +208,9 @@ async function endingOf(ports: Ports, id: string): Promise<Ending> {
 }
 
 /** `expectedId` is the rollout that the user saw. A console page may still show one that has since been replaced. */
-function standingRollout({ state }: Standing, meant: string | undefined): RolloutState {
-  if (meant !== undefined && state?.change.id !== meant)
-    throw new CodedError("ETOOLATE", `rollout ${meant} has ended: the history says how`);
+function activeRollout({ state }: RolloutSnapshot, expectedId: string | undefined): RolloutState {
+  if (expectedId !== undefined && state?.change.id !== expectedId)
+    throw new CodedError("ETOOLATE", `rollout ${expectedId} has ended: the history says how`);
   if (state === undefined)
     throw new CodedError(
       "ENOROLLOUT",

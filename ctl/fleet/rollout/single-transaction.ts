@@ -5,7 +5,7 @@ import { readFleetKeys } from "../fleet-keys.ts";
 import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history/history.ts";
 import { inBatches, setKey, unchanged, unguarded, type Writes } from "./storage/batches.ts";
 import type { Ports } from "./storage/context.ts";
-import { busyError, readStanding, type Standing, TRIES_MAX } from "./storage/lock.ts";
+import { busyError, type RolloutSnapshot, readRolloutSnapshot, TRIES_MAX } from "./storage/lock.ts";
 import { type Change, type Edit, rolloutKeys } from "./storage/schema.ts";
 import { changedMeanwhile, overtaken } from "./storage/staging.ts";
 
@@ -33,20 +33,23 @@ export function inOneTransaction(
 }
 
 /** Throws "EBUSY" if a rollout is active, unless `passing` is a single-transaction change of other keys. */
-export async function clearWay(ports: Ports, passing: readonly Edit[] | undefined): Promise<Standing> {
-  const standing = await readStanding(ports);
-  if (standing.state === undefined) return standing;
-  const taken = new Set((await readEdits(ports, standing.state.change)).map(({ key }) => key));
+export async function ensureNotBlocked(
+  ports: Ports,
+  passing: readonly Edit[] | undefined,
+): Promise<RolloutSnapshot> {
+  const snapshot = await readRolloutSnapshot(ports);
+  if (snapshot.state === undefined) return snapshot;
+  const taken = new Set((await readEdits(ports, snapshot.state.change)).map(({ key }) => key));
   if (passing === undefined || taken.size === 0 || passing.some(({ key }) => taken.has(key)))
-    throw busyError(standing);
-  return standing;
+    throw busyError(snapshot);
+  return snapshot;
 }
 
 /** Throws CodedError "ECHANGED" or "EBUSY". */
 export async function applyDirectly(
   ports: Ports,
   facts: {
-    readonly seen: Standing;
+    readonly seen: RolloutSnapshot;
     readonly change: Change;
     readonly edits: readonly Edit[];
     readonly direct: Writes;
@@ -55,7 +58,7 @@ export async function applyDirectly(
   const { client, prefix, signal } = ports;
   const { change, edits, direct } = facts;
   let { seen } = facts;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await clearWay(ports, edits)) {
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await ensureNotBlocked(ports, edits)) {
     const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision), ...direct.compare];
     const { succeeded, header } = await client.txn({ compare, success: direct.success }, { signal });
     const applied = { ...change, outcome: "applied" as const, revision: header.revision };

@@ -4,13 +4,13 @@ import { errorCode } from "../../../base/errors.ts";
 import { readRolloutStatus, statusText } from "../../../ctl/fleet/rollout/cli/status.ts";
 import {
   applyChanges,
-  finishLeftovers,
+  finishAbandonedRollout,
   pauseRollout,
   resumeRollout,
   undoRollout,
 } from "../../../ctl/fleet/rollout/engine.ts";
 import { HISTORY_CHANGES_MAX, putRecord, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
-import { readStanding, Seat } from "../../../ctl/fleet/rollout/storage/lock.ts";
+import { RolloutLock, readRolloutSnapshot } from "../../../ctl/fleet/rollout/storage/lock.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { openClient, STORES } from "../../support/harness.ts";
@@ -123,7 +123,7 @@ for (const [name, start] of Object.entries(STORES)) {
           statusText(await readRolloutStatus(fixture.ports())),
           /Nobody steers it\. The next logctl apply/,
         );
-        const ending = await [finishLeftovers, resumeRollout, () => undoRollout(fixture.ports(), "")][
+        const ending = await [finishAbandonedRollout, resumeRollout, () => undoRollout(fixture.ports(), "")][
           dying % 3
         ]?.(fixture.ports());
         assert.equal(ending?.outcome, running.has(undefined) ? "taken back" : "applied");
@@ -178,7 +178,7 @@ for (const [name, start] of Object.entries(STORES)) {
       const fixture = new Fixture(client);
       let undo: Promise<unknown> | undefined;
       const slow = fixture.intercepted(async (send) => {
-        if ((await readStanding(fixture.ports())).state?.phase !== "settling") return send();
+        if ((await readRolloutSnapshot(fixture.ports())).state?.phase !== "settling") return send();
         if (undo !== undefined) return undo.then(send);
         undo = undoRollout(fixture.ports({ user: "bob" }), "").catch(errorCode);
         await fixture.says(/ann holds the lock/);
@@ -309,21 +309,21 @@ for (const [name, start] of Object.entries(STORES)) {
       const { fixture, interrupt } = await baking();
       await interrupt();
       const seatOf = async (user: string) => {
-        const seen = await readStanding(fixture.ports());
-        return new Seat(fixture.ports({ user }), { id: seen.state?.change.id ?? "", seen });
+        const seen = await readRolloutSnapshot(fixture.ports());
+        return new RolloutLock(fixture.ports({ user }), { id: seen.state?.change.id ?? "", seen });
       };
       const loseLease = async () =>
-        client.leaseRevoke((await readStanding(fixture.ports())).lease ?? 0n, { signal });
+        client.leaseRevoke((await readRolloutSnapshot(fixture.ports())).lease ?? 0n, { signal });
       const write = { success: [{ kind: "delete" as const, key: `${fixture.prefix}/${ALL}` }] };
       await using ann = await seatOf("ann");
-      assert.ok(await ann.look());
+      assert.ok(await ann.refresh());
       await loseLease();
       assert.equal(await ann.write(write), false);
-      assert.ok(await ann.look());
+      assert.ok(await ann.refresh());
       await loseLease();
       await using bob = await seatOf("bob");
-      assert.ok(await bob.look());
-      assert.deepEqual([await ann.write(write), await ann.look()], [false, undefined]);
+      assert.ok(await bob.refresh());
+      assert.deepEqual([await ann.write(write), await ann.refresh()], [false, undefined]);
       assert.equal((await fixture.values())[ALL], list("old"));
     });
 

@@ -8,7 +8,7 @@ import { isReadOnly } from "../../../../store/client/encode-operations.ts";
 import { CommandFailed } from "../../../errors.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { LiveKeys } from "../../live-keys.ts";
-import { applyChanges, type ChangeRequest, finishLeftovers } from "../engine.ts";
+import { applyChanges, type ChangeRequest, finishAbandonedRollout } from "../engine.ts";
 import { hostsChangedBy } from "../gates/change-impact.ts";
 import { bakeWarning } from "../gates/pace.ts";
 import { type Ending, readEdits } from "../history/history.ts";
@@ -62,8 +62,8 @@ const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it
 `;
 
 /** Call this before reading the keys for a change. */
-export async function clearLeftovers(ports: Ports): Promise<void> {
-  const ending = await finishLeftovers(ports);
+export async function cleanUpAbandonedRollout(ports: Ports): Promise<void> {
+  const ending = await finishAbandonedRollout(ports);
   if (ending !== undefined)
     ports.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
 }

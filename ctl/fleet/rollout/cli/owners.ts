@@ -8,12 +8,12 @@ import { hostHint, namesOf } from "../../known-names.ts";
 import { readEdits } from "../history/history.ts";
 import { isOfOwner, type Owner, ownerName } from "../history/timeline.ts";
 import type { Ports } from "../storage/context.ts";
-import { readStanding } from "../storage/lock.ts";
+import { readRolloutSnapshot } from "../storage/lock.ts";
 import type { Change } from "../storage/schema.ts";
 
 /** The active rollout, if it affects the owner or no owner is given. One whose edits aren't written yet matches any owner. */
 export async function rolloutOf(ports: Ports, owner: Owner | undefined): Promise<Change | undefined> {
-  const change = (await readStanding(ports)).state?.change;
+  const change = (await readRolloutSnapshot(ports)).state?.change;
   if (change === undefined || owner === undefined) return change;
   const edits = await readEdits(ports, change);
   return edits.length === 0 || edits.some((edit) => isOfOwner(ports.prefix, edit, owner))

@@ -9,7 +9,7 @@ import { unseenByHand } from "../history/overwrite-check.ts";
 import { inOneTransaction } from "../single-transaction.ts";
 import type { Ports } from "../storage/context.ts";
 import { editOf } from "../storage/edits.ts";
-import { busyError, readStanding } from "../storage/lock.ts";
+import { busyError, readRolloutSnapshot } from "../storage/lock.ts";
 import { type Edit, rolloutKeys } from "../storage/schema.ts";
 
 interface Wish {
@@ -26,13 +26,13 @@ export async function foresee(ports: Ports, plan: Plan, wish: Wish): Promise<Fin
 
 async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Promise<Findings> {
   const { fleet, seenRevision } = plan;
-  const standing = await readStanding(ports);
-  const { state, steerer } = standing;
+  const snapshot = await readRolloutSnapshot(ports);
+  const { state, driver } = snapshot;
   const taken = new Set((state ? await readEdits(ports, state.change) : []).map(({ key }) => key));
   const all = plan.changes.map(editOf);
   // An abandoned rollout that isn't stepping doesn't block, because `apply` finishes it first.
-  const stands = state !== undefined && (state.phase === "stepping" || steerer !== undefined);
-  if (stands && !passes(ports, all, taken)) return { refusals: [busyError(standing).message], warnings: [] };
+  const stands = state !== undefined && (state.phase === "stepping" || driver !== undefined);
+  if (stands && !passes(ports, all, taken)) return { refusals: [busyError(snapshot).message], warnings: [] };
   // The active rollout's values aren't in the history yet, so they would look like manual puts.
   const edits = all.filter(({ key }) => !taken.has(key));
   if (edits.length === 0) return { refusals: [], warnings: [] };

@@ -8,12 +8,12 @@ import { stepName } from "../driver.ts";
 import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
 import { type Ending, readEdits, readRecords } from "../history/history.ts";
 import type { Ports } from "../storage/context.ts";
-import { readStanding } from "../storage/lock.ts";
-import type { RolloutState, Steerer } from "../storage/schema.ts";
+import { readRolloutSnapshot } from "../storage/lock.ts";
+import type { Driver, RolloutState } from "../storage/schema.ts";
 
 export interface RolloutStatus {
   readonly state: RolloutState | undefined;
-  readonly steerer: Steerer | undefined;
+  readonly driver: Driver | undefined;
   /** Set in the stepping phase. */
   readonly observed: Observation | undefined;
   /** The most recent finished change. */
@@ -42,12 +42,12 @@ export const PHASES: Readonly<
 };
 
 export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
-  const { state, steerer } = await readStanding(ports);
+  const { state, driver } = await readRolloutSnapshot(ports);
   const observed = state?.phase === "stepping" ? await observe(ports, state) : undefined;
-  return { state, steerer, observed, last: (await readRecords(ports)).at(-1) };
+  return { state, driver, observed, last: (await readRecords(ports)).at(-1) };
 }
 
-export function statusText({ state, steerer, observed, last }: RolloutStatus, whose?: string): string {
+export function statusText({ state, driver, observed, last }: RolloutStatus, whose?: string): string {
   const lines =
     state === undefined
       ? [
@@ -57,12 +57,12 @@ export function statusText({ state, steerer, observed, last }: RolloutStatus, wh
       : [
           ...stateLines(state),
           ...(observed === undefined ? [] : hostLines(observed)),
-          steererLine(state, steerer),
+          driverLine(state, driver),
         ];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }
 
-export function statusJson({ state, steerer, observed, last }: RolloutStatus): string {
+export function statusJson({ state, driver, observed, last }: RolloutStatus): string {
   const reach = state?.reaches.at(-1);
   const rollout = state && {
     ...changeFacts(state.change),
@@ -73,7 +73,7 @@ export function statusJson({ state, steerer, observed, last }: RolloutStatus): s
     bakeMs: state.pace?.bakeMs ?? null,
     gates: state.pace?.gates ?? null,
     paused: state.paused ?? null,
-    steerer: steerer ?? null,
+    steerer: driver ?? null,
     hosts: observed?.hosts ?? null,
     failingHosts: observed?.failing ?? [],
     failedGates: observed?.failures ?? [],
@@ -138,7 +138,7 @@ function hostLines(observed: Observation): readonly string[] {
     .concat(observed.failures.map(({ gate, why }) => `The gate "${gate}" fails: ${why}`));
 }
 
-function steererLine({ phase }: RolloutState, steerer: Steerer | undefined): string {
-  if (steerer === undefined) return `Nobody steers it. ${PHASES[phase].next}`;
-  return `${steerer.user} steers it since ${steerer.since}. ${steerer.note}`.trimEnd();
+function driverLine({ phase }: RolloutState, driver: Driver | undefined): string {
+  if (driver === undefined) return `Nobody steers it. ${PHASES[phase].next}`;
+  return `${driver.user} steers it since ${driver.since}. ${driver.note}`.trimEnd();
 }

@@ -4,34 +4,34 @@ import type { KeyValue, Operation, OperationResult } from "../../../../store/cli
 import { KeptLease } from "../../../concurrency/lease-session.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
 import { type Ports, timeNow } from "./context.ts";
-import { parseState, parseSteerer, type RolloutState, rolloutKeys, type Steerer } from "./schema.ts";
+import { type Driver, parseDriver, parseState, type RolloutState, rolloutKeys } from "./schema.ts";
 
 /** How long a dead driver's lock stays. */
 export const LOCK_TTL_SECONDS = 10;
 /** Poll interval while another process holds the lock. */
-export const LOCK_LOOK_MS = 250;
+export const LOCK_POLL_MS = 250;
 /** Limit on attempts of a write that conflicts with other processes. */
 export const TRIES_MAX = 20;
 
 /** The state and the lock, read at one revision. */
-export interface Standing {
+export interface RolloutSnapshot {
   readonly revision: number;
   /** Undefined if no rollout is active. */
   readonly state: RolloutState | undefined;
   /** Undefined if the lock is free. */
-  readonly steerer: Steerer | undefined;
+  readonly driver: Driver | undefined;
   readonly lease: bigint | undefined;
   /** Mod revisions. 0 if the key doesn't exist. */
   readonly stateRevision: number;
   readonly lockRevision: number;
 }
 
-export interface SeatWrite extends Partial<Writes> {
+export interface LockedWrite extends Partial<Writes> {
   /** Null ends the rollout and releases the lock. */
   readonly state?: RolloutState | null;
 }
 
-export async function readStanding({ client, prefix, signal }: Ports): Promise<Standing> {
+export async function readRolloutSnapshot({ client, prefix, signal }: Ports): Promise<RolloutSnapshot> {
   const keys = rolloutKeys(prefix);
   const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
   const { header, responses } = await client.txn({ success }, { signal });
@@ -39,7 +39,7 @@ export async function readStanding({ client, prefix, signal }: Ports): Promise<S
   return {
     revision: header.revision,
     state: state && parseState(state),
-    steerer: lock && parseSteerer(lock),
+    driver: lock && parseDriver(lock),
     lease: lock?.lease,
     stateRevision: state?.modRevision ?? 0,
     lockRevision: lock?.modRevision ?? 0,
@@ -51,11 +51,11 @@ export async function readStanding({ client, prefix, signal }: Ports): Promise<S
  * lock with those last seen, and rewrites the lock. This fences a driver whose lease has expired or that has missed a
  * pause, and keeps a retried request from being applied twice.
  */
-export class Seat implements AsyncDisposable {
+export class RolloutLock implements AsyncDisposable {
   readonly #ports: Ports;
   readonly #id: string;
   readonly #since: string;
-  #seen: Pick<Standing, "stateRevision" | "lockRevision">;
+  #seen: Pick<RolloutSnapshot, "stateRevision" | "lockRevision">;
   #lease: KeptLease | undefined;
   /** Every lease granted so far. One that was considered lost may still hold the lock. */
   readonly #leaseIds = new Set<bigint | undefined>();
@@ -63,7 +63,7 @@ export class Seat implements AsyncDisposable {
   #writes = 0;
 
   /** The first write acquires the lock, even if `seen` shows another holder. */
-  constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: Standing }) {
+  constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: RolloutSnapshot }) {
     this.#ports = ports;
     this.#id = id;
     this.#seen = seen;
@@ -71,27 +71,27 @@ export class Seat implements AsyncDisposable {
   }
 
   /** Reads the state, and reacquires an expired lock. Undefined if the rollout has ended or has another driver. */
-  async look(): Promise<RolloutState | undefined> {
+  async refresh(): Promise<RolloutState | undefined> {
     for (;;) {
-      const standing = await readStanding(this.#ports);
-      const { state, lease } = standing;
+      const snapshot = await readRolloutSnapshot(this.#ports);
+      const { state, lease } = snapshot;
       if (state?.change.id !== this.#id) return undefined;
       if (lease !== undefined && !this.#leaseIds.has(lease)) return undefined;
-      this.#seen = standing;
+      this.#seen = snapshot;
       const isHeld = lease !== undefined && lease === this.#lease?.id && !this.#lease.lost.aborted;
       if (isHeld || (await this.write({}))) return state;
     }
   }
 
   /** Returns false if a compare failed, or if a final write's response was lost. Call {@link refresh} to find out which. */
-  async write({ compare = [], success = [], state }: SeatWrite): Promise<boolean> {
+  async write({ compare = [], success = [], state }: LockedWrite): Promise<boolean> {
     const { client, prefix, user, signal } = this.#ports;
     const keys = rolloutKeys(prefix);
     const { stateRevision, lockRevision } = this.#seen;
     const lease = await this.#leaseId();
     this.#writes += 1;
-    const steerer: Steerer = { user, since: this.#since, note: this.#note };
-    const value = JSON.stringify({ ...steerer, write: this.#writes });
+    const driver: Driver = { user, since: this.#since, note: this.#note };
+    const value = JSON.stringify({ ...driver, write: this.#writes });
     const own: Operation[] = [
       state === null ? setKey(keys.lock, null) : { kind: "put", key: keys.lock, value, lease },
       ...(state === undefined ? [] : [setKey(keys.state, state && JSON.stringify(state))]),
@@ -152,14 +152,14 @@ export class Seat implements AsyncDisposable {
 }
 
 /** Describes the blocking rollout, and what the user can do about it. */
-export function busyError({ state, steerer }: Standing): CodedError<"EBUSY"> {
+export function busyError({ state, driver }: RolloutSnapshot): CodedError<"EBUSY"> {
   if (state === undefined) return new CodedError("EBUSY", "another rollout was in the way: try again");
   const { id, user, at, what, message } = state.change;
   const rollout = `rollout ${id} of ${user} runs since ${at} (${what}${message && `: ${message}`})`;
   const next =
-    steerer === undefined
+    driver === undefined
       ? "nobody steers it. logctl rollout resume goes on with it, and logctl rollout undo takes it back"
-      : `${steerer.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
+      : `${driver.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
   return new CodedError("EBUSY", `${rollout}, and ${next}`);
 }
 

@@ -103,7 +103,7 @@ const stateSchema = z.object({
   why: z.string().optional(),
 });
 
-const steererSchema = z.object({
+const driverSchema = z.object({
   user: z.string(),
   since: z.string(),
   /** What the driver is waiting for. */
@@ -118,11 +118,11 @@ export type Gates = Readonly<z.output<typeof gatesSchema>>;
 export type Pace = Readonly<z.output<typeof paceSchema>>;
 export type Reach = Readonly<z.output<typeof reachSchema>>;
 export type RolloutState = Readonly<z.output<typeof stateSchema>>;
-export type Steerer = Readonly<z.output<typeof steererSchema>>;
+export type Driver = Readonly<z.output<typeof driverSchema>>;
 
 /** Each throws CodedError "EBADRECORD". */
 export const parseState = parserOf(stateSchema);
-export const parseSteerer = parserOf(steererSchema);
+export const parseDriver = parserOf(driverSchema);
 export const parseRecord = parserOf(recordSchema);
 export const parseEdits = parserOf(z.array(editSchema));
 

@@ -12,28 +12,28 @@ import type { Operation } from "../../../../store/client/types.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { setKey, unchanged, unguarded, type Writes } from "./batches.ts";
 import { digestOrNull } from "./edits.ts";
-import type { SeatWrite } from "./lock.ts";
+import type { LockedWrite } from "./lock.ts";
 import type { Edit, Reach, RolloutState } from "./schema.ts";
 
 /** Extends the change to more hosts. */
-export function stepBegins(prefix: string, state: RolloutState, reach: Reach): SeatWrite {
+export function beginStep(prefix: string, state: RolloutState, reach: Reach): LockedWrite {
   const success = [setSwitch(prefix, { id: state.change.id, percent: reach.percent })];
   return { state: { ...state, reaches: [...state.reaches, reach] }, success };
 }
 
 /** Commits the change for all hosts. This is the point of no return. */
-export function settlingBegins(prefix: string, { paused: _, ...state }: RolloutState): SeatWrite {
+export function beginSettling(prefix: string, { paused: _, ...state }: RolloutState): LockedWrite {
   const isAtAll = state.reaches.at(-1)?.percent === 100;
   const success = isAtAll ? [] : [setSwitch(prefix, { id: state.change.id, percent: 100 })];
   return { state: { ...state, phase: "settling" }, success };
 }
 
 /** Reverts all hosts to the old values by deleting the switch. */
-export function sweepingBegins(
+export function beginRollback(
   prefix: string,
   { paused: _, ...state }: RolloutState,
   why: string,
-): SeatWrite {
+): LockedWrite {
   return { state: { ...state, phase: "sweeping", why }, success: [setSwitch(prefix, null)] };
 }
 

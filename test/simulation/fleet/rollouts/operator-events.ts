@@ -3,7 +3,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import { readFleetKeys } from "../../../../ctl/fleet/fleet-keys.ts";
 import {
   applyChanges,
-  finishLeftovers,
+  finishAbandonedRollout,
   pauseRollout,
   resumeRollout,
   undoRollout,
@@ -72,7 +72,7 @@ export function paceOf(steps: readonly number[], bakeMs: number): Pace {
 
 export function apply(world: World, { settings, pace, fault }: Wish): Terminal {
   return command(world, "apply", async (ports) => {
-    await finishLeftovers(ports);
+    await finishAbandonedRollout(ports);
     const fleet = await readFleetKeys(ports);
     const changes = [...new Map(settings)]
       .map(([key, after]) => ({ key, after, before: fleet.keys.get(key) }))

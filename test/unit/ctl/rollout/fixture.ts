@@ -7,7 +7,7 @@ import { fleetHost, listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
 import type { ChangeRequest } from "../../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import type { Ports, RolloutClient } from "../../../../ctl/fleet/rollout/storage/context.ts";
-import { readStanding } from "../../../../ctl/fleet/rollout/storage/lock.ts";
+import { readRolloutSnapshot } from "../../../../ctl/fleet/rollout/storage/lock.ts";
 import { type Pace, rolloutKeys } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { isReadOnly } from "../../../../store/client/encode-operations.ts";
@@ -110,7 +110,7 @@ export class Fixture {
 
   async assertOnlyHistoryIsLeft(): Promise<void> {
     const keys = rolloutKeys(this.prefix);
-    const { state, steerer } = await readStanding(this.ports());
+    const { state, driver: steerer } = await readRolloutSnapshot(this.ports());
     const staged = Object.keys(await this.values()).filter((name) => /\.next$|\/rollout$/.test(name));
     const idsIn = async (folder: string) =>
       new Set(
