@@ -16,7 +16,7 @@ import { OpenFiles } from "./inputs/file/shared/open-files.ts";
 import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
 import type { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
 import { startTask } from "./inputs/start-task.ts";
-import { SyslogOnDemand } from "./inputs/syslog/syslog-on-demand.ts";
+import { LazySyslog } from "./inputs/syslog/syslog-on-demand.ts";
 import { allowCompilers } from "./runtime/memory/heap.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
 import { dataPath } from "./runtime/own-files/data-files.ts";
@@ -69,7 +69,7 @@ export function openSupervisor(
   };
   const scheduler = new Scheduler(deps);
   const folder = dataPath(config.dataDir, "syslogBuffers");
-  const syslog = new SyslogOnDemand({ ...deps, ...config.syslog, folder, descriptors, disk, random });
+  const syslog = new LazySyslog({ ...deps, ...config.syslog, folder, descriptors, disk, random });
   const supervisor: Supervisor = new Supervisor({
     startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, scheduler),
     onConfig: (entries) => {

@@ -6,10 +6,10 @@ import { startLazyTask } from "../runtime/loaded-task.ts";
 import type { Scheduler } from "../runtime/pulse.ts";
 import type { InputTask, Sender, StartTask, TaskDeps } from "../runtime/types.ts";
 import { startTailTask } from "./file/tail-task.ts";
-import type { SyslogOnDemand } from "./syslog/syslog-on-demand.ts";
+import type { LazySyslog } from "./syslog/syslog-on-demand.ts";
 
 interface InputDeps {
-  readonly syslog: SyslogOnDemand;
+  readonly syslog: LazySyslog;
   readonly exactlyOnce: LazyExactlyOnce;
   readonly taps: Taps;
   /** The same object until the identity changes. */

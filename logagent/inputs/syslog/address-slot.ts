@@ -4,7 +4,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import { initialStatus } from "../../runtime/loaded-task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
-import { type LeftBuffer, mayHaveFiles } from "./buffer-folders.ts";
+import { type LeftoverBuffer, mayHaveFiles } from "./buffer-folders.ts";
 import { BufferShipper } from "./buffer-shipper.ts";
 import { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
@@ -12,7 +12,7 @@ import type { StopOptions, SyslogDeps } from "./types.ts";
 const NEVER = new AbortController().signal;
 
 /** The desired state of a listen address. */
-export type Wish =
+export type DesiredState =
   | { readonly kind: "listen" }
   /** No entry uses the address any more, but its buffer is still shipped. */
   | { readonly kind: "ship the rest"; readonly sender: Sender }
@@ -20,7 +20,7 @@ export type Wish =
   | { readonly kind: "close"; readonly signal: AbortSignal };
 
 interface SlotOwner {
-  readonly wish: () => Wish;
+  readonly desired: () => DesiredState;
   /** Receives the counters that no status shows any more. */
   readonly onEnded: (counts: TaskCounts) => void;
 }
@@ -28,31 +28,31 @@ interface SlotOwner {
 /** Serializes the lifecycle of one listen address. Tasks come and go, and the port stays open as long as needed. */
 export class AddressSlot {
   readonly #deps: SyslogDeps;
-  readonly #wish: SlotOwner["wish"];
+  readonly #desired: SlotOwner["desired"];
   readonly #onEnded: SlotOwner["onEnded"];
-  #steps = Promise.resolve();
-  #stepsLeft = 0;
+  #queue = Promise.resolve();
+  #queued = 0;
   #port: SyslogPort | undefined;
   #hasTask = false;
   /** Ships the buffer of a removed entry. */
-  #rest: BufferShipper | undefined;
-  #stranded: TaskStatus | undefined;
+  #drainer: BufferShipper | undefined;
+  #orphanStatus: TaskStatus | undefined;
 
-  constructor(deps: SyslogDeps, { wish, onEnded }: SlotOwner) {
+  constructor(deps: SyslogDeps, { desired, onEnded }: SlotOwner) {
     this.#deps = deps;
-    this.#wish = wish;
+    this.#desired = desired;
     this.#onEnded = onEnded;
   }
 
   get isIdle(): boolean {
-    return this.#stepsLeft === 0 && this.#port === undefined && this.#stranded === undefined;
+    return this.#queued === 0 && this.#port === undefined && this.#orphanStatus === undefined;
   }
 
   /** The status of a buffer that no longer has an entry. */
-  get restStatus(): TaskStatus | undefined {
+  get drainStatus(): TaskStatus | undefined {
     if (this.#hasTask) return undefined;
-    const status = this.#rest?.status;
-    if (status === undefined || status.problems.length === 0) return status ?? this.#stranded;
+    const status = this.#drainer?.status;
+    if (status === undefined || status.problems.length === 0) return status ?? this.#orphanStatus;
     const folder = this.#port?.folder ?? "";
     return {
       ...status,
@@ -64,8 +64,8 @@ export class AddressSlot {
   startTask(entry: SyslogEntry, sender: Sender): InputTask {
     const shipper = new BufferShipper(entry, { ...this.#deps, ...sender });
     this.#hasTask = true;
-    void this.#step(async () => {
-      await this.#stopRest({ drain: false, signal: NEVER });
+    void this.#enqueue(async () => {
+      await this.#stopDrain({ drain: false, signal: NEVER });
       this.#port ??= new SyslogPort(entry, this.#deps);
       await this.#port.run(entry, { listens: true });
       shipper.start(this.#port);
@@ -76,23 +76,27 @@ export class AddressSlot {
       get status() {
         return shipper.status;
       },
-      stop: (options) => (stopped ??= this.#step(() => this.#stopTask(shipper, options))),
+      stop: (options) => (stopped ??= this.#enqueue(() => this.#stopTask(shipper, options))),
     };
   }
 
   /** Takes over a buffer left by a previous run. */
-  adopt(left: LeftBuffer): Promise<void> {
-    return this.#step(async () => {
+  adopt(leftover: LeftoverBuffer): Promise<void> {
+    return this.#enqueue(async () => {
       if (this.#hasTask || this.#port !== undefined) return;
-      if (left.kind === "known") this.#port = new SyslogPort(left.entry, this.#deps);
+      if (leftover.kind === "known") this.#port = new SyslogPort(leftover.entry, this.#deps);
       else {
         this.#deps.logger.error(
-          { code: left.problem.code, problem: left.problem.message },
+          { code: leftover.problem.code, problem: leftover.problem.message },
           "syslog buffer is not shipped",
         );
-        this.#stranded = { ...initialStatus(left.entry), state: "waiting", problems: [left.problem] };
+        this.#orphanStatus = {
+          ...initialStatus(leftover.entry),
+          state: "waiting",
+          problems: [leftover.problem],
+        };
       }
-      await this.#followWish();
+      await this.#applyDesired();
     });
   }
 
@@ -101,60 +105,60 @@ export class AddressSlot {
   }
 
   /** Call when the desired state may have changed. */
-  review(): Promise<void> {
-    return this.#step(() => this.#followWish());
+  reconcile(): Promise<void> {
+    return this.#enqueue(() => this.#applyDesired());
   }
 
   async #stopTask(shipper: BufferShipper, options: StopOptions): Promise<void> {
-    const { kind } = this.#wish();
+    const { kind } = this.#desired();
     if (kind !== "listen") await this.#port?.stopListening(options);
     // Drain the whole buffer, because the agent may never run on this machine again.
     if (kind === "close" && options.drain && this.#port?.buffer !== undefined)
       await shipper.whenEmpty(options);
     await shipper.stop(options);
     this.#hasTask = false;
-    await this.#followWish();
+    await this.#applyDesired();
   }
 
-  async #followWish(): Promise<void> {
+  async #applyDesired(): Promise<void> {
     const port = this.#port;
-    const wish = this.#wish();
-    if (this.#hasTask || port === undefined || wish.kind === "listen") return;
-    if (wish.kind === "close") {
-      await port.stopListening(wish);
-      await this.#stopRest({ drain: true, signal: wish.signal });
+    const desired = this.#desired();
+    if (this.#hasTask || port === undefined || desired.kind === "listen") return;
+    if (desired.kind === "close") {
+      await port.stopListening(desired);
+      await this.#stopDrain({ drain: true, signal: desired.signal });
       await this.#closePort({ isEmpty: false });
-    } else if (this.#rest === undefined) {
+    } else if (this.#drainer === undefined) {
       await port.stopListening({ signal: NEVER });
-      await this.#shipRest(port, wish.sender);
+      await this.#startDrain(port, desired.sender);
     }
   }
 
-  async #shipRest(port: SyslogPort, sender: Sender): Promise<void> {
+  async #startDrain(port: SyslogPort, sender: Sender): Promise<void> {
     await port.run(port.entry, { listens: false });
     // Without a buffer folder, there is nothing to drain.
     if (port.buffer === undefined && !(await mayHaveFiles({ disk: this.#deps.disk, folder: port.folder })))
       return this.#closePort({ isEmpty: false });
-    const rest = new BufferShipper(port.entry, { ...this.#deps, ...sender });
-    this.#rest = rest;
-    rest.start(port);
-    const { bytesBehind } = rest.status;
+    const drainer = new BufferShipper(port.entry, { ...this.#deps, ...sender });
+    this.#drainer = drainer;
+    drainer.start(port);
+    const { bytesBehind } = drainer.status;
     if (bytesBehind > 0)
       port.logger.info({ bytesBehind }, "the buffer of a removed entry is shipped to its end");
-    void rest.whenEmpty().then((isEmpty) =>
-      this.#step(async () => {
-        if (!isEmpty || this.#rest !== rest) return;
-        await this.#stopRest({ drain: false, signal: NEVER });
+    void drainer.whenEmpty().then((isEmpty) =>
+      this.#enqueue(async () => {
+        if (!isEmpty || this.#drainer !== drainer) return;
+        await this.#stopDrain({ drain: false, signal: NEVER });
         await this.#closePort({ isEmpty });
       }),
     );
   }
 
-  async #stopRest(options: StopOptions): Promise<void> {
-    await this.#rest?.stop(options);
-    if (this.#rest !== undefined) this.#onEnded(this.#rest.status);
-    this.#rest = undefined;
-    this.#stranded = undefined;
+  async #stopDrain(options: StopOptions): Promise<void> {
+    await this.#drainer?.stop(options);
+    if (this.#drainer !== undefined) this.#onEnded(this.#drainer.status);
+    this.#drainer = undefined;
+    this.#orphanStatus = undefined;
   }
 
   async #closePort(how: { readonly isEmpty: boolean }): Promise<void> {
@@ -165,9 +169,9 @@ export class AddressSlot {
   }
 
   /** Runs the action after all earlier ones. Never rejects. */
-  #step(action: () => Promise<void>): Promise<void> {
-    this.#stepsLeft += 1;
-    this.#steps = this.#steps
+  #enqueue(action: () => Promise<void>): Promise<void> {
+    this.#queued += 1;
+    this.#queue = this.#queue
       .then(action)
       .catch((error: unknown) =>
         this.#deps.logger.error(
@@ -176,8 +180,8 @@ export class AddressSlot {
         ),
       )
       .finally(() => {
-        this.#stepsLeft -= 1;
+        this.#queued -= 1;
       });
-    return this.#steps;
+    return this.#queue;
   }
 }

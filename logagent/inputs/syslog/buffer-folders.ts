@@ -6,12 +6,12 @@ import { syslogAddress } from "../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { STATE_FILE, stateFile } from "./buffer/buffer-state.ts";
-import type { BufferPlace } from "./buffer/segments.ts";
+import type { BufferLocation } from "./buffer/segments.ts";
 
 const NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 
 /** A buffer left by a previous run. */
-export type LeftBuffer =
+export type LeftoverBuffer =
   | { readonly kind: "known"; readonly entry: SyslogEntry }
   /** `entry` is a placeholder in which only the address is real. */
   | { readonly kind: "unknown"; readonly entry: SyslogEntry; readonly problem: Problem };
@@ -28,20 +28,21 @@ export function storedEntry(entry: SyslogEntry): unknown {
 }
 
 /** `folder` is the parent of all buffer folders. */
-export async function leftBuffers({ disk, folder }: BufferPlace): Promise<LeftBuffer[]> {
-  const buffers: LeftBuffer[] = [];
+export async function findLeftoverBuffers({ disk, folder }: BufferLocation): Promise<LeftoverBuffer[]> {
+  const buffers: LeftoverBuffer[] = [];
   for (const name of await namesIn(disk, folder)) {
     const [, protocol, host = "", port] = NAME.exec(name) ?? [];
     const listen = `${protocol}://${host.includes(":") ? `[${host}]` : host}:${port}`;
-    const bare = asEntry({ syslog: { listen }, topic: "unknown" });
-    const place = { disk, folder: join(folder, name) };
-    if (bare !== undefined && (await mayHaveFiles(place))) buffers.push(await leftBuffer(place, bare));
+    const placeholder = asEntry({ syslog: { listen }, topic: "unknown" });
+    const location = { disk, folder: join(folder, name) };
+    if (placeholder !== undefined && (await mayHaveFiles(location)))
+      buffers.push(await readLeftoverBuffer(location, placeholder));
   }
   return buffers;
 }
 
 /** Also true if the folder can't be listed. */
-export function mayHaveFiles({ disk, folder }: BufferPlace): Promise<boolean> {
+export function mayHaveFiles({ disk, folder }: BufferLocation): Promise<boolean> {
   return namesIn(disk, folder).then(
     (names) => names.length > 0,
     () => true,
@@ -49,25 +50,32 @@ export function mayHaveFiles({ disk, folder }: BufferPlace): Promise<boolean> {
 }
 
 /** Call once the buffer is closed and fully acknowledged. The state file goes last, so a crash resends nothing. */
-export async function clearFolder({ disk, folder }: BufferPlace): Promise<void> {
+export async function clearFolder({ disk, folder }: BufferLocation): Promise<void> {
   const names = await namesIn(disk, folder);
   for (const name of names) if (name !== STATE_FILE) await disk.remove(join(folder, name));
   await disk.syncFolder(folder);
   if (names.includes(STATE_FILE)) await disk.remove(join(folder, STATE_FILE));
 }
 
-async function leftBuffer(place: BufferPlace, bare: SyslogEntry): Promise<LeftBuffer> {
+async function readLeftoverBuffer(
+  location: BufferLocation,
+  placeholder: SyslogEntry,
+): Promise<LeftoverBuffer> {
   let reason = `${STATE_FILE} names no entry that this agent can run`;
   try {
-    const entry = asEntry((await stateFile(place).read())?.entry);
-    if (entry?.path === bare.path) return { kind: "known", entry };
+    const entry = asEntry((await stateFile(location).read())?.entry);
+    if (entry?.path === placeholder.path) return { kind: "known", entry };
   } catch (error) {
     reason = errorMessage(error);
   }
   return {
     kind: "unknown",
-    entry: bare,
-    problem: problem("syslog-buffer-orphaned", { folder: place.folder, address: bare.syslog.listen, reason }),
+    entry: placeholder,
+    problem: problem("syslog-buffer-orphaned", {
+      folder: location.folder,
+      address: placeholder.syslog.listen,
+      reason,
+    }),
   };
 }
 

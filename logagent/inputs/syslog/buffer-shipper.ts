@@ -101,17 +101,17 @@ export class BufferShipper {
 
   /** Returns the position of the next frame. */
   async #shipFrom(position: number, port: SyslogPort, buffer: DiskBuffer): Promise<number> {
-    const reading = await buffer.read(position);
+    const result = await buffer.read(position);
     const { acked } = buffer.state;
-    const { to } = reading;
+    const { to } = result;
     this.#shipper.signal.throwIfAborted();
-    if (reading.kind === "messages") {
-      const wanted = reading.messages.filter((message) => message.to > acked);
-      await this.#shipper.ship(wanted.map((message) => messageOf(message, reading.id)));
+    if (result.kind === "messages") {
+      const wanted = result.messages.filter((message) => message.to > acked);
+      await this.#shipper.ship(wanted.map((message) => messageOf(message, result.id)));
     } else {
-      const from = Math.max(position, acked, port.damageKnownTo);
-      port.damageKnownTo = Math.max(port.damageKnownTo, to);
-      if (from < to) port.lose({ from, bytes: to - from, reason: "syslog: the buffer is damaged" });
+      const from = Math.max(position, acked, port.damageReportedTo);
+      port.damageReportedTo = Math.max(port.damageReportedTo, to);
+      if (from < to) port.reportLoss({ from, bytes: to - from, reason: "syslog: the buffer is damaged" });
       // Persist the loss record before the buffer skips the corrupt bytes.
       await this.#deps.checkpoints.persisted();
     }

@@ -4,16 +4,16 @@ import type { Entry, SyslogEntry } from "../../../conf/collect/entry.ts";
 import type { DetachedWork } from "../../runtime/supervisor.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/types.ts";
-import type { Wish } from "./address-slot.ts";
+import type { DesiredState } from "./address-slot.ts";
 import type { SyslogSources } from "./syslog-sources.ts";
 import type { SyslogDeps } from "./types.ts";
 
 /** Tracks the desired state of the syslog inputs. Loads their code only if an entry needs it or a buffer is on disk. */
-export class SyslogOnDemand implements DetachedWork {
+export class LazySyslog implements DetachedWork {
   readonly #deps: SyslogDeps;
   #paths: ReadonlySet<string> = new Set();
   /** The desired state of addresses that are not in `#paths`. */
-  #otherwise: Wish = { kind: "listen" };
+  #defaultState: DesiredState = { kind: "listen" };
   #loading: Promise<SyslogSources> | undefined;
   #sources: SyslogSources | undefined;
 
@@ -22,7 +22,7 @@ export class SyslogOnDemand implements DetachedWork {
   }
 
   get statuses(): readonly TaskStatus[] {
-    return this.#sources?.restStatuses ?? [];
+    return this.#sources?.drainStatuses ?? [];
   }
 
   get endedCounts(): TaskCounts {
@@ -31,8 +31,8 @@ export class SyslogOnDemand implements DetachedWork {
 
   setEntries(entries: readonly Entry[], sender: Sender): void {
     this.#paths = new Set(entries.flatMap(({ syslog, path }) => (syslog === undefined ? [] : [path])));
-    this.#otherwise = { kind: "ship the rest", sender };
-    if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#review();
+    this.#defaultState = { kind: "ship the rest", sender };
+    if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#reconcile();
   }
 
   renewIds(): void {
@@ -41,8 +41,8 @@ export class SyslogOnDemand implements DetachedWork {
 
   async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     this.#paths = new Set();
-    this.#otherwise = { kind: "close", signal };
-    if (this.#loading !== undefined) await this.#review();
+    this.#defaultState = { kind: "close", signal };
+    if (this.#loading !== undefined) await this.#reconcile();
   }
 
   async load(): Promise<StartTask<SyslogEntry, Sender>> {
@@ -50,9 +50,9 @@ export class SyslogOnDemand implements DetachedWork {
     return (entry, sender) => sources.startTask(entry, sender);
   }
 
-  async #review(): Promise<void> {
+  async #reconcile(): Promise<void> {
     try {
-      await (await this.#load()).review();
+      await (await this.#load()).reconcile();
     } catch (error) {
       this.#deps.logger.error({ reason: errorMessage(error) }, "syslog buffers are not shipped");
     }
@@ -62,7 +62,7 @@ export class SyslogOnDemand implements DetachedWork {
     this.#loading ??= import("./syslog-sources.ts").then(
       ({ SyslogSources }) => {
         this.#sources = new SyslogSources(this.#deps, (path) =>
-          this.#paths.has(path) ? { kind: "listen" } : this.#otherwise,
+          this.#paths.has(path) ? { kind: "listen" } : this.#defaultState,
         );
         return this.#sources;
       },

@@ -4,7 +4,7 @@ import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
 import type { Arrival } from "./buffer/frame.ts";
 import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
-import { MessageParts } from "./wire/message-parts.ts";
+import { MessageSplitter } from "./wire/message-parts.ts";
 
 /** A raw syslog message, including its header. */
 export interface SyslogMessage<Mark = unknown> extends Message<Mark> {
@@ -13,12 +13,12 @@ export interface SyslogMessage<Mark = unknown> extends Message<Mark> {
 
 /** JSON records get the text without the header. Raw records get the whole message in the sender's encoding. */
 export class SyslogParser implements MessageParser<SyslogMessage> {
-  readonly #parts: MessageParts;
+  readonly #splitter: MessageSplitter;
   readonly #isJson: boolean;
   readonly #guessesLatin1: boolean;
 
   constructor(entry: SyslogEntry) {
-    this.#parts = new MessageParts(entry);
+    this.#splitter = new MessageSplitter(entry);
     this.#isJson = isJson(entry);
     this.#guessesLatin1 = entry.invalidUtf8 !== "replace";
   }
@@ -33,10 +33,10 @@ export class SyslogParser implements MessageParser<SyslogMessage> {
     text: Uint8Array,
     wanted: { readonly usesAttributes: boolean },
   ): MessageContent {
-    const goesBack = !this.#isJson && text !== message.bytes && this.#isLatin1(message.bytes);
-    const bytes = goesBack ? toLatin1(asBuffer(text)) : asBuffer(text);
+    const needsLatin1 = !this.#isJson && text !== message.bytes && this.#isLatin1(message.bytes);
+    const bytes = needsLatin1 ? toLatin1(asBuffer(text)) : asBuffer(text);
     if (!wanted.usesAttributes) return { bytes, attributes: message.attributes };
-    const parts = this.#parts.of({ ...message.arrival, bytes });
+    const parts = this.#splitter.split({ ...message.arrival, bytes });
     return this.#isJson ? parts : { ...parts, bytes };
   }
 

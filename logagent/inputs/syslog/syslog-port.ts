@@ -11,7 +11,7 @@ import { DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { Arrival } from "./buffer/frame.ts";
 import { bufferFolder, clearFolder, storedEntry } from "./buffer-folders.ts";
 import { DatagramListener } from "./listeners/datagram-listener.ts";
-import type { Intake, Listener, Room } from "./listeners/intake.ts";
+import type { Headroom, Intake, Listener } from "./listeners/intake.ts";
 import { listenProblem } from "./listeners/listen-problem.ts";
 import { StreamListener } from "./listeners/stream-listener.ts";
 import { recordLoss, type SyslogLoss } from "./losses.ts";
@@ -40,7 +40,7 @@ export class SyslogPort implements Intake {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Corruption before this position already has a loss record. */
-  damageKnownTo = 0;
+  damageReportedTo = 0;
   readonly #deps: SyslogDeps;
   readonly #address: SyslogAddress;
   readonly #folder: string;
@@ -82,7 +82,7 @@ export class SyslogPort implements Intake {
     return this.#buffer;
   }
 
-  get room(): Room {
+  get headroom(): Headroom {
     const buffer = this.#buffer;
     if (buffer === undefined || buffer.freeBytes + this.#extraBytes <= 0) return "overflow";
     const bytes = buffer.unsyncedBytes;
@@ -95,7 +95,7 @@ export class SyslogPort implements Intake {
     this.#buffer?.add(bytes, arrival);
   }
 
-  lose(loss: SyslogLoss): void {
+  reportLoss(loss: SyslogLoss): void {
     if (loss.bytes === undefined) this.#counts.lossesUnknown += 1;
     else this.#counts.bytesLost += loss.bytes;
     this.logger.error({ loss: recordLoss(this.#deps.checkpoints, this.#entry, loss) }, "bytes are lost");
@@ -145,7 +145,7 @@ export class SyslogPort implements Intake {
   async close({ isEmpty }: { readonly isEmpty: boolean }): Promise<void> {
     await this.#stopLoop();
     const bytes = (await this.#buffer?.close()) ?? 0;
-    if (bytes > 0) this.lose({ bytes, reason: "syslog: the disk took no more before the stop" });
+    if (bytes > 0) this.reportLoss({ bytes, reason: "syslog: the disk took no more before the stop" });
     if (isEmpty) await clearFolder({ disk: this.#deps.disk, folder: this.#folder });
   }
 
@@ -155,7 +155,7 @@ export class SyslogPort implements Intake {
       if (signal.aborted) return;
       await this.#open();
       await this.#listener?.tick(TICK_MS);
-      this.#showBuffer();
+      this.#reportBufferProblems();
     }
   }
 
@@ -203,7 +203,7 @@ export class SyslogPort implements Intake {
     return buffer.configure({ limitBytes: this.#entry.syslog.bufferBytes, entry: storedEntry(this.#entry) });
   }
 
-  #showBuffer(): void {
+  #reportBufferProblems(): void {
     if (this.#buffer === undefined) return;
     const { writeFailure, saveFailure, freeBytes } = this.#buffer;
     const [folder, { protocol }] = [this.#folder, this.#address];

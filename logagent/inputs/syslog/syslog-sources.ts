@@ -2,26 +2,26 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
 import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
-import { AddressSlot, type Wish } from "./address-slot.ts";
-import { leftBuffers } from "./buffer-folders.ts";
+import { AddressSlot, type DesiredState } from "./address-slot.ts";
+import { findLeftoverBuffers } from "./buffer-folders.ts";
 import type { SyslogDeps } from "./types.ts";
 
 /** All syslog inputs of an agent, including the buffers of removed entries. */
 export class SyslogSources {
   readonly #deps: SyslogDeps;
-  readonly #wishFor: (path: string) => Wish;
+  readonly #desiredFor: (path: string) => DesiredState;
   readonly #slots = new Map<string, AddressSlot>();
   #adopted: Promise<void> | undefined;
   #endedCounts = NO_COUNTS;
 
-  constructor(deps: SyslogDeps, wishFor: (path: string) => Wish) {
+  constructor(deps: SyslogDeps, desiredFor: (path: string) => DesiredState) {
     this.#deps = deps;
-    this.#wishFor = wishFor;
+    this.#desiredFor = desiredFor;
   }
 
   /** The statuses of buffers that no longer have an entry. */
-  get restStatuses(): readonly TaskStatus[] {
-    return [...this.#slots.values()].flatMap((slot) => slot.restStatus ?? []);
+  get drainStatuses(): readonly TaskStatus[] {
+    return [...this.#slots.values()].flatMap((slot) => slot.drainStatus ?? []);
   }
 
   /** Counters of buffers that are no longer in `drainStatuses`, plus the final losses of closed ports. */
@@ -38,17 +38,18 @@ export class SyslogSources {
   }
 
   /** Resolves once every address without a task has applied its desired state. Never rejects. */
-  async review(): Promise<void> {
-    this.#adopted ??= this.#adoptLeft();
+  async reconcile(): Promise<void> {
+    this.#adopted ??= this.#adoptLeftovers();
     await this.#adopted;
     for (const [path, slot] of this.#slots) if (slot.isIdle) this.#slots.delete(path);
-    await Promise.all(this.#slots.values().map((slot) => slot.review()));
+    await Promise.all(this.#slots.values().map((slot) => slot.reconcile()));
   }
 
-  async #adoptLeft(): Promise<void> {
+  async #adoptLeftovers(): Promise<void> {
     const { folder, logger } = this.#deps;
     try {
-      for (const left of await leftBuffers(this.#deps)) await this.#slotOf(left.entry.path).adopt(left);
+      for (const leftover of await findLeftoverBuffers(this.#deps))
+        await this.#slotOf(leftover.entry.path).adopt(leftover);
     } catch (error) {
       logger.error(
         { folder, reason: errorMessage(error) },
@@ -62,7 +63,7 @@ export class SyslogSources {
     const slot =
       this.#slots.get(path) ??
       new AddressSlot(this.#deps, {
-        wish: () => this.#wishFor(path),
+        desired: () => this.#desiredFor(path),
         onEnded: (counts) => {
           this.#endedCounts = addCounts(this.#endedCounts, counts);
         },

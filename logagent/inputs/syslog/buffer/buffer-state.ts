@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { z } from "zod";
 import { type VersionedFile, versionedFile } from "../../../../base/versioned-file.ts";
-import type { BufferPlace } from "./segments.ts";
+import type { BufferLocation } from "./segments.ts";
 
 export const STATE_FILE = "state.json";
 /** The format version of the whole buffer folder. */
@@ -21,7 +21,7 @@ const stateSchema = z.object({
 
 export type BufferState = z.output<typeof stateSchema>;
 
-export function stateFile({ disk, folder }: BufferPlace): VersionedFile<BufferState> {
+export function stateFile({ disk, folder }: BufferLocation): VersionedFile<BufferState> {
   const path = join(folder, STATE_FILE);
   return versionedFile({ disk, path, version: BUFFER_VERSION, parse: (value) => stateSchema.parse(value) });
 }

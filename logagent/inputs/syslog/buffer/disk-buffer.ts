@@ -8,7 +8,13 @@ import { newFileId } from "../../../state/checkpoints/file-id.ts";
 import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";
 import { SegmentWriter } from "./segment-writer.ts";
-import { type BufferPlace, type Reading, readSegment, recoverSegments, type Segment } from "./segments.ts";
+import {
+  type BufferLocation,
+  type ReadResult,
+  readSegment,
+  recoverSegments,
+  type Segment,
+} from "./segments.ts";
 
 /** Disk space is freed one segment at a time. A segment is an eighth of the buffer, up to this size. */
 const SEGMENT_BYTES_MAX = 8 * 1024 * 1024;
@@ -18,7 +24,7 @@ const SYNC_AT_ONCE_BYTES = 256 * 1024;
 const SAVE_EVERY_MS = 1_000;
 const RETRY_MS = 1_000;
 
-export interface DiskBufferOptions extends BufferPlace {
+export interface DiskBufferOptions extends BufferLocation {
   readonly clock: Pick<Clock, "sleep">;
   readonly random: Random;
   readonly logger: Logger;
@@ -44,9 +50,9 @@ export class DiskBuffer {
   #saved: BufferState | undefined;
   #limitBytes = 0;
   #batch = new FrameBatch();
-  #inWrite: FrameBatch | undefined;
+  #inFlight: FrameBatch | undefined;
   #writing: Promise<void> | undefined;
-  #tidying: Promise<void> | undefined;
+  #cleaning: Promise<void> | undefined;
   #closed: Promise<number> | undefined;
   #saving = Promise.resolve();
   #writeFailure: string | undefined;
@@ -87,7 +93,7 @@ export class DiskBuffer {
 
   /** Bytes that are queued in memory or being written. */
   get unsyncedBytes(): number {
-    return this.#batch.length + (this.#inWrite?.length ?? 0);
+    return this.#batch.length + (this.#inFlight?.length ?? 0);
   }
 
   /** Negative if the buffer is over its limit. */
@@ -117,7 +123,7 @@ export class DiskBuffer {
     this.#limitBytes = limitBytes;
     this.#state = { ...this.#state, entry };
     await this.#save();
-    this.#tidying ??= this.#tidyWhileBusy();
+    this.#cleaning ??= this.#cleanUpWhileBusy();
     this.#options.onChange();
   }
 
@@ -133,20 +139,20 @@ export class DiskBuffer {
   }
 
   /** `from` is the position of a frame, below `state.synced`. */
-  async read(from: number): Promise<Reading> {
+  async read(from: number): Promise<ReadResult> {
     const segment = this.#segments.find(({ end }) => end > from);
     if (segment === undefined || segment.base > from)
       return { kind: "damaged", id: "", to: segment?.base ?? this.#state.synced };
-    const reading = await readSegment(this.#options, segment, from);
+    const result = await readSegment(this.#options, segment, from);
     // The file may have been deleted, in which case further appends would be lost too.
-    if (reading.kind === "damaged" && segment === this.#writer.segment) this.#writer.endSegment();
-    return reading;
+    if (result.kind === "damaged" && segment === this.#writer.segment) this.#writer.roll();
+    return result;
   }
 
   acknowledge(progress: BufferProgress): void {
     if (progress.acked <= this.#state.acked) return;
     this.#state = { ...this.#state, ...progress };
-    this.#tidying ??= this.#tidyWhileBusy();
+    this.#cleaning ??= this.#cleanUpWhileBusy();
     if (this.#canFree(this.#segments[0], { isIdle: false })) this.#saveSoon.wake();
   }
 
@@ -159,10 +165,10 @@ export class DiskBuffer {
   async #close(): Promise<number> {
     this.#closing.abort("closed");
     await this.#writing;
-    await this.#tidying;
-    await this.#tidy({ isIdle: true });
+    await this.#cleaning;
+    await this.#cleanUp({ isIdle: true });
     await this.#writer.close();
-    return this.#batch.messageBytes + (this.#inWrite?.messageBytes ?? 0);
+    return this.#batch.messageBytes + (this.#inFlight?.messageBytes ?? 0);
   }
 
   async #writeWhileBusy(): Promise<void> {
@@ -183,36 +189,36 @@ export class DiskBuffer {
   }
 
   async #write(): Promise<void> {
-    if (this.#inWrite === undefined) [this.#inWrite, this.#batch] = [this.#batch, new FrameBatch()];
-    const batch = this.#inWrite;
+    if (this.#inFlight === undefined) [this.#inFlight, this.#batch] = [this.#batch, new FrameBatch()];
+    const batch = this.#inFlight;
     const segmentBytes = Math.min(SEGMENT_BYTES_MAX, this.#limitBytes / 8);
     try {
       const segment = await this.#writer.write(batch, { at: this.#state.synced, segmentBytes });
       segment.end += batch.length;
       if (this.#segments.at(-1) !== segment) this.#segments.push(segment);
       this.#state = { ...this.#state, synced: segment.end };
-      this.#inWrite = undefined;
+      this.#inFlight = undefined;
       this.#writeFailure = undefined;
     } catch (error) {
       this.#writeFailure = errorMessage(error);
     }
-    this.#tidying ??= this.#tidyWhileBusy();
+    this.#cleaning ??= this.#cleanUpWhileBusy();
   }
 
   /** Ends when nothing is left to do, so that an idle buffer has no timer. */
-  async #tidyWhileBusy(): Promise<void> {
+  async #cleanUpWhileBusy(): Promise<void> {
     const { signal } = this.#closing;
     do {
       const { synced } = this.#state;
       await this.#saveSoon.pause(SAVE_EVERY_MS, signal);
       if (signal.aborted) break;
-      await this.#tidy({ isIdle: synced === this.#state.synced });
+      await this.#cleanUp({ isIdle: synced === this.#state.synced });
     } while (this.#saved !== this.#state || this.#canFree(this.#segments[0], { isIdle: true }));
-    this.#tidying = undefined;
+    this.#cleaning = undefined;
   }
 
   /** Saves the state before deleting segments. Otherwise a restart would report them as missing. */
-  async #tidy(how: { readonly isIdle: boolean }): Promise<void> {
+  async #cleanUp(how: { readonly isIdle: boolean }): Promise<void> {
     const { acked } = this.#state;
     const isDue = (segment: Segment | undefined): segment is Segment =>
       this.#canFree(segment, how) && segment.end <= acked;
@@ -247,7 +253,7 @@ export class DiskBuffer {
   #canFree(segment: Segment | undefined, { isIdle }: { readonly isIdle: boolean }): segment is Segment {
     if (segment === undefined || segment.end > this.#state.acked) return false;
     return (
-      segment !== this.#writer.segment || (this.#inWrite === undefined && (isIdle || this.freeBytes <= 0))
+      segment !== this.#writer.segment || (this.#inFlight === undefined && (isIdle || this.freeBytes <= 0))
     );
   }
 

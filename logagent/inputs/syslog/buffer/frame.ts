@@ -5,10 +5,10 @@ const MAGIC = Buffer.from("SLB\x01", "latin1");
 const CHECKED_FROM = 8;
 const HEADER_BYTES = 29;
 const LENGTH_BYTES = 4;
-const REST_BIT = 0x8000_0000;
+const CONTINUATION_BIT = 0x8000_0000;
 /** A frame is closed at this size, which bounds the loss from corruption. */
 const FRAME_BYTES_FULL = 64 * 1024;
-const FIRST_ROOM_BYTES = 16 * 1024;
+const INITIAL_BUFFER_BYTES = 16 * 1024;
 
 /** The remote end of a connection or datagram. */
 export interface Peer {
@@ -22,7 +22,7 @@ export interface Arrival {
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
   /** The message continues the peer's previous one. */
-  readonly isRest: boolean;
+  readonly isContinuation: boolean;
 }
 
 export interface StoredMessage extends Arrival {
@@ -43,7 +43,7 @@ export interface Frame {
 
 /** Collects the messages of one write. Messages with the same peer and arrival time share a frame. */
 export class FrameBatch {
-  #room = Buffer.alloc(0);
+  #buffer = Buffer.alloc(0);
   #length = 0;
   readonly #starts: number[] = [];
   #last: { readonly peer: Peer; readonly atMs: number; readonly start: number } | undefined;
@@ -55,46 +55,46 @@ export class FrameBatch {
   }
 
   /** Copies `bytes`. */
-  add(bytes: Buffer, { peer, atMs, isRest }: Arrival): void {
+  add(bytes: Buffer, { peer, atMs, isContinuation }: Arrival): void {
     this.#reserve(HEADER_BYTES + peer.address.length + LENGTH_BYTES + bytes.length);
     const last = this.#last;
     if (last?.peer !== peer || last.atMs !== atMs || this.#length - last.start >= FRAME_BYTES_FULL)
       this.#begin(peer, atMs);
-    this.#room.writeUInt32LE(bytes.length + (isRest ? REST_BIT : 0), this.#length);
-    this.#room.set(bytes, this.#length + LENGTH_BYTES);
+    this.#buffer.writeUInt32LE(bytes.length + (isContinuation ? CONTINUATION_BIT : 0), this.#length);
+    this.#buffer.set(bytes, this.#length + LENGTH_BYTES);
     this.#length += LENGTH_BYTES + bytes.length;
     this.messageBytes += bytes.length;
   }
 
   /** Fills in the headers for a write at `offset` of the segment with this seed. May be called again for a retry. */
   seal({ offset, seed }: { readonly offset: number; readonly seed: number }): Buffer {
-    const room = this.#room;
+    const buffer = this.#buffer;
     this.#starts.forEach((start, index) => {
       const end = this.#starts[index + 1] ?? this.#length;
-      room.writeUInt32LE(end - start, start + 8);
-      room.writeUInt32LE(offset + start, start + 12);
-      room.writeUInt32LE(offset, start + 16);
-      room.writeUInt32LE(crc32c(room.subarray(start + CHECKED_FROM, end), seed), start + 4);
+      buffer.writeUInt32LE(end - start, start + 8);
+      buffer.writeUInt32LE(offset + start, start + 12);
+      buffer.writeUInt32LE(offset, start + 16);
+      buffer.writeUInt32LE(crc32c(buffer.subarray(start + CHECKED_FROM, end), seed), start + 4);
     });
-    return room.subarray(0, this.#length);
+    return buffer.subarray(0, this.#length);
   }
 
   #begin(peer: Peer, atMs: number): void {
     const start = this.#length;
     this.#starts.push(start);
     this.#last = { peer, atMs, start };
-    this.#room.set(MAGIC, start);
-    this.#room.writeUIntLE(Math.max(0, Math.floor(atMs)), start + 20, 6);
-    this.#room.writeUInt16LE(peer.port, start + 26);
-    this.#room[start + 28] = peer.address.length;
-    this.#length += HEADER_BYTES + this.#room.write(peer.address, start + HEADER_BYTES, "latin1");
+    this.#buffer.set(MAGIC, start);
+    this.#buffer.writeUIntLE(Math.max(0, Math.floor(atMs)), start + 20, 6);
+    this.#buffer.writeUInt16LE(peer.port, start + 26);
+    this.#buffer[start + 28] = peer.address.length;
+    this.#length += HEADER_BYTES + this.#buffer.write(peer.address, start + HEADER_BYTES, "latin1");
   }
 
   #reserve(bytes: number): void {
-    if (this.#length + bytes <= this.#room.length) return;
-    const room = Buffer.allocUnsafeSlow(Math.max(FIRST_ROOM_BYTES, 2 * this.#length + bytes));
-    this.#room.copy(room, 0, 0, this.#length);
-    this.#room = room;
+    if (this.#length + bytes <= this.#buffer.length) return;
+    const buffer = Buffer.allocUnsafeSlow(Math.max(INITIAL_BUFFER_BYTES, 2 * this.#length + bytes));
+    this.#buffer.copy(buffer, 0, 0, this.#length);
+    this.#buffer = buffer;
   }
 }
 
@@ -147,10 +147,10 @@ export function messagesOf(
   const messages: StoredMessage[] = [];
   while (at < end) {
     const word = bytes.readUInt32LE(at);
-    const next = at + LENGTH_BYTES + (word % REST_BIT);
+    const next = at + LENGTH_BYTES + (word % CONTINUATION_BIT);
     messages.push({
       bytes: bytes.subarray(at + LENGTH_BYTES, next),
-      isRest: word >= REST_BIT,
+      isContinuation: word >= CONTINUATION_BIT,
       peer,
       atMs,
       from: base + offset + (messages.length === 0 ? start : at),
@@ -167,7 +167,7 @@ export function messagesOf(
  * tail unless `syncedBytes` or a later frame proves that they were synced. Other invalid bytes are kept for the reader
  * to report.
  */
-export function untornBytes(segment: SegmentBytes, syncedBytes: number): number {
+export function recoverableBytes(segment: SegmentBytes, syncedBytes: number): number {
   let synced = syncedBytes;
   for (let at = nextFrameFrom(segment, 0); at !== undefined; ) {
     const frame = frameAt(segment, at) as Frame;

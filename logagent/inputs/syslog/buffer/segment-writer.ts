@@ -1,17 +1,17 @@
 import { join } from "node:path";
 import type { DiskFile } from "../../../../base/fs/disk.ts";
 import { type FrameBatch, seedOf } from "./frame.ts";
-import { type BufferPlace, newSegment, type Segment } from "./segments.ts";
+import { type BufferLocation, newSegment, type Segment } from "./segments.ts";
 
 /** Appends to the newest segment, one write at a time. It never appends to a segment of a previous run. */
 export class SegmentWriter {
-  readonly #place: BufferPlace;
+  readonly #location: BufferLocation;
   #id: string;
-  #isSegmentOver = false;
+  #shouldRoll = false;
   #open: { readonly segment: Segment; readonly file: DiskFile } | undefined;
 
-  constructor(place: BufferPlace, id: string) {
-    this.#place = place;
+  constructor(location: BufferLocation, id: string) {
+    this.#location = location;
     this.#id = id;
   }
 
@@ -21,14 +21,14 @@ export class SegmentWriter {
   }
 
   /** Makes the next write start a new segment. */
-  endSegment(): void {
-    this.#isSegmentOver = true;
+  roll(): void {
+    this.#shouldRoll = true;
   }
 
   /** Makes the next write start a new segment with this ID. */
   changeId(id: string): void {
     this.#id = id;
-    this.endSegment();
+    this.roll();
   }
 
   /**
@@ -40,9 +40,9 @@ export class SegmentWriter {
     batch: FrameBatch,
     { at, segmentBytes }: { readonly at: number; readonly segmentBytes: number },
   ): Promise<Segment> {
-    const isOver = this.#isSegmentOver || at - (this.segment?.base ?? at) >= segmentBytes;
-    this.#isSegmentOver = false;
-    if (isOver) await this.close();
+    const shouldRoll = this.#shouldRoll || at - (this.segment?.base ?? at) >= segmentBytes;
+    this.#shouldRoll = false;
+    if (shouldRoll) await this.close();
     this.#open ??= await this.#create(at);
     const { segment, file } = this.#open;
     const offset = at - segment.base;
@@ -66,7 +66,7 @@ export class SegmentWriter {
   }
 
   async #create(base: number): Promise<{ readonly segment: Segment; readonly file: DiskFile }> {
-    const { disk, folder } = this.#place;
+    const { disk, folder } = this.#location;
     const segment = newSegment({ id: this.#id, base });
     // The folder may have been deleted while the agent runs.
     await disk.makeFolder(folder);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { errorCode } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/fs/disk.ts";
-import { frameAt, messagesOf, nextFrameFrom, type StoredMessage, seedOf, untornBytes } from "./frame.ts";
+import { frameAt, messagesOf, nextFrameFrom, recoverableBytes, type StoredMessage, seedOf } from "./frame.ts";
 
 const NAME = /^(\d{16})-([0-9a-z]+)\.seg$/;
 const READ_BYTES = 256 * 1024;
@@ -19,13 +19,13 @@ export interface Segment {
   end: number;
 }
 
-export interface BufferPlace {
+export interface BufferLocation {
   readonly disk: Disk;
   readonly folder: string;
 }
 
 /** The messages or the corrupt range at a position, ending at position `to`. */
-export type Reading =
+export type ReadResult =
   | {
       readonly kind: "messages";
       readonly id: string;
@@ -39,8 +39,8 @@ export function newSegment({ id, base }: Pick<Segment, "id" | "base">): Segment 
 }
 
 /** Returns the durable segments, oldest first, after truncating a torn tail. `syncedTo` is known to be synced. */
-export async function recoverSegments(place: BufferPlace, syncedTo: number): Promise<Segment[]> {
-  const { disk, folder } = place;
+export async function recoverSegments(location: BufferLocation, syncedTo: number): Promise<Segment[]> {
+  const { disk, folder } = location;
   const segments = (await disk.list(folder)).flatMap((name) => {
     const [, base, id] = NAME.exec(name) ?? [];
     return id === undefined ? [] : [newSegment({ id, base: Number(base) })];
@@ -50,7 +50,7 @@ export async function recoverSegments(place: BufferPlace, syncedTo: number): Pro
   });
   const newest = segments.at(-1);
   if (newest !== undefined)
-    newest.end += await cutTornEnd(place, newest, Math.max(0, syncedTo - newest.base));
+    newest.end += await truncateTornTail(location, newest, Math.max(0, syncedTo - newest.base));
   // Delete empty segments, because the next segment would have the same base.
   for (const { name, base, end } of segments) if (end === base) await disk.remove(join(folder, name));
   await disk.syncFolder(folder);
@@ -58,12 +58,16 @@ export async function recoverSegments(place: BufferPlace, syncedTo: number): Pro
 }
 
 /** Reads the next frames. `from` is the start of a frame or of a corrupt range. */
-export async function readSegment(place: BufferPlace, segment: Segment, from: number): Promise<Reading> {
+export async function readSegment(
+  location: BufferLocation,
+  segment: Segment,
+  from: number,
+): Promise<ReadResult> {
   const { id, base, end } = segment;
   const offset = from - base;
   const seed = seedOf(segment.name);
   const read = async (bytesMax: number) => {
-    const bytes = await readPart(place, segment, { offset, length: Math.min(bytesMax, end - from) });
+    const bytes = await readPart(location, segment, { offset, length: Math.min(bytesMax, end - from) });
     return { bytes, offset, seed };
   };
   let part = await read(READ_BYTES);
@@ -82,8 +86,8 @@ export async function readSegment(place: BufferPlace, segment: Segment, from: nu
 }
 
 /** Returns the length of the segment. */
-async function cutTornEnd(
-  { disk, folder }: BufferPlace,
+async function truncateTornTail(
+  { disk, folder }: BufferLocation,
   segment: Segment,
   syncedBytes: number,
 ): Promise<number> {
@@ -91,7 +95,7 @@ async function cutTornEnd(
   try {
     const bytes = Buffer.allocUnsafe(await file.size());
     const size = await file.read(bytes, 0);
-    const length = untornBytes(
+    const length = recoverableBytes(
       { bytes: bytes.subarray(0, size), offset: 0, seed: seedOf(segment.name) },
       syncedBytes,
     );
@@ -106,7 +110,7 @@ async function cutTornEnd(
 
 /** A deleted file reads as empty. */
 async function readPart(
-  { disk, folder }: BufferPlace,
+  { disk, folder }: BufferLocation,
   { name }: Segment,
   { offset, length }: { readonly offset: number; readonly length: number },
 ): Promise<Buffer> {

@@ -10,7 +10,7 @@ const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;
 /** An incomplete message is flushed after its connection has been idle this long. */
 const UNFINISHED_MS_MAX = 30_000;
 /** Most senders never read, so they don't notice our FIN. A half-closed connection ends after this much idle time. */
-const LEAVING_MS = 500;
+const HALF_CLOSED_IDLE_MS = 500;
 /** TLS attempts on a plaintext port are logged at most this often. */
 const TLS_LOG_MS = 60_000;
 /** How long a wrong octet count (RFC 6587 §3.4.1) stays in the status after its last occurrence. */
@@ -20,9 +20,9 @@ interface Connection {
   readonly socket: Socket;
   readonly framer: StreamFramer;
   /** Time without data, not counting while reading was paused. */
-  silentMs: number;
-  isLeaving: boolean;
-  hasSpoken: boolean;
+  idleMs: number;
+  isHalfClosed: boolean;
+  hasReceived: boolean;
 }
 
 /** The open connections of one port. Reading pauses when the intake is short of headroom, and resumes in FIFO order. */
@@ -32,7 +32,7 @@ export class Connections {
   /** In LRU order: the longest idle comes first. */
   readonly #all = new Set<Connection>();
   /** Paused connections, in the order in which they resume. */
-  readonly #waiting = new Set<Connection>();
+  readonly #paused = new Set<Connection>();
   #unfinishedBytes = 0;
   #readAtMs = 0;
   #sinceWrongCountMs = Number.POSITIVE_INFINITY;
@@ -45,10 +45,11 @@ export class Connections {
   add(socket: Socket): void {
     const peer = peerOf(socket.remoteAddress, socket.remotePort);
     const framer = new StreamFramer({
-      onMessage: (bytes, isRest) => this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isRest }),
+      onMessage: (bytes, isContinuation) =>
+        this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isContinuation }),
       onWrongCount: () => this.#reportWrongCount(peer.address),
     });
-    const connection: Connection = { socket, framer, silentMs: 0, isLeaving: false, hasSpoken: false };
+    const connection: Connection = { socket, framer, idleMs: 0, isHalfClosed: false, hasReceived: false };
     this.#all.add(connection);
     socket.on("data", (chunk: Buffer) => this.#read(connection, chunk));
     // Many senders and health checks close with a RST.
@@ -56,41 +57,41 @@ export class Connections {
     socket.once("end", () => this.#flush(connection));
     socket.once("close", () => this.#remove(connection));
     socket.resume();
-    if (this.#intake.room === "plenty") setReading(socket, true);
-    else this.#hold(connection);
+    if (this.#intake.headroom === "plenty") setReading(socket, true);
+    else this.#pause(connection);
   }
 
   resume(): void {
-    if (this.#intake.room !== "plenty") return;
-    for (const { socket } of this.#waiting) setReading(socket, true);
-    this.#waiting.clear();
+    if (this.#intake.headroom !== "plenty") return;
+    for (const { socket } of this.#paused) setReading(socket, true);
+    this.#paused.clear();
   }
 
   tick(elapsedMs: number): void {
     this.#sinceWrongCountMs += elapsedMs;
     if (this.#sinceWrongCountMs >= WRONG_COUNT_SHOWN_MS) this.#intake.problems.clear("wrong count");
     for (const connection of this.#all) {
-      if (this.#waiting.has(connection)) continue;
+      if (this.#paused.has(connection)) continue;
       // Compare the value before this tick, which may come right after a read.
-      const { silentMs } = connection;
-      connection.silentMs += elapsedMs;
-      if (connection.isLeaving && silentMs >= LEAVING_MS) connection.socket.destroy();
-      else if (silentMs >= UNFINISHED_MS_MAX && this.#intake.room === "plenty") this.#flush(connection);
+      const { idleMs } = connection;
+      connection.idleMs += elapsedMs;
+      if (connection.isHalfClosed && idleMs >= HALF_CLOSED_IDLE_MS) connection.socket.destroy();
+      else if (idleMs >= UNFINISHED_MS_MAX && this.#intake.headroom === "plenty") this.#flush(connection);
     }
   }
 
   /** Half-closes the longest idle connections, and keeps reading them until they end. */
-  dismiss(count: number): void {
-    const staying = this.#all.values().filter(({ isLeaving }) => !isLeaving);
-    for (const connection of staying.take(count)) {
-      connection.isLeaving = true;
-      connection.silentMs = 0;
+  closeIdlest(count: number): void {
+    const open = this.#all.values().filter(({ isHalfClosed }) => !isHalfClosed);
+    for (const connection of open.take(count)) {
+      connection.isHalfClosed = true;
+      connection.idleMs = 0;
       connection.socket.end();
     }
   }
 
   /** Closes all connections immediately, and returns how many there were. */
-  cut(): number {
+  destroyAll(): number {
     const count = this.#all.size;
     for (const connection of this.#all) {
       this.#remove(connection);
@@ -100,20 +101,20 @@ export class Connections {
   }
 
   #read(connection: Connection, chunk: Buffer): void {
-    if (!connection.hasSpoken && isClientHello(chunk)) {
+    if (!connection.hasReceived && isClientHello(chunk)) {
       this.#refuseTls(connection.socket);
       return;
     }
-    connection.hasSpoken = true;
+    connection.hasReceived = true;
     if (!this.#all.delete(connection)) return;
     this.#all.add(connection);
-    connection.silentMs = 0;
+    connection.idleMs = 0;
     this.#frame(connection, (framer) => framer.push(chunk));
     if (this.#unfinishedBytes > UNFINISHED_BYTES_MAX) this.#flushLargest();
-    const { room } = this.#intake;
-    if (room === "plenty") return;
-    if (room !== "little" && this.#waiting.size < this.#all.size) this.#holdAll();
-    this.#hold(connection);
+    const { headroom } = this.#intake;
+    if (headroom === "plenty") return;
+    if (headroom !== "little" && this.#paused.size < this.#all.size) this.#pauseAll();
+    this.#pause(connection);
   }
 
   /** The problem names only the first such sender, so that several of them don't flood the log. */
@@ -135,13 +136,13 @@ export class Connections {
   }
 
   /** Requeues in LRU order, so that connections that haven't had a turn resume first. */
-  #holdAll(): void {
-    this.#waiting.clear();
-    for (const connection of this.#all) this.#hold(connection);
+  #pauseAll(): void {
+    this.#paused.clear();
+    for (const connection of this.#all) this.#pause(connection);
   }
 
-  #hold(connection: Connection): void {
-    this.#waiting.add(connection);
+  #pause(connection: Connection): void {
+    this.#paused.add(connection);
     setReading(connection.socket, false);
   }
 
@@ -166,7 +167,7 @@ export class Connections {
   #remove(connection: Connection): void {
     this.#flush(connection);
     this.#all.delete(connection);
-    this.#waiting.delete(connection);
+    this.#paused.delete(connection);
   }
 }
 

@@ -17,8 +17,8 @@ const REPORT_EVERY_MS = 10_000;
 /** How long drops stay in the status. */
 const SHOWN_MS = 5 * 60_000;
 /** On close, keep reading until one poll interval passes without a datagram, for at most this many polls. */
-const CLOSING_LOOKS_MAX = 10;
-const CLOSING_LOOK_MS = 20;
+const CLOSING_POLLS_MAX = 10;
+const CLOSING_POLL_MS = 20;
 
 /** Receives syslog over UDP. Each datagram is one message (RFC 5426 §3.1). */
 export class DatagramListener implements Listener {
@@ -26,7 +26,7 @@ export class DatagramListener implements Listener {
   readonly #intake: Intake;
   #socket: Socket | undefined;
   #last: { readonly from: RemoteInfo; readonly peer: Peer } | undefined;
-  #hasHeard = false;
+  #hasReceived = false;
   #dropped = { datagrams: 0, bytes: 0 };
   #kernelDropped = 0;
   #sinceReportMs = Number.POSITIVE_INFINITY;
@@ -64,38 +64,43 @@ export class DatagramListener implements Listener {
   async tick(elapsedMs: number): Promise<void> {
     this.#sinceReportMs += elapsedMs;
     if (this.#sinceReportMs >= SHOWN_MS) this.#intake.problems.clearOthers("drops/", new Set());
-    if (!this.#hasHeard || this.#sinceReportMs < REPORT_EVERY_MS) return;
-    this.#hasHeard = false;
+    if (!this.#hasReceived || this.#sinceReportMs < REPORT_EVERY_MS) return;
+    this.#hasReceived = false;
     this.#report(await kernelDrops(this.#address));
   }
 
   async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     if (this.#socket === undefined) return;
     let drops: number | undefined;
-    let looks = 0;
+    let polls = 0;
     do {
-      this.#hasHeard = false;
-      await sleepUnlessAborted(this.#intake.clock, CLOSING_LOOK_MS, { signal });
+      this.#hasReceived = false;
+      await sleepUnlessAborted(this.#intake.clock, CLOSING_POLL_MS, { signal });
       drops = await kernelDrops(this.#address);
-    } while (this.#hasHeard && ++looks < CLOSING_LOOKS_MAX);
+    } while (this.#hasReceived && ++polls < CLOSING_POLLS_MAX);
     this.#socket.close();
     this.#socket = undefined;
     this.#report(drops);
-    if (this.#hasHeard) this.#intake.lose({ reason: "syslog: the port was closed while datagrams came" });
+    if (this.#hasReceived)
+      this.#intake.reportLoss({ reason: "syslog: the port was closed while datagrams came" });
   }
 
   #receive(datagram: Buffer, from: RemoteInfo): void {
-    this.#hasHeard = true;
+    this.#hasReceived = true;
     const bytes = withoutTrailer(datagram);
     if (bytes.length === 0) return;
-    if (this.#intake.room === "overflow") {
+    if (this.#intake.headroom === "overflow") {
       this.#dropped.datagrams += 1;
       this.#dropped.bytes += bytes.length;
       return;
     }
     if (this.#last?.from.address !== from.address || this.#last.from.port !== from.port)
       this.#last = { from, peer: peerOf(from.address, from.port) };
-    this.#intake.add(bytes, { peer: this.#last.peer, atMs: this.#intake.clock.wallMs(), isRest: false });
+    this.#intake.add(bytes, {
+      peer: this.#last.peer,
+      atMs: this.#intake.clock.wallMs(),
+      isContinuation: false,
+    });
   }
 
   #report(kernelDropped = this.#kernelDropped): void {
@@ -107,11 +112,11 @@ export class DatagramListener implements Listener {
     this.#kernelDropped = kernelDropped;
     if (datagrams + byKernel > 0) this.#sinceReportMs = 0;
     if (datagrams > 0) {
-      intake.lose({ bytes, reason: `syslog: datagrams found no room in the buffer (${datagrams})` });
+      intake.reportLoss({ bytes, reason: `syslog: datagrams found no room in the buffer (${datagrams})` });
       intake.problems.set("drops/agent", problem("syslog-dropped-by-agent", {}));
     }
     if (byKernel > 0) {
-      intake.lose({ reason: `syslog: datagrams were dropped by the kernel (${byKernel})` });
+      intake.reportLoss({ reason: `syslog: datagrams were dropped by the kernel (${byKernel})` });
       intake.problems.set(
         "drops/kernel",
         problem("syslog-dropped-by-kernel", { bufferBytes: RECEIVE_BUFFER_BYTES }),

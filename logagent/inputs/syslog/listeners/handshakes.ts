@@ -9,7 +9,7 @@ import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Intake } from "./intake.ts";
 import { ListenError } from "./listen-problem.ts";
-import { sendNoTickets } from "./no-tickets.ts";
+import { disableSessionTickets } from "./no-tickets.ts";
 
 export type SyslogTls = AgentConfig["syslog"]["tls"];
 
@@ -27,7 +27,7 @@ export class Handshakes {
   readonly #logLimits: LogLimits;
   readonly #waiting = new Set<Socket>();
   /** Keyed by {@link keyOf}, because Node doesn't expose the TCP socket under a TLS socket. */
-  readonly #underWay = new Map<string, Socket>();
+  readonly #inProgress = new Map<string, Socket>();
   #serving: { readonly server: Server; readonly stamp: string } | undefined;
 
   constructor(files: SyslogTls, intake: Intake, onSecure: (socket: TLSSocket) => void) {
@@ -61,7 +61,7 @@ export class Handshakes {
     socket.on("error", () => socket.destroy());
     socket.once("close", () => {
       this.#waiting.delete(socket);
-      if (this.#underWay.get(key) === socket) this.#underWay.delete(key);
+      if (this.#inProgress.get(key) === socket) this.#inProgress.delete(key);
       this.resume();
     });
     // It was reset before it was accepted.
@@ -73,9 +73,9 @@ export class Handshakes {
   /** Delaying a handshake loses nothing, because the sender can't have sent a message yet. */
   resume(): void {
     for (const socket of this.#waiting) {
-      if (this.#intake.room !== "plenty" || this.#underWay.size >= HANDSHAKES_MAX) return;
+      if (this.#intake.headroom !== "plenty" || this.#inProgress.size >= HANDSHAKES_MAX) return;
       this.#waiting.delete(socket);
-      this.#underWay.set(keyOf(socket), socket);
+      this.#inProgress.set(keyOf(socket), socket);
       this.#serving?.server.emit("connection", socket);
     }
   }
@@ -86,7 +86,7 @@ export class Handshakes {
   }
 
   close(): void {
-    for (const socket of this.#underWay.values()) socket.destroy();
+    for (const socket of this.#inProgress.values()) socket.destroy();
   }
 
   async #newServer(): Promise<Server> {
@@ -105,9 +105,9 @@ export class Handshakes {
       handshakeTimeout: HANDSHAKE_MS_MAX,
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     });
-    sendNoTickets(server);
+    disableSessionTickets(server);
     server.on("secureConnection", (socket) => {
-      this.#underWay.delete(keyOf(socket));
+      this.#inProgress.delete(keyOf(socket));
       this.#onSecure(socket);
       this.resume();
     });

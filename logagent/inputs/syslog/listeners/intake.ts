@@ -10,17 +10,17 @@ import type { SyslogLoss } from "../losses.ts";
  * - `none`: all connections are paused. Datagrams can't wait, and are still accepted.
  * - `overflow`: datagrams are dropped.
  */
-export type Room = "plenty" | "little" | "none" | "overflow";
+export type Headroom = "plenty" | "little" | "none" | "overflow";
 
 /** Receives the messages of a listener. */
 export interface Intake {
-  readonly room: Room;
+  readonly headroom: Headroom;
   readonly problems: Problems;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Copies `bytes`. Accepts them regardless of the headroom. */
   add(bytes: Buffer, arrival: Arrival): void;
-  lose(loss: SyslogLoss): void;
+  reportLoss(loss: SyslogLoss): void;
 }
 
 export interface Listener {

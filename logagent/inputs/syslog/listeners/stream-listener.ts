@@ -13,14 +13,14 @@ import type { Intake, Listener } from "./intake.ts";
 const KEEP_ALIVE_MS = 60_000;
 const CLOSING_TICK_MS = 50;
 /** Above this share of the connection limit, each new connection evicts the longest idle one. */
-const CROWDED = 0.9;
+const EVICT_ABOVE = 0.9;
 /** A closing port still drains the kernel's accept queue, up to this multiple of the connection limit. */
-const CLOSING_CROWD = 2;
+const CLOSING_LIMIT_FACTOR = 2;
 /** The time limit for draining the accept queue. A shutdown needs the remaining time to read the connections. */
 const ACCEPTING_MS_MAX = 2_000;
 /** A port closes once a poll interval passes without a new connection, or after this many polls. */
-const CLOSING_LOOKS_MAX = 10;
-const CLOSING_LOOK_MS = 20;
+const CLOSING_POLLS_MAX = 10;
+const CLOSING_POLL_MS = 20;
 
 export interface StreamOptions {
   readonly address: HostPort;
@@ -76,20 +76,22 @@ export class StreamListener implements Listener {
 
   async tick(elapsedMs: number): Promise<void> {
     this.#connections.tick(elapsedMs);
-    if (this.#sockets < this.#options.connectionsMax * CROWDED) this.#intake.problems.clear("connections");
+    if (this.#sockets < this.#options.connectionsMax * EVICT_ABOVE)
+      this.#intake.problems.clear("connections");
   }
 
   async close({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     await this.#closePort([signal]);
     this.#handshakes?.dropWaiting();
     while (this.#sockets > 0 && !signal.aborted) {
-      this.#connections.dismiss(Number.POSITIVE_INFINITY);
+      this.#connections.closeIdlest(Number.POSITIVE_INFINITY);
       await sleepUnlessAborted(this.#intake.clock, CLOSING_TICK_MS, { signal });
       this.#connections.tick(CLOSING_TICK_MS);
     }
     this.#handshakes?.close();
-    const cut = this.#connections.cut();
-    if (cut > 0) this.#intake.lose({ reason: `syslog: connections were closed before their end (${cut})` });
+    const destroyed = this.#connections.destroyAll();
+    if (destroyed > 0)
+      this.#intake.reportLoss({ reason: `syslog: connections were closed before their end (${destroyed})` });
   }
 
   #accept(socket: Socket): void {
@@ -99,18 +101,18 @@ export class StreamListener implements Listener {
     socket.once("close", () => {
       this.#sockets -= 1;
     });
-    if (this.#sockets > connectionsMax * CROWDED) {
+    if (this.#sockets > connectionsMax * EVICT_ABOVE) {
       this.#intake.problems.set(
         "connections",
         problem("syslog-too-many-connections", { limit: connectionsMax }),
       );
-      this.#connections.dismiss(1);
+      this.#connections.closeIdlest(1);
     }
     if (this.#handshakes === undefined) this.#connections.add(socket);
     else this.#handshakes.add(socket);
     // Stop listening: a refused sender keeps its messages, but one that is accepted and dropped loses them.
     if (this.#sockets >= connectionsMax) void this.#closePort();
-    if (this.#sockets >= connectionsMax * CLOSING_CROWD) this.#closeServer();
+    if (this.#sockets >= connectionsMax * CLOSING_LIMIT_FACTOR) this.#closeServer();
   }
 
   async #closePort(signals: readonly AbortSignal[] = []): Promise<void> {
@@ -130,14 +132,14 @@ export class StreamListener implements Listener {
   async #closeWhenNoneIsQueued(signals: readonly AbortSignal[]): Promise<void> {
     const signal = AbortSignal.any([...signals, AbortSignal.timeout(ACCEPTING_MS_MAX)]);
     let isQuiet = false;
-    for (let looks = 0; !isQuiet && looks < CLOSING_LOOKS_MAX; looks++) {
+    for (let polls = 0; !isQuiet && polls < CLOSING_POLLS_MAX; polls++) {
       const before = this.#accepted;
-      await sleepUnlessAborted(this.#intake.clock, CLOSING_LOOK_MS, { signal });
+      await sleepUnlessAborted(this.#intake.clock, CLOSING_POLL_MS, { signal });
       if (!(await this.#acceptQueued(signal)) || this.#server === undefined) break;
       isQuiet = this.#accepted === before;
     }
     this.#closeServer();
-    if (!isQuiet) this.#intake.lose({ reason: "syslog: the port was closed while senders connected" });
+    if (!isQuiet) this.#intake.reportLoss({ reason: "syslog: the port was closed while senders connected" });
   }
 
   /** Returns false if aborted. Node accepts at least once per event loop turn, so a turn without one means empty. */

@@ -7,7 +7,7 @@ import { isLatin1 } from "./latin1.ts";
 import { parseHeader } from "./parse-header.ts";
 
 /** Splits messages into header fields and text. Deterministic, so a resent message yields the same record. */
-export class MessageParts {
+export class MessageSplitter {
   readonly #times: LineTimes;
   readonly #guessesLatin1: boolean;
   /** A one-element cache: messages that arrive together usually share a timestamp. */
@@ -19,11 +19,11 @@ export class MessageParts {
   }
 
   /** The returned `bytes` exclude the header. A message without a timestamp gets its arrival time. */
-  of(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
-    const { bytes, peer, atMs, isRest } = message;
+  split(message: Arrival & { readonly bytes: Buffer }): Pick<Message, "bytes" | "time" | "attributes"> {
+    const { bytes, peer, atMs, isContinuation } = message;
     const utf8 = bytes.toString();
     const text = this.#guessesLatin1 && isLatin1(bytes) ? bytes.toString("latin1") : utf8;
-    const header = isRest ? undefined : parseHeader(text, atMs);
+    const header = isContinuation ? undefined : parseHeader(text, atMs);
     const time = this.#timeOf(header?.time, atMs);
     // If the timestamp is implausible, keep the header in the text so that it isn't lost.
     const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;

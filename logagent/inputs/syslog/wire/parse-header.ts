@@ -151,7 +151,7 @@ function withTime(head: string, from: number): Header | undefined {
     (colon === undefined && !LEVEL.test(body) && BSD_HOST.exec(body)) || [];
   const at = head.length - body.length + hostText.length;
   const { attributes, end } =
-    leveled(head, { at, from, hasHost: host !== undefined }) ?? tagged(head, { at, from });
+    parseLevel(head, { at, from, hasHost: host !== undefined }) ?? parseTag(head, { at, from });
   const { sequenceId, task } = prefix;
   return {
     attributes: {
@@ -226,7 +226,7 @@ function withoutTime(head: string, from: number): Header {
   const [counter = "", sequenceId] = CISCO_COUNTER.exec(head) ?? [];
   if (sequenceId !== undefined) {
     const [fields = "", host] = CISCO_UNTIMED.exec(head.slice(counter.length)) ?? [];
-    const { attributes, end } = tagged(head, { at: counter.length + fields.length, from });
+    const { attributes, end } = parseTag(head, { at: counter.length + fields.length, from });
     const structuredData = { meta: { sequenceId } };
     // The uptime has no attribute, so it stays in the text.
     return {
@@ -236,29 +236,29 @@ function withoutTime(head: string, from: number): Header {
     };
   }
   const [hostText = "", host] = UNIFI_HOST.exec(head) ?? [];
-  const { attributes, end } = tagged(head, { at: hostText.length, from });
+  const { attributes, end } = parseTag(head, { at: hostText.length, from });
   return { attributes: { host, ...attributes }, time: undefined, end };
 }
 
 /** `at` is an index in `head`, and `from` is the index of `head` in the message. */
-interface Place {
+interface Offsets {
   readonly at: number;
   readonly from: number;
 }
 
 /** A level before the tag stays in the text. After a host, only a PID tells `warning tmm[7]:` from `Error reading:`. */
-function leveled(
+function parseLevel(
   head: string,
-  { at, from, hasHost }: Place & { readonly hasHost: boolean },
+  { at, from, hasHost }: Offsets & { readonly hasHost: boolean },
 ): Omit<Header, "time"> | undefined {
   const [level] = LEVEL.exec(head.slice(at)) ?? [];
   if (level === undefined) return undefined;
-  const { attributes } = tagged(head, { at: at + level.length, from });
+  const { attributes } = parseTag(head, { at: at + level.length, from });
   return { attributes: hasHost && attributes.pid === undefined ? {} : attributes, end: from + at };
 }
 
 /** Parses the TAG (RFC 3164 §4.1.3). A Cisco mnemonic also stays in the text, where people search for it. */
-function tagged(head: string, { at, from }: Place): Omit<Header, "time"> {
+function parseTag(head: string, { at, from }: Offsets): Omit<Header, "time"> {
   const text = head.slice(at);
   const [tag = "", app, pid] = CISCO_MNEMONIC.test(text) ? [] : (TAG.exec(text) ?? []);
   const messageId = CISCO_MNEMONIC.exec(text.slice(tag.length))?.[1];

@@ -27,7 +27,7 @@ const MAY_BECOME_PRI = /^<\d{0,3}$/;
 
 export interface FramerEvents {
   /** `bytes` is valid only during the call. `isContinuation` means that it continues the previous piece. */
-  onMessage(bytes: Buffer, isRest: boolean): void;
+  onMessage(bytes: Buffer, isContinuation: boolean): void;
   /** A message did not end where its octet count said. */
   onWrongCount(): void;
 }
@@ -54,8 +54,8 @@ export class StreamFramer {
   #countBytes = 0;
   /** While resynchronizing: the first buffered boundary, whose count is ambiguous until the next one arrives. */
   #boundary: Boundary | undefined;
-  #isRest = false;
-  #room = EMPTY;
+  #isContinuation = false;
+  #buffer = EMPTY;
   #heldBytes = 0;
   /** This many buffered bytes are known to contain no trailer or further boundary. */
   #searchedBytes = 0;
@@ -67,7 +67,7 @@ export class StreamFramer {
 
   /** Memory held for an incomplete message. */
   get memoryBytes(): number {
-    return this.#room.length;
+    return this.#buffer.length;
   }
 
   /** Keeps no reference to `chunk`. */
@@ -75,19 +75,19 @@ export class StreamFramer {
     const bytes = this.#heldBytes === 0 ? chunk : this.#append(chunk);
     if (this.#isNew && endsWithNul(bytes)) this.#trailer = NUL;
     this.#isNew = false;
-    const at = this.#frame(bytes, { isAll: false });
+    const at = this.#frame(bytes, { isFinal: false });
     if (at === 0 && bytes !== chunk) return;
-    this.#forget();
+    this.#releaseBuffer();
     if (at < bytes.length) this.#append(bytes.subarray(at));
   }
 
   /** Emits the incomplete message as it is: on close, on timeout, or under memory pressure. */
   flush(): void {
-    let held = this.#room.subarray(0, this.#heldBytes);
+    let held = this.#buffer.subarray(0, this.#heldBytes);
     if (held.length === 0) return;
     if (this.#method === "resync" || this.#countLeft > 0)
-      held = held.subarray(this.#frame(held, { isAll: true }));
-    this.#forget();
+      held = held.subarray(this.#frame(held, { isFinal: true }));
+    this.#releaseBuffer();
     this.#searchedBytes = 0;
     if (held.length === 0) return;
     const isCounted = this.#countLeft > 0;
@@ -96,11 +96,11 @@ export class StreamFramer {
       if (hasPri(held, this.#countBytes)) held = held.subarray(this.#countBytes);
       this.#countBytes = 0;
     }
-    this.#pass(isCounted ? held : withoutTrailer(held), { goesOn: isCounted || held.at(-1) !== NUL });
+    this.#emit(isCounted ? held : withoutTrailer(held), { continues: isCounted || held.at(-1) !== NUL });
   }
 
   /** Emits every complete message, and returns where the rest starts. With `isFinal`, it doesn't wait for more bytes. */
-  #frame(bytes: Buffer, options: { readonly isAll: boolean }): number {
+  #frame(bytes: Buffer, options: { readonly isFinal: boolean }): number {
     const hasBoth = bytes.includes(this.#trailer === NUL ? LF : NUL, this.#searchedBytes);
     let at = 0;
     while (at < bytes.length) {
@@ -116,45 +116,45 @@ export class StreamFramer {
   }
 
   /** This and the next three methods return the index at which to continue, or undefined if they need more bytes. */
-  #inCounted(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
+  #inCounted(bytes: Buffer, at: number, { isFinal }: { readonly isFinal: boolean }): number | undefined {
     const from = at + this.#countBytes;
     const end = from + Math.min(this.#countLeft, this.#bytesMax);
     if (end > bytes.length) {
       // The count may have been too large, in which case further messages are buffered.
-      if (!isAll || !(hasCountedFrame(bytes, from, from) || beginsWithText(bytes, at, from)))
+      if (!isFinal || !(hasCountedFrame(bytes, from, from) || beginsWithText(bytes, at, from)))
         return undefined;
-      this.#distrustCounts();
+      this.#startResync();
       return at;
     }
-    const goesOn = this.#countLeft > end - from;
-    if (!goesOn && !mayBeginFrame(bytes, end)) {
-      this.#distrustCounts();
+    const continues = this.#countLeft > end - from;
+    if (!continues && !mayBeginFrame(bytes, end)) {
+      this.#startResync();
       return at;
     }
     this.#countLeft -= end - from;
     this.#countBytes = 0;
     const piece = bytes.subarray(from, end);
-    this.#pass(goesOn ? piece : withoutTrailer(piece), { goesOn });
+    this.#emit(continues ? piece : withoutTrailer(piece), { continues });
     return end;
   }
 
   /** Emits the bytes up to the next boundary. */
-  #resync(bytes: Buffer, at: number, { isAll }: { readonly isAll: boolean }): number | undefined {
+  #resync(bytes: Buffer, at: number, { isFinal }: { readonly isFinal: boolean }): number | undefined {
     const held = bytes.subarray(at);
-    if (hasPri(held, 0)) this.#isRest = false;
+    if (hasPri(held, 0)) this.#isContinuation = false;
     const boundary = this.#boundary ?? this.#search(held, 0);
     if ((boundary?.end ?? held.length) > this.#bytesMax) {
       this.#searchedBytes = 0;
-      this.#pass(held.subarray(0, this.#bytesMax), { goesOn: true });
+      this.#emit(held.subarray(0, this.#bytesMax), { continues: true });
       return at + this.#bytesMax;
     }
     if (boundary === undefined) return undefined;
     if (boundary.end === boundary.next) {
       this.#method = "counts";
-      this.#pass(withoutTrailer(held.subarray(0, boundary.end)), { goesOn: false });
+      this.#emit(withoutTrailer(held.subarray(0, boundary.end)), { continues: false });
       return at + boundary.next;
     }
-    const mustDecide = isAll || held.length - boundary.next > this.#bytesMax;
+    const mustDecide = isFinal || held.length - boundary.next > this.#bytesMax;
     const following =
       this.#search(held, boundary.next) ?? (mustDecide ? { end: held.length, next: held.length } : undefined);
     this.#boundary = following === undefined ? boundary : undefined;
@@ -163,8 +163,8 @@ export class StreamFramer {
     const best = bestCount(held, boundary, following);
     // Digits with no text before them are a count, even an implausible one.
     const textEnd = isPlausible(best) ? best.at : boundary.end === 0 ? 0 : boundary.next;
-    if (!hasPri(held, 0)) this.#isRest = true;
-    this.#pass(withoutTrailer(held.subarray(0, textEnd)), { goesOn: false });
+    if (!hasPri(held, 0)) this.#isContinuation = true;
+    this.#emit(withoutTrailer(held.subarray(0, textEnd)), { continues: false });
     const end = boundary.next + best.count;
     if (end <= following.end && pastTrailers(held, end) >= following.end) {
       this.#method = "counts";
@@ -177,9 +177,9 @@ export class StreamFramer {
     const first = bytes[at] as number;
     if (this.#searchedBytes === 0) {
       // A sender without trailers was flushed while idle, and now starts its next message.
-      if (this.#isRest && hasPri(bytes, at)) this.#isRest = false;
-      if (!this.#isRest && isTrailer(first)) return at + 1;
-      if (!this.#isRest && this.#method !== "trailers" && first >= 0x31 && first <= 0x39) {
+      if (this.#isContinuation && hasPri(bytes, at)) this.#isContinuation = false;
+      if (!this.#isContinuation && isTrailer(first)) return at + 1;
+      if (!this.#isContinuation && this.#method !== "trailers" && first >= 0x31 && first <= 0x39) {
         const head = bytes.toString("latin1", at, at + COUNT_BYTES_MAX);
         const count = (this.#method === "counts" ? COUNT : COUNT_AND_PRI).exec(head)?.[1];
         if (count !== undefined) {
@@ -190,10 +190,10 @@ export class StreamFramer {
         }
         if (MAY_BECOME_COUNT.test(head)) return undefined;
       }
-      if (!this.#isRest && this.#method === "counts" && !hasPri(bytes, at)) {
+      if (!this.#isContinuation && this.#method === "counts" && !hasPri(bytes, at)) {
         if (MAY_BECOME_PRI.test(bytes.toString("latin1", at, at + PRI_BYTES_MAX))) return undefined;
-        this.#isRest = true;
-        this.#distrustCounts();
+        this.#isContinuation = true;
+        this.#startResync();
         return at;
       }
     }
@@ -205,12 +205,12 @@ export class StreamFramer {
     this.#searchedBytes = 0;
     // The previous count may have been too large, and swallowed exactly this message's count.
     if (this.#method === "counts" && hasCountedFrame(bytes, at, from, this.#trailer)) {
-      this.#distrustCounts();
+      this.#startResync();
       return at;
     }
     const end = hasBoth ? this.#eitherTrailer(bytes, from) : bytes.indexOf(this.#trailer, from);
     if ((end === -1 ? bytes.length : end) - at > this.#bytesMax) {
-      this.#pass(bytes.subarray(at, at + this.#bytesMax), { goesOn: true });
+      this.#emit(bytes.subarray(at, at + this.#bytesMax), { continues: true });
       return at + this.#bytesMax;
     }
     if (end === -1) {
@@ -219,7 +219,7 @@ export class StreamFramer {
       return undefined;
     }
     if (this.#method === "unknown" && hasPri(bytes, at)) this.#method = "trailers";
-    this.#pass(withoutTrailer(bytes.subarray(at, end + 1)), { goesOn: false });
+    this.#emit(withoutTrailer(bytes.subarray(at, end + 1)), { continues: false });
     return end + 1;
   }
 
@@ -231,7 +231,7 @@ export class StreamFramer {
     return boundary;
   }
 
-  #distrustCounts(): void {
+  #startResync(): void {
     this.#method = "resync";
     this.#countLeft = 0;
     this.#countBytes = 0;
@@ -249,27 +249,27 @@ export class StreamFramer {
     return -1;
   }
 
-  #pass(bytes: Buffer, { goesOn }: { readonly goesOn: boolean }): void {
-    if (bytes.length > 0) this.#events.onMessage(bytes, this.#isRest);
-    this.#isRest = goesOn;
+  #emit(bytes: Buffer, { continues }: { readonly continues: boolean }): void {
+    if (bytes.length > 0) this.#events.onMessage(bytes, this.#isContinuation);
+    this.#isContinuation = continues;
   }
 
   /** Grows by doubling, so that a message arriving byte by byte takes linear time. */
   #append(chunk: Buffer): Buffer {
     const length = this.#heldBytes + chunk.length;
-    if (length > this.#room.length) {
+    if (length > this.#buffer.length) {
       // Not from Node's pool: a few bytes would keep a whole slab alive.
-      const room = Buffer.allocUnsafeSlow(Math.max(length, 2 * this.#room.length));
-      this.#room.copy(room, 0, 0, this.#heldBytes);
-      this.#room = room;
+      const buffer = Buffer.allocUnsafeSlow(Math.max(length, 2 * this.#buffer.length));
+      this.#buffer.copy(buffer, 0, 0, this.#heldBytes);
+      this.#buffer = buffer;
     }
-    chunk.copy(this.#room, this.#heldBytes);
+    chunk.copy(this.#buffer, this.#heldBytes);
     this.#heldBytes = length;
-    return this.#room.subarray(0, length);
+    return this.#buffer.subarray(0, length);
   }
 
-  #forget(): void {
-    this.#room = EMPTY;
+  #releaseBuffer(): void {
+    this.#buffer = EMPTY;
     this.#heldBytes = 0;
   }
 }

@@ -11,7 +11,7 @@ import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { ScanQueue } from "../../../../../logagent/inputs/file/shared/scan-queue.ts";
-import { SyslogOnDemand } from "../../../../../logagent/inputs/syslog/syslog-on-demand.ts";
+import { LazySyslog } from "../../../../../logagent/inputs/syslog/syslog-on-demand.ts";
 import type { SyslogDeps } from "../../../../../logagent/inputs/syslog/types.ts";
 import { startLazyTask } from "../../../../../logagent/runtime/loaded-task.ts";
 import { Supervisor } from "../../../../../logagent/runtime/supervisor.ts";
@@ -90,7 +90,7 @@ export class SyslogFixture implements AsyncDisposable {
       disk: this.#disk(),
       folder: this.buffers,
     };
-    const remains = new SyslogOnDemand({
+    const remains = new LazySyslog({
       ...shared,
       ...parts,
       tls: {},

@@ -34,7 +34,7 @@ async function open(disk: MemoryDisk, random: Random): Promise<DiskBuffer> {
 }
 
 function add(buffer: DiskBuffer, text: string): void {
-  buffer.add(Buffer.from(text), { peer: { address: "127.0.0.1", port: 9 }, atMs: 5, isRest: false });
+  buffer.add(Buffer.from(text), { peer: { address: "127.0.0.1", port: 9 }, atMs: 5, isContinuation: false });
 }
 
 async function addSynced(buffer: DiskBuffer, texts: readonly string[]): Promise<void> {

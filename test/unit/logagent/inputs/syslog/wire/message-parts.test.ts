@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageParts } from "../../../../../../logagent/inputs/syslog/wire/message-parts.ts";
+import { MessageSplitter } from "../../../../../../logagent/inputs/syslog/wire/message-parts.ts";
 import { toRfc3339 } from "../../../../../../logagent/pipeline/rules/time/instant.ts";
 
 const ARRIVAL = "2026-03-10T12:00:00.000Z";
 
 function partsOf(message: string | Buffer, { at = ARRIVAL, timeZone = "UTC", isRest = false } = {}) {
   const arrival = { peer: { address: "127.0.0.1", port: 1 }, atMs: Date.parse(at), isRest };
-  const { bytes, time, attributes } = new MessageParts({ timeZone }).of({
+  const { bytes, time, attributes } = new MessageSplitter({ timeZone }).split({
     ...arrival,
     bytes: Buffer.from(message),
   });
