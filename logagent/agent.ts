@@ -14,8 +14,8 @@ import { listRules, variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
 import { FleetMember } from "./control/identity/fleet-member.ts";
 import { linuxMachine } from "./control/identity/linux-machine.ts";
-import type { AnswerDeps } from "./control/queries/answer-of.ts";
-import type { AnswerOf } from "./control/queries/answerer.ts";
+import type { QueryDeps } from "./control/queries/answer-of.ts";
+import type { QueryHandler } from "./control/queries/answerer.ts";
 import { Taps } from "./control/queries/taps.ts";
 import type { AgentView, Condition } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
@@ -112,7 +112,7 @@ export async function runAgent(
   const isAlone = (): boolean => member.session?.isAlone === true;
   const exactlyOnce = openExactlyOnce(config, sink, { checkpoints, claims, isAlone, logger: log });
   const shared = { exactlyOnce, taps, claims, checkpoints, chunks, scans, own, log };
-  const supervisor = openSupervisor(config, { ...shared, sink: taps.before(sink) });
+  const supervisor = openSupervisor(config, { ...shared, sink: taps.wrap(sink) });
   const member: FleetMember = await FleetMember.open({
     config,
     store,
@@ -120,7 +120,7 @@ export async function runAgent(
     supervisor,
     checkpoints,
     buildStatus: () => buildStatus(view),
-    answersAs: (ip) => lazyQueryHandler(config, { ip, own, supervisor, sink, checkpoints, taps, log }),
+    queryHandlerFor: (ip) => lazyQueryHandler(config, { ip, own, supervisor, sink, checkpoints, taps, log }),
     disk,
     clock,
     random,
@@ -224,12 +224,12 @@ function lazyQueryHandler(
     ip,
     ...parts
   }: { readonly ip: string } & Pick<
-    AnswerDeps,
+    QueryDeps,
     "own" | "supervisor" | "sink" | "checkpoints" | "taps" | "log"
   >,
-): AnswerOf {
+): QueryHandler {
   return async (query, signal) => {
-    const { answerOf } = await import("./control/queries/answer-of.ts");
+    const { handleQuery: answerOf } = await import("./control/queries/answer-of.ts");
     return answerOf(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }

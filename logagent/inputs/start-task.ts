@@ -32,7 +32,7 @@ function startExactlyOnce(entry: FileEntry, deps: TaskDeps & InputDeps, schedule
     return () =>
       start(entry, sender, (sink) => {
         const beginning = exactlyOnce.enterBeginning(entry, deps);
-        return startTailTask(entry, { ...deps, beginning, sink: taps.before(sink) }, scheduler);
+        return startTailTask(entry, { ...deps, beginning, sink: taps.wrap(sink) }, scheduler);
       });
   });
 }

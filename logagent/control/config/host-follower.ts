@@ -151,7 +151,7 @@ export class HostFollower {
     const { host, onRead } = this.#deps;
     const { revision, keys, readMs } =
       complete === undefined
-        ? await this.#ask(ranges, signal)
+        ? await this.#readRanges(ranges, signal)
         : {
             revision: complete.revision,
             keys: withEvents(this.#keys, complete.events),
@@ -170,14 +170,14 @@ export class HostFollower {
     return revision;
   }
 
-  async #ask(ranges: readonly WatchedRange[], signal: AbortSignal) {
+  async #readRanges(ranges: readonly WatchedRange[], signal: AbortSignal) {
     const { store, clock } = this.#deps;
     const success = ranges.map((range) => ({ kind: "range" as const, ...range }));
-    const askedAtMs = clock.monotonicMs();
+    const startedAtMs = clock.monotonicMs();
     const { header, responses } = await store.txn({ success }, { signal });
     const kvs = responses.flatMap((response) => (response.kind === "range" ? response.kvs : []));
     const keys = new Map(kvs.map((kv) => [kv.key.toString("utf8"), kv]));
-    return { revision: header.revision, keys, readMs: clock.monotonicMs() - askedAtMs };
+    return { revision: header.revision, keys, readMs: clock.monotonicMs() - startedAtMs };
   }
 
   #yieldMs(events: readonly WatchEvent[], readMs: number): number {

@@ -9,7 +9,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
-import type { AnswerOf } from "../queries/answerer.ts";
+import type { QueryHandler } from "../queries/answerer.ts";
 import type { Machine } from "./machine.ts";
 
 /** Everything a fleet member depends on. All of it is injected, so that tests can simulate a fleet. */
@@ -26,7 +26,7 @@ export interface MemberDeps {
   readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;
   readonly buildStatus: () => AgentStatus;
   /** Creates the query handler for an identity. If absent, queries are ignored. */
-  readonly answersAs?: (ip: string) => AnswerOf;
+  readonly queryHandlerFor?: (ip: string) => QueryHandler;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;

@@ -10,7 +10,7 @@ import { readLists } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
-import { Answerer } from "../queries/answerer.ts";
+import { QueryResponder } from "../queries/answerer.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
@@ -44,7 +44,7 @@ export class Session {
   readonly #events: SessionEvents;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
-  readonly #answerer: Answerer | undefined;
+  readonly #responder: QueryResponder | undefined;
   readonly #closing = new AbortController();
   #running: Promise<unknown> | undefined;
   #hasRivals = false;
@@ -56,7 +56,7 @@ export class Session {
     this.ip = sender.ip;
     this.#deps = deps;
     this.#events = events;
-    this.#answerer = this.#newAnswerer();
+    this.#responder = this.#newResponder();
     this.config = this.#newConfig(sender, events);
     this.#lease = this.#newLease();
     this.status = new StatusWriter({
@@ -112,7 +112,7 @@ export class Session {
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
     await this.#lease.close({ signal: AbortSignal.any([limit.signal, hurry]) });
     limit.abort();
-    await Promise.allSettled([timer, this.#running, this.#answerer?.settled()]);
+    await Promise.allSettled([timer, this.#running, this.#responder?.settled()]);
   }
 
   async #readNowAndThen(signal: AbortSignal): Promise<void> {
@@ -150,18 +150,24 @@ export class Session {
         if (this.config.keyState !== toldState) onChange();
         toldState = this.config.keyState;
       },
-      onRead: ({ keys }) => this.#answerer?.notice(keys),
+      onRead: ({ keys }) => this.#responder?.update(keys),
       clock,
       random,
       log,
     });
   }
 
-  #newAnswerer(): Answerer | undefined {
-    const { store, answersAs, log } = this.#deps;
-    if (answersAs === undefined) return undefined;
+  #newResponder(): QueryResponder | undefined {
+    const { store, queryHandlerFor, log } = this.#deps;
+    if (queryHandlerFor === undefined) return undefined;
     const folder = hostOf(this.ip, this.#deps).keys.questions;
-    return new Answerer({ store, folder, answerOf: answersAs(this.ip), signal: this.#closing.signal, log });
+    return new QueryResponder({
+      store,
+      folder,
+      handler: queryHandlerFor(this.ip),
+      signal: this.#closing.signal,
+      log,
+    });
   }
 
   #newLease(): LeaseKeeper {

@@ -7,97 +7,102 @@ import type { Compare, KeyValue } from "../../../store/client/types.ts";
 export const WAITING_MAX = 8;
 
 /** A response that starts long-running work, such as a live tail. */
-export interface LastingAnswer {
+export interface LongRunningResponse {
   readonly text: string;
   /** Runs once `text` is stored. The signal aborts when the key is deleted. The result replaces the response. */
-  afterwards(signal: AbortSignal): Promise<string | undefined>;
+  run(signal: AbortSignal): Promise<string | undefined>;
 }
 
-export type Answer = string | LastingAnswer;
+export type QueryResponse = string | LongRunningResponse;
 
 /** Returns the response to a key's value, or undefined if that is not a query. */
-export type AnswerOf = (question: Uint8Array, signal: AbortSignal) => Promise<Answer | undefined>;
+export type QueryHandler = (query: Uint8Array, signal: AbortSignal) => Promise<QueryResponse | undefined>;
 
-export interface AnswererDeps {
+export interface QueryResponderDeps {
   readonly store: Pick<StoreClient, "txn">;
   /** The host's query prefix, with a trailing slash. */
   readonly folder: string;
-  readonly answerOf: AnswerOf;
+  readonly handler: QueryHandler;
   /** Aborting it stops all responses. */
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
 /** Responds to queries from `logctl plan` and the console, one at a time and once each. Errors are only logged. */
-export class Answerer {
-  readonly #deps: AnswererDeps;
+export class QueryResponder {
+  readonly #deps: QueryResponderDeps;
   #waiting: KeyValue[] = [];
   /** The revisions of the open queries that have already been started. */
-  #taken = new Set<number>();
+  #started = new Set<number>();
   #working: Promise<void> | undefined;
   /** The keys of the last read. */
   #keys: ReadonlyMap<string, KeyValue> = new Map();
   /** The running work of long-running responses, by query. Their handlers limit the number. */
-  readonly #lasting = new Map<KeyValue, { readonly gone: AbortController; readonly ended: Promise<void> }>();
+  readonly #longRunning = new Map<
+    KeyValue,
+    { readonly deleted: AbortController; readonly ended: Promise<void> }
+  >();
 
-  constructor(deps: AnswererDeps) {
+  constructor(deps: QueryResponderDeps) {
     this.#deps = deps;
   }
 
   /** Takes the host's current keys. A query that has been deleted gets no response. */
-  notice(keys: ReadonlyMap<string, KeyValue>): void {
+  update(keys: ReadonlyMap<string, KeyValue>): void {
     this.#keys = keys;
-    for (const [question, { gone }] of this.#lasting) if (!this.#stands(question)) gone.abort("gone");
+    for (const [query, { deleted }] of this.#longRunning) if (!this.#exists(query)) deleted.abort("gone");
     // The response overwrites the query, so an open query has version 1.
     const open = [...keys]
       .flatMap(([key, kv]) => (key.startsWith(this.#deps.folder) && kv.version === 1 ? kv : []))
       .sort((a, b) => a.modRevision - b.modRevision)
       .slice(-WAITING_MAX);
-    this.#taken = this.#taken.intersection(new Set(open.map(({ modRevision }) => modRevision)));
-    this.#waiting = open.filter(({ modRevision }) => !this.#taken.has(modRevision));
+    this.#started = this.#started.intersection(new Set(open.map(({ modRevision }) => modRevision)));
+    this.#waiting = open.filter(({ modRevision }) => !this.#started.has(modRevision));
     if (this.#waiting.length > 0) this.#working ??= this.#work();
   }
 
   /** Resolves when no query is in progress. */
   async settled(): Promise<void> {
     await this.#working;
-    await Promise.all([...this.#lasting.values()].map(({ ended }) => ended));
+    await Promise.all([...this.#longRunning.values()].map(({ ended }) => ended));
   }
 
   async #work(): Promise<void> {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      this.#taken.add(next.modRevision);
-      await this.#answer(next);
+      this.#started.add(next.modRevision);
+      await this.#respond(next);
     }
     this.#working = undefined;
   }
 
-  async #answer(question: KeyValue): Promise<void> {
-    const { answerOf, signal } = this.#deps;
-    const { key, modRevision } = question;
+  async #respond(query: KeyValue): Promise<void> {
+    const { handler, signal } = this.#deps;
+    const { key, modRevision } = query;
     try {
       signal.throwIfAborted();
-      const answer = await answerOf(question.value, signal);
-      if (answer === undefined) return;
-      const text = typeof answer === "string" ? answer : answer.text;
+      const response = await handler(query.value, signal);
+      if (response === undefined) return;
+      const text = typeof response === "string" ? response : response.text;
       const isWritten = await this.#write(text, { key, target: "mod", result: "=", operand: modRevision });
-      if (typeof answer === "string" || !isWritten || !this.#stands(question)) return;
-      const gone = new AbortController();
-      const ended = this.#goOn(question, answer, gone.signal).finally(() => this.#lasting.delete(question));
-      this.#lasting.set(question, { gone, ended });
+      if (typeof response === "string" || !isWritten || !this.#exists(query)) return;
+      const deleted = new AbortController();
+      const ended = this.#runLong(query, response, deleted.signal).finally(() =>
+        this.#longRunning.delete(query),
+      );
+      this.#longRunning.set(query, { deleted, ended });
     } catch (error) {
-      this.#failed(question, error);
+      this.#failed(query, error);
     }
   }
 
-  async #goOn(question: KeyValue, answer: LastingAnswer, gone: AbortSignal): Promise<void> {
-    const { key, createRevision } = question;
+  async #runLong(query: KeyValue, response: LongRunningResponse, deleted: AbortSignal): Promise<void> {
+    const { key, createRevision } = query;
     try {
-      const text = await answer.afterwards(AbortSignal.any([gone, this.#deps.signal]));
+      const text = await response.run(AbortSignal.any([deleted, this.#deps.signal]));
       if (text !== undefined)
         await this.#write(text, { key, target: "create", result: "=", operand: createRevision });
     } catch (error) {
-      this.#failed(question, error);
+      this.#failed(query, error);
     }
   }
 
@@ -108,7 +113,7 @@ export class Answerer {
     return (await store.txn({ compare: [compare], success: [put] }, { signal })).succeeded;
   }
 
-  #stands({ key, createRevision }: KeyValue): boolean {
+  #exists({ key, createRevision }: KeyValue): boolean {
     return this.#keys.get(key.toString("utf8"))?.createRevision === createRevision;
   }
 

@@ -10,7 +10,7 @@ export const LEAVES_ALLOW = "a link leads out of allow";
  * Limits the folder walk of a query. It stops at symlinks that leave `allow`, so the response reveals nothing outside.
  * It also stops at network mounts, even if the config allows them, because a hung mount would block all shipping.
  */
-export class Fence extends MountTable {
+export class WalkBoundary extends MountTable {
   /** The literal prefixes of the `allow` patterns. */
   readonly #roots: readonly string[];
 

@@ -8,7 +8,7 @@ import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
 import { readTlsFiles, withGrpcAuthorities } from "../../../base/net/tls-files.ts";
 import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-query.ts";
-import type { Answer } from "./answerer.ts";
+import type { QueryResponse } from "./answerer.ts";
 import { LineSampler } from "./line-sampler.ts";
 import { type TailRules, tailTarget } from "./tail-target.ts";
 import type { Taps } from "./taps.ts";
@@ -27,7 +27,7 @@ export interface LiveTailDeps {
   readonly log: Logger;
 }
 
-interface Look {
+interface Tail {
   readonly path: string;
   readonly target: URL;
   readonly secret: string;
@@ -37,7 +37,7 @@ const NO_TASK: TailRefusal = { why: "task", reason: "The agent runs no task with
 const BUSY: TailRefusal = { why: "busy", reason: `The agent sends to ${TAILS_MAX} live tails already` };
 
 /** Responds with a refusal, or with the hash of a secret. In that case it streams lines while the query key exists. */
-export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
+export function handleTailQuery(request: TailRequest, deps: LiveTailDeps): QueryResponse {
   const { path } = request;
   const target = tailTarget(request, deps.config);
   if (!(target instanceof URL)) return JSON.stringify(target);
@@ -46,7 +46,7 @@ export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
   const secret = randomBytes(32).toString("base64url");
   return {
     text: JSON.stringify({ secretHash: createHash("sha256").update(secret).digest("hex") }),
-    afterwards: async (signal) => {
+    run: async (signal) => {
       // Log it, because lines leave the host by an unusual route.
       const fields = { path, console: target.origin };
       deps.log.info(fields, "live tail begins");
@@ -58,31 +58,31 @@ export function answerTail(request: TailRequest, deps: LiveTailDeps): Answer {
 }
 
 /** Resolves with the reason if the tail failed, or undefined if the viewer has left. */
-async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise<TailRefusal | undefined> {
+async function send(tail: Tail, deps: LiveTailDeps, canceled: AbortSignal): Promise<TailRefusal | undefined> {
   const { clock } = deps;
   const sampler = new LineSampler();
-  using _tap = deps.taps.add(look.path, (delivery) => sampler.offer(delivery, clock.monotonicMs()));
+  using _tap = deps.taps.add(tail.path, (delivery) => sampler.offer(delivery, clock.monotonicMs()));
   const broken = new AbortController();
-  const signal = AbortSignal.any([asked, broken.signal]);
+  const signal = AbortSignal.any([canceled, broken.signal]);
   let request: ClientRequest | undefined;
-  let isTaken = false;
+  let isAccepted = false;
   try {
-    request = await post(look, deps.config, asked);
+    request = await post(tail, deps.config, canceled);
     request.on("error", (error) => broken.abort(error));
     request.on("response", (response) => {
       // Redirects are not followed.
-      isTaken = response.statusCode === 200;
-      if (!isTaken) broken.abort(new Error(`it answers with status ${response.statusCode}`));
+      isAccepted = response.statusCode === 200;
+      if (!isAccepted) broken.abort(new Error(`it answers with status ${response.statusCode}`));
       response.on("close", () => broken.abort(new Error("it has closed the connection"))).resume();
     });
     const beganAtMs = clock.monotonicMs();
-    for (let sentAtMs = beganAtMs; deps.hasTask(look.path); ) {
+    for (let sentAtMs = beganAtMs; deps.hasTask(tail.path); ) {
       await sleepUnlessAborted(clock, SEND_EVERY_MS, { signal });
       signal.throwIfAborted();
       const nowMs = clock.monotonicMs();
-      if (!isTaken && nowMs - beganAtMs > CONNECT_MS)
+      if (!isAccepted && nowMs - beganAtMs > CONNECT_MS)
         throw new Error(`no answer within ${CONNECT_MS / 1000} s`);
-      if (!isTaken || request.writableNeedDrain) continue;
+      if (!isAccepted || request.writableNeedDrain) continue;
       const items = sampler.fetch();
       if (items.length === 0 && nowMs - sentAtMs < TAIL_BEAT_MS) continue;
       request.write(`${JSON.stringify(items)}\n`);
@@ -91,10 +91,10 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
     return NO_TASK;
   } catch (error) {
     // Once connected, the console notices the end of the connection itself.
-    if (asked.aborted || isTaken) return undefined;
+    if (canceled.aborted || isAccepted) return undefined;
     return {
       why: "unreachable",
-      reason: `The agent cannot reach the console at ${look.target.origin}: ${errorMessage(error)}`,
+      reason: `The agent cannot reach the console at ${tail.target.origin}: ${errorMessage(error)}`,
     };
   } finally {
     request?.destroy();
@@ -103,7 +103,7 @@ async function send(look: Look, deps: LiveTailDeps, asked: AbortSignal): Promise
 
 /** Verifies the console against the store's CA. The agent authenticates with the secret, not a client certificate. */
 async function post(
-  { target, secret }: Look,
+  { target, secret }: Tail,
   { store }: TailRules,
   signal: AbortSignal,
 ): Promise<ClientRequest> {

@@ -21,10 +21,10 @@ import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
 import { fileKeyOf } from "../../inputs/file/lanes/sighting.ts";
-import { Fence, LEAVES_ALLOW } from "./fence.ts";
+import { LEAVES_ALLOW, WalkBoundary } from "./fence.ts";
 
 /** For all entries of a query together. */
-const LOOK_MS_MAX = 2_000;
+const TIMEOUT_MS = 2_000;
 /** Limits per entry. A task's limits are ten times as high. */
 const WALK = { filesMax: 10_000, foldersMax: 2_000 } as const;
 
@@ -47,30 +47,30 @@ export interface MatchDeps {
   readonly signal: AbortSignal;
 }
 
-interface Look extends MatchDeps {
+interface MatchContext extends MatchDeps {
   readonly allow: AllowList;
-  readonly mounts: Fence;
+  readonly mounts: WalkBoundary;
 }
 
 /** Returns the response, or undefined if the value is not a match query. Rejects with the signal's reason. */
 export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<string | undefined> {
-  const question = readQuestion(value);
-  if (question === undefined) return undefined;
+  const query = readQuestion(value);
+  if (query === undefined) return undefined;
   const { clock, rules } = deps;
-  const over = new AbortController();
-  const signal = AbortSignal.any([deps.signal, over.signal]);
-  const timer = sleepUnlessAborted(clock, LOOK_MS_MAX, { signal }).then(() => over.abort());
-  const look = {
+  const timeout = new AbortController();
+  const signal = AbortSignal.any([deps.signal, timeout.signal]);
+  const timer = sleepUnlessAborted(clock, TIMEOUT_MS, { signal }).then(() => timeout.abort());
+  const context = {
     ...deps,
     signal,
     allow: compileAllowList(rules.allow),
-    mounts: new Fence(rules.allow, clock),
+    mounts: new WalkBoundary(rules.allow, clock),
   };
   const matches: Matches[] = [];
   try {
-    for (const asked of question.match) matches.push(await matchesInTime(asked, look));
+    for (const requested of query.match) matches.push(await matchesInTime(requested, context));
   } finally {
-    over.abort();
+    timeout.abort();
     await timer;
   }
   deps.signal.throwIfAborted();
@@ -80,19 +80,19 @@ export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<st
 }
 
 /** After a timeout, returns what was counted so far. */
-async function matchesInTime(asked: AskedEntry, look: Look): Promise<Matches> {
-  const { signal, clock, mounts } = look;
+async function matchesInTime(requested: AskedEntry, context: MatchContext): Promise<Matches> {
+  const { signal, clock, mounts } = context;
   const tally = new Tally();
   try {
     const slice = new Slice(clock);
     await slice.giveTurn({ signal });
-    const entry = acceptedEntry(asked, look.rules);
+    const entry = acceptedEntry(requested, context.rules);
     if (entry === undefined) return tally.with([NOTES.refused]);
     const globs = compileGlob(entry.path);
     const found = await findFiles(globs, { ...WALK, signal, mounts, excluded: excludedPaths(entry) });
     for (const path of found.paths) {
       if (slice.isOver) await slice.giveTurn({ signal });
-      tally.add(path, lookAt(path, globs, look));
+      tally.add(path, probe(path, globs, context));
     }
     return tally.with(notesOf(found));
   } catch (error) {
@@ -102,22 +102,26 @@ async function matchesInTime(asked: AskedEntry, look: Look): Promise<Matches> {
 }
 
 /** The entry with its variables filled in, or undefined if the agent would reject it. */
-function acceptedEntry(asked: AskedEntry, rules: ListRules): Entry | undefined {
-  const entry = entrySchema.safeParse({ ...asked, topic: "any" }).data;
+function acceptedEntry(requested: AskedEntry, rules: ListRules): Entry | undefined {
+  const entry = entrySchema.safeParse({ ...requested, topic: "any" }).data;
   if (entry === undefined || listChecks(rules).some((check) => check(entry).refusal !== undefined))
     return undefined;
   return fillEntry(entry, rules.variables).entry;
 }
 
 /** Returns a note if the file would not be shipped, and undefined if it does not exist. */
-function lookAt(path: string, globs: readonly Glob[], { allow, own }: Look): FileStats | string | undefined {
+function probe(
+  path: string,
+  globs: readonly Glob[],
+  { allow, own }: MatchContext,
+): FileStats | string | undefined {
   const real = realPathOf(path);
   if (real !== undefined && !allow.allows(real)) return NOTES.outside;
-  const there = fileAt(path, globs);
-  if (there.kind === "strange") return NOTES.unreadable;
-  if (there.kind === "none" || real === undefined) return undefined;
-  if (own?.whatIs(real, there.stats) !== undefined) return NOTES.own;
-  return mayOpen(path) ? there.stats : NOTES.unreadable;
+  const found = fileAt(path, globs);
+  if (found.kind === "strange") return NOTES.unreadable;
+  if (found.kind === "none" || real === undefined) return undefined;
+  if (own?.whatIs(real, found.stats) !== undefined) return NOTES.own;
+  return mayOpen(path) ? found.stats : NOTES.unreadable;
 }
 
 /** Opens the file, because access(2) ignores CAP_DAC_READ_SEARCH, which the agent's systemd unit relies on. */

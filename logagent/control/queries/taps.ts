@@ -18,7 +18,7 @@ export class Taps {
   }
 
   /** Wraps the sink of the tasks. Rules run before delivery, so a tap never sees redacted or dropped data. */
-  before(sink: TailDeps["sink"]): TailDeps["sink"] {
+  wrap(sink: TailDeps["sink"]): TailDeps["sink"] {
     return {
       deliver: (delivery, options) => {
         for (const [tap, path] of this.#taps) if (path === delivery.file.entry) tap(delivery);

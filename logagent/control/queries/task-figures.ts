@@ -16,7 +16,7 @@ const PROBLEMS_OF_TASK_MAX = 5;
 const FRAME_BYTES = 128;
 
 /** The stats of as many tasks as fit in a response, worst first. Does no I/O. */
-export function tasksAnswer(
+export function tasksResponse(
   tasks: readonly Pick<InputTask, "status" | "files" | "rotatedFiles">[],
   { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
 ): TasksAnswer {
@@ -30,29 +30,29 @@ export function tasksAnswer(
         Math.sign(b.problems.length) - Math.sign(a.problems.length) ||
         b.status.bytesBehind - a.status.bytesBehind,
     );
-  const told: TaskFigures[] = [];
+  const included: TaskFigures[] = [];
   let bytes = FRAME_BYTES;
   for (const { task, status, problems } of worstFirst) {
     const files = (task.files?.() ?? []).toSorted((a, b) => b.size - b.offset - (a.size - a.offset));
-    const figures = {
-      ...figuresOf(status),
+    const stats = {
+      ...statsOf(status),
       ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX)),
       files: files.slice(0, TASK_FILES_MAX),
     };
-    bytes += bytesOf(figures);
+    bytes += bytesOf(stats);
     if (bytes > TASKS_ANSWER_BYTES_MAX) break;
-    told.push(figures);
+    included.push(stats);
   }
   // Rotated files only get the remaining space, so they never displace a task.
-  for (const [place, figures] of told.entries()) {
-    const files = worstFirst[place]?.task.rotatedFiles?.() ?? [];
+  for (const [index, stats] of included.entries()) {
+    const files = worstFirst[index]?.task.rotatedFiles?.() ?? [];
     if (files.length === 0) continue;
     const rotated = { count: files.length, newest: files.slice(0, TASK_ROTATED_MAX) };
     bytes += bytesOf({ rotated });
     if (bytes > TASKS_ANSWER_BYTES_MAX) break;
-    told[place] = { ...figures, rotated };
+    included[index] = { ...stats, rotated };
   }
-  return { atMs, tasks: told, leftOut: tasks.length - told.length };
+  return { atMs, tasks: included, leftOut: tasks.length - included.length };
 }
 
 /** Includes the separating comma. */
@@ -60,7 +60,7 @@ function bytesOf(part: object): number {
   return Buffer.byteLength(JSON.stringify(part)) + 1;
 }
 
-function figuresOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> {
+function statsOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> {
   const { path, topic, state, bytesBehind, linesAcked, linesDropped, linesRejected } = status;
   return {
     path,

@@ -18,7 +18,7 @@ export interface StatusServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-interface Answer {
+interface HttpResult {
   readonly code: number;
   readonly contentType: string;
   readonly body: string;
@@ -36,8 +36,8 @@ export async function startStatusServer(options: {
 }): Promise<StatusServer> {
   const { address, view, metrics, log } = options;
   const server = createServer((request, response) => {
-    void answer(request, view, metrics)
-      .catch((error: unknown): Answer => {
+    void route(request, view, metrics)
+      .catch((error: unknown): HttpResult => {
         log.warn({ url: request.url, reason: errorMessage(error) }, "http request failed");
         return { code: 500, contentType: TEXT, body: `${errorMessage(error)}\n` };
       })
@@ -73,7 +73,7 @@ function shownAddress(server: Server): string {
   return hostPortText({ host, port });
 }
 
-async function answer(request: IncomingMessage, view: AgentView, metrics: AgentMetrics): Promise<Answer> {
+async function route(request: IncomingMessage, view: AgentView, metrics: AgentMetrics): Promise<HttpResult> {
   if (request.method !== "GET" && request.method !== "HEAD") {
     return { code: 405, contentType: TEXT, body: "expected GET\n" };
   }
@@ -115,7 +115,11 @@ function tasksOf(view: AgentView) {
   };
 }
 
-function send(request: IncomingMessage, response: ServerResponse, { code, contentType, body }: Answer): void {
+function send(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { code, contentType, body }: HttpResult,
+): void {
   response.writeHead(code, { "content-type": contentType, "content-length": Buffer.byteLength(body) });
   response.end(request.method === "HEAD" ? undefined : body);
 }

@@ -67,12 +67,12 @@ export class KeyHolder {
     const { client, clock } = this.#deps;
     // A key without a lease never expires.
     if (modRevision !== silent.modRevision || lease === 0n) return true;
-    const askedAtMs = clock.monotonicMs();
-    const answer = await client.leaseTimeToLive(lease, { signal }).catch(ignoreRefusal);
-    if (answer === undefined || answer.ttlSeconds <= 0) return false;
-    const leftMs = answer.ttlSeconds * 1000;
-    const { raftTerm } = answer.header;
+    const requestedAtMs = clock.monotonicMs();
+    const response = await client.leaseTimeToLive(lease, { signal }).catch(ignoreRefusal);
+    if (response === undefined || response.ttlSeconds <= 0) return false;
+    const leftMs = response.ttlSeconds * 1000;
+    const { raftTerm } = response.header;
     if (silent.end?.raftTerm !== raftTerm) silent.end = { atMs: clock.monotonicMs() + leftMs, raftTerm };
-    return askedAtMs + leftMs > silent.end.atMs + END_SLACK_MS;
+    return requestedAtMs + leftMs > silent.end.atMs + END_SLACK_MS;
   }
 }

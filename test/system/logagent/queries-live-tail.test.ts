@@ -11,7 +11,7 @@ import { type Clock, systemClock } from "../../../base/async/clock.ts";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { readTailRow, TAIL_LIMITS, type TailItem } from "../../../conf/fleet/tail-query.ts";
 import { LineSampler } from "../../../logagent/control/queries/line-sampler.ts";
-import { answerTail, TAILS_MAX } from "../../../logagent/control/queries/live-tail.ts";
+import { handleTailQuery, TAILS_MAX } from "../../../logagent/control/queries/live-tail.ts";
 import { tailTarget } from "../../../logagent/control/queries/tail-target.ts";
 import { Taps } from "../../../logagent/control/queries/taps.ts";
 import type { Delivery, Sink } from "../../../logagent/outputs/port.ts";
@@ -97,12 +97,12 @@ suite("answerTail()", () => {
       log: pino({ level: "silent" }),
       hasTask: () => true,
     };
-    const answer = answerTail({ path, url, id: "1f" }, { ...deps, taps, clock });
+    const answer = handleTailQuery({ path, url, id: "1f" }, { ...deps, taps, clock });
     const gone = new AbortController();
     return {
       taps,
       gone,
-      ended: Promise.resolve(typeof answer === "string" ? answer : answer.afterwards(gone.signal)),
+      ended: Promise.resolve(typeof answer === "string" ? answer : answer.run(gone.signal)),
     };
   }
 
@@ -156,7 +156,7 @@ suite("answerTail()", () => {
     const deliver: Sink["deliver"] = async ({ spans }) => {
       shipped += spans.count;
     };
-    const sink = taps.before({ deliver } as Sink);
+    const sink = taps.wrap({ deliver } as Sink);
     for (let count = 0; count < deliveries; count++) {
       await sink.deliver(delivery, gone);
       await nextTurn();

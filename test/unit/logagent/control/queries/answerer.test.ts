@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { Answerer, WAITING_MAX } from "../../../../../logagent/control/queries/answerer.ts";
+import { QueryResponder, WAITING_MAX } from "../../../../../logagent/control/queries/answerer.ts";
 import type { KeyValue, Transaction } from "../../../../../store/client/types.ts";
 import { keyValue } from "../../../ctl/fleet-keys.ts";
 
@@ -24,7 +24,7 @@ function harness() {
     asked,
     sent,
     closing,
-    answerer: new Answerer({ store: { txn }, folder, answerOf, signal: closing.signal, log }),
+    answerer: new QueryResponder({ store: { txn }, folder, handler: answerOf, signal: closing.signal, log }),
   };
 }
 
@@ -33,7 +33,7 @@ suite("Answerer", () => {
     const { answerer, sent } = harness();
     const keys = read(question(5), { ...question(6), version: 2 }, keyValue("/logagent/a/groups", "", 7));
     for (let round = 0; round < 2; round++) {
-      answerer.notice(keys);
+      answerer.update(keys);
       await answerer.settled();
     }
     const { key } = question(5);
@@ -47,8 +47,8 @@ suite("Answerer", () => {
 
   test("takes one question at a time, and none that has gone meanwhile", async () => {
     const { answerer, asked } = harness();
-    answerer.notice(read(question(1), question(2), question(3)));
-    answerer.notice(read(question(1), question(3)));
+    answerer.update(read(question(1), question(2), question(3)));
+    answerer.update(read(question(1), question(3)));
     assert.deepEqual(asked, [1]);
     await answerer.settled();
     assert.deepEqual(asked, [1, 3]);
@@ -56,7 +56,7 @@ suite("Answerer", () => {
 
   test("keeps the newest of a flood, and stops with its session", async () => {
     const { answerer, asked, closing } = harness();
-    answerer.notice(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
+    answerer.update(read(...Array.from({ length: 100 }, (_, index) => question(index + 1))));
     closing.abort();
     await answerer.settled();
     assert.deepEqual(asked, [101 - WAITING_MAX]);
