@@ -6,25 +6,25 @@ import { CommandFailed, printedError } from "../errors.ts";
 import { KeptLease } from "./lease-session.ts";
 import { waitForTurn } from "./queue.ts";
 
-/** What etcd's clients give a lease for which nobody has named a time. */
+/** The default session TTL of etcd's clients. */
 export const DEFAULT_TTL_SECONDS = 60;
 
 export interface Candidate {
   readonly name: string;
   readonly value: string;
   readonly ttlSeconds: number;
-  /** The error when the lease is lost before the turn has come. */
+  /** The error message if the lease is lost while waiting. */
   readonly whenLost: string;
 }
 
 export interface Turn {
-  /** The own key, read when the turn had come. */
+  /** Our key, as read on acquisition. */
   readonly own: RangeResult;
-  /** Aborted when somebody else may have the turn. */
+  /** Aborted when the lease is lost, so that someone else may be the owner. */
   readonly lost: AbortSignal;
 }
 
-/** Waits in the queue of a lock or an election, runs `act`, and leaves the queue however that ends. */
+/** Acquires a lock or wins an election, runs `act`, and always releases afterwards. */
 export async function takeTurn(
   session: Session,
   candidate: Candidate,
@@ -57,7 +57,7 @@ export async function takeTurn(
   }
 }
 
-/** Resolves when the command is told to stop. Throws CommandFailed with `whenLost` when the turn is lost first. */
+/** Resolves when the command is interrupted. Throws CommandFailed with `whenLost` if the lease is lost first. */
 export async function holdUntilStopped(session: Session, { lost }: Turn, whenLost: string): Promise<void> {
   const either = AbortSignal.any([session.signal, lost]);
   if (!either.aborted) await once(either, "abort");

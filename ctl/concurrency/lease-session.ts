@@ -8,12 +8,12 @@ interface Deps {
   readonly clock: Clock;
 }
 
-/** Between tries of a renewal that has failed. */
+/** Retry interval for a failed renewal. */
 const RETRY_MS = 200;
 
 /**
- * One lease, renewed every third of its time. It counts as lost when the store says so, and when no renewal was confirmed for
- * its whole time: the store may then have given the lock to somebody else.
+ * A lease that is renewed every third of its TTL, like etcd's concurrency.Session. It is lost when the store says so,
+ * or when no renewal is confirmed for a full TTL, because someone else may hold the lock by then.
  */
 export class KeptLease {
   readonly id: bigint;
@@ -26,7 +26,6 @@ export class KeptLease {
     this.id = id;
   }
 
-  /** Throws what the client throws. */
   static async grant(deps: Deps, options: CallOptions & { readonly ttlSeconds: number }): Promise<KeptLease> {
     const askedAtMs = deps.clock.monotonicMs();
     const { id, ttlSeconds } = await deps.client.leaseGrant(options.ttlSeconds, { signal: options.signal });
@@ -39,7 +38,7 @@ export class KeptLease {
     return this.#lost.signal;
   }
 
-  /** Ends the lease, and so deletes its keys. It takes no signal: it runs after Ctrl-C too, within the client's time. */
+  /** Revokes the lease, deleting its keys. Takes no signal, so that it also runs after Ctrl-C, within the client timeout. */
   async release(): Promise<void> {
     if (this.#released.signal.aborted) return;
     this.#released.abort();
@@ -51,7 +50,7 @@ export class KeptLease {
     }
   }
 
-  /** The lease's time counts from when a renewal was sent, because the store may have got it at once. */
+  /** Measures the TTL from when a renewal was sent, the earliest time the store could have received it. */
   async #keep(grant: { readonly ttlMs: number; readonly askedAtMs: number }): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#released;
@@ -64,7 +63,7 @@ export class KeptLease {
     if (!signal.aborted) this.#lost.abort(new Error("the lease is lost"));
   }
 
-  /** Returns when the renewal that succeeded was sent. Undefined: none did, or the lease was released. */
+  /** Returns when the successful renewal was sent. Undefined if none succeeded or the lease was released. */
   async #renewBefore(endsAtMs: number): Promise<number | undefined> {
     const { client, clock } = this.#deps;
     const over = new AbortController();

@@ -3,15 +3,15 @@ import type { CallOptions, Header, KeyValue, RangeResult } from "../../store/cli
 import { persist } from "../retry.ts";
 
 /**
- * A lock and an election are the same queue, in the form that all clients of etcd share. Each one who waits has a key
- * `<name>/<lease in hexadecimal>` under its lease. The key that was created first holds the lock, or leads.
+ * The client-side waiter queue behind locks and elections, compatible with etcd's clientv3/concurrency. Each waiter
+ * puts `<name>/<lease ID in hex>` under its lease. The key with the lowest create revision is the owner.
  */
 export interface Queue {
   readonly client: StoreClient;
   readonly name: string;
 }
 
-/** Joins the queue, and waits for all who came before. Returns the own key as it is then: without it, the lease was lost. */
+/** Enqueues the caller and waits for all earlier waiters. Returns its key, or an empty range if the lease was lost. */
 export async function waitForTurn(
   { client, name }: Queue,
   { lease, value, signal }: CallOptions & { readonly lease: bigint; readonly value: string },
@@ -30,7 +30,7 @@ export async function waitForTurn(
     const found = await persist(() => client.range(`${name}/`, before), { signal });
     const [last] = found.kvs;
     if (last === undefined) return persist(() => client.range(key, { signal }), { signal });
-    // Each one watches only the key before its own, so a release wakes one and not all.
+    // Watch only the predecessor, to avoid a thundering herd.
     const watch = client.watch({
       key: last.key,
       startRevision: found.header.revision + 1,
@@ -41,17 +41,17 @@ export async function waitForTurn(
   }
 }
 
-/** A leader's key, and the header of the answer that told of it. */
+/** A leader's key, and the header of the response that carried it. */
 export interface Leader {
   readonly header: Header;
   readonly kv: KeyValue;
 }
 
-/** Yields the leader, each new value of its key, and each later leader. Ends only by throwing. */
+/** Yields the current leader, its proclamations, and each later leader. Ends only by throwing. */
 export async function* leaders(queue: Queue, { signal }: CallOptions): AsyncGenerator<Leader, never> {
   const { client, name } = queue;
   const first = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1, signal } as const;
-  // A store that is away at the start is an error, as for every verb.
+  // No retry here: as for other commands, an unreachable store at startup is an error.
   let found = await client.range(`${name}/`, first);
   for (;;) {
     const { header, kvs } = found;
@@ -62,7 +62,7 @@ export async function* leaders(queue: Queue, { signal }: CallOptions): AsyncGene
   }
 }
 
-/** The first to join a queue that was empty at `revision`. Undefined: the history since then is compacted. */
+/** The first candidate after `revision`, when the queue was empty. Undefined if the watch was compacted. */
 async function nextCandidate(
   { client, name }: Queue,
   revision: number,
@@ -82,7 +82,7 @@ async function nextCandidate(
   return undefined;
 }
 
-/** Ends when the leader's key is deleted, or its history is compacted. */
+/** Ends when the leader's key is deleted or the watch is compacted. */
 async function* valuesOf(
   client: StoreClient,
   leader: Leader,

@@ -1,13 +1,13 @@
 import { spawn } from "node:child_process";
 import { errorCode } from "../../base/errors.ts";
 
-/** How a command has failed: the exit code to pass on, and Go's words for it. */
+/** The exit code to propagate, and Go's error message for the failure. */
 export interface CommandFailure {
   readonly exitCode: number;
   readonly message: string;
 }
 
-/** What etcdctl ends with when a signal has ended the command. */
+/** etcdctl's exit code when a signal kills the command. */
 const SIGNALED = 255;
 const SIGNAL_WORDS: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
   SIGHUP: "hangup",
@@ -26,8 +26,8 @@ const START_WORDS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Runs a command to its end. It writes to this process's own output, and has no input. When `stop` is aborted it gets SIGTERM,
- * and is still waited for. Undefined: it has succeeded.
+ * Runs a command with inherited stdout and stderr, and no stdin. If `stop` aborts, sends SIGTERM and keeps waiting.
+ * Resolves with undefined on success.
  */
 export function runCommand(
   [command = "", ...args]: readonly string[],

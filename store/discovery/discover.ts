@@ -12,7 +12,7 @@ import { meet } from "./rendezvous.ts";
 import { membersBySrv } from "./srv-members.ts";
 import type { DiscoveryPorts, Registry } from "./types.ts";
 
-/** How long another member may take to say who has started. */
+/** Timeout for checking whether another member is up. */
 const WITNESS_TIMEOUT_MS = 2_000;
 
 export interface DiscoveryOptions {
@@ -22,8 +22,8 @@ export interface DiscoveryOptions {
 }
 
 /**
- * Finds the other members, and gives the config that --initial-cluster would have given. It waits for as long as that takes.
- * Throws CodedError, and the signal's reason.
+ * Discovers the other members and returns the equivalent of --initial-cluster, waiting as long as necessary. Throws
+ * CodedError, or the signal's reason.
  */
 export async function discover(options: DiscoveryOptions, ports: DiscoveryPorts): Promise<BootstrapConfig> {
   const { discovery, config } = options;
@@ -39,8 +39,8 @@ export async function discover(options: DiscoveryOptions, ports: DiscoveryPorts)
 }
 
 /**
- * DNS knows no names. Each member is named by its URL until it publishes its own name, this one too. So all begin with the
- * same log.
+ * SRV records have no member names, so every member, including this one, is named by its URL until it publishes its
+ * name. That way all members start with the same log.
  */
 async function byDns(
   discovery: SrvDiscovery,
@@ -69,7 +69,7 @@ async function byRegistry(
       'discovery URL should not be set when joining existing initial cluster: use the --initial-cluster that "member add" has printed',
     );
   }
-  // The others could not read such a registration, and it would keep its place.
+  // Other members couldn't parse such a registration, but it would still occupy a slot.
   if (/[=,]|^\s/.test(name))
     throw refusal(`Cannot register --name "${name}": expected no "=", "," or blank at its start`);
   const id = idText(memberId(advertisePeerUrls, discovery.token));
@@ -78,7 +78,8 @@ async function byRegistry(
   const meeting = await meet(registry, { id, text }, ports);
   const initialCluster = readMembers(meeting.initialCluster, registry);
   const others = [...initialCluster].flatMap(([member, urls]) => (member === name ? [] : urls));
-  // The old protocol refuses each second registration. Here it passes if another member can say whether this one has run.
+  // etcd's v2 discovery rejects any repeated registration. We allow it if a running member can tell whether this one
+  // has started before.
   if (discovery.kind === "v2" && meeting.wasOver && !(await isAnyUp(others, ports))) {
     throw refusal(
       `Cannot join the cluster at ${registry.place}: discovery: found duplicate id: "${name}" has registered before, and has no data. ` +

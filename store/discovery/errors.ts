@@ -4,19 +4,19 @@ import type { WaitPorts } from "./types.ts";
 
 const RETRY_LIMITS = { baseMs: 500, maxMs: 10_000 };
 
-/** A discovery has failed for good. */
+/** A permanent discovery failure. */
 export function refusal(message: string, cause?: unknown): CodedError<"EDISCOVERY"> {
   return new CodedError("EDISCOVERY", message, { cause });
 }
 
-/** A discovery has failed for now. */
+/** A transient discovery failure. */
 export function unreachable(message: string, cause?: unknown): CodedError<"EUNREACHABLE"> {
   return new CodedError("EUNREACHABLE", message, { cause });
 }
 
 /**
- * Tries until the service can be reached. Only the signal limits that, because machines start in any order, and a member
- * can do nothing without the answer.
+ * Retries until the service is reachable or the signal aborts. There is no timeout, because machines boot in any order
+ * and the member can't start without discovery.
  */
 export async function untilReached<Result>(
   attempt: () => Promise<Result>,

@@ -16,9 +16,9 @@ const REDIRECTS_MAX = 10;
 const REDIRECT_STATUSES: readonly number[] = [301, 302, 307, 308];
 
 export interface HttpAsking extends Abortable {
-  /** The form of a PUT. Without one, the request is a GET. */
+  /** Form fields for a PUT. Without them, the request is a GET. */
   readonly put?: Readonly<Record<string, string>>;
-  /** Only the signal limits how long the answer takes. */
+  /** A long poll, which has no response timeout. */
   readonly isWait?: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface HttpReply {
   readonly body: string;
 }
 
-/** Requests to an old discovery service. Node's `fetch` can be given neither a proxy nor authorities. */
+/** HTTP client for v2 discovery. Node's `fetch` supports neither a proxy nor custom CAs. */
 export class HttpClient {
   readonly #proxy: URL | undefined;
   readonly #tls: TlsClientOptions;
@@ -41,7 +41,7 @@ export class HttpClient {
     this.#timeoutMs = dialTimeoutMs + requestTimeoutMs;
   }
 
-  /** Throws CodedError EDISCOVERY for files that can't be used. */
+  /** Throws CodedError EDISCOVERY if the TLS files are unusable. */
   static async open(discovery: V2Discovery): Promise<HttpClient> {
     const secureContext = clientContext(await readServiceTls(discovery));
     return new HttpClient(discovery, { secureContext, rejectUnauthorized: !discovery.skipsVerify });
@@ -91,7 +91,7 @@ export class HttpClient {
         },
         signal,
       });
-      // An error after the head also ends the reading of the body, which reports it.
+      // An error after the headers also fails the body read, which reports it.
       request.on("error", () => request.destroy());
       request.end(put && new URLSearchParams(put).toString());
       const [response] = (await once(request, "response", { signal })) as [IncomingMessage];
@@ -106,7 +106,7 @@ export class HttpClient {
   }
 }
 
-/** Turns a connection to a proxy into one to the URL's server (RFC 9110 §9.3.6). */
+/** Opens a CONNECT tunnel through the proxy to the URL's server (RFC 9110 §9.3.6). */
 async function openTunnel(
   socket: Socket,
   { proxy, url, signal }: Abortable & { readonly proxy: URL; readonly url: URL },

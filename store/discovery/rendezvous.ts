@@ -3,19 +3,19 @@ import { refusal, untilReached } from "./errors.ts";
 import { nextStep, type Registration } from "./roster.ts";
 import type { Registry, WaitPorts } from "./types.ts";
 
-/** After this time a waiting member reads the registry again. A firewall may have dropped its silent connection. */
+/** A waiting member rereads the registry after this long, in case a firewall dropped its idle connection. */
 export const WAIT_MS_MAX = 30_000;
-/** Between two reads. A service that ends each wait at once must not be asked without a pause. */
+/** Delay between reads, to avoid a busy loop if the service ends each long poll immediately. */
 const PAUSE_MS = 100;
 
 export interface Meeting {
-  /** A text as in --initial-cluster. */
+  /** In the format of --initial-cluster. */
   readonly initialCluster: string;
-  /** All members had registered before this process asked, this one too. So the cluster may have run already. */
+  /** All members, including this one, had registered before this process started. The cluster may have run already. */
   readonly wasOver: boolean;
 }
 
-/** Registers a member, and waits until all have. Throws CodedError EDISCOVERY, and the signal's reason. */
+/** Registers this member and waits for the others. Throws CodedError EDISCOVERY, or the signal's reason. */
 export async function meet(
   registry: Registry,
   own: Omit<Registration, "order">,

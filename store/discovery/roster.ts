@@ -1,32 +1,31 @@
-// The rules of the discovery protocol, the same for v3 and v2: the first `size` members that register are the cluster.
+// The discovery protocol's rules, shared by v2 and v3: the first `size` members to register form the cluster.
 
 /** One member's key in a registry. */
 export interface Registration {
-  /** The key's last part: the member's id in hexadecimal. */
+  /** The key's last component: the member ID in hex. */
   readonly id: string;
   /** "<name>=<peer URL>,…", as in --initial-cluster. */
   readonly text: string;
-  /** The revision or index at which the key was made. */
+  /** The revision or index at which the key was created. */
   readonly order: number;
 }
 
-/** What a registry holds. */
+/** The contents of a registry. */
 export interface Roster {
-  /** The value of `_config/size`; undefined: there is no such key. */
+  /** The value of `_config/size`, or undefined if the key is missing. */
   readonly sizeText: string | undefined;
   readonly registrations: readonly Registration[];
 }
 
-/** What a member does next. */
 export type RosterStep =
   | { readonly kind: "register" }
   | { readonly kind: "wait"; readonly found: number; readonly size: number }
-  /** `initialCluster` is a text as in --initial-cluster. */
+  /** `initialCluster` is in the format of --initial-cluster. */
   | { readonly kind: "begin"; readonly initialCluster: string }
-  /** The reason begins with etcd's words. */
+  /** The reason starts with etcd's error message. */
   | { readonly kind: "refuse"; readonly reason: string };
 
-/** A member that would spoil the cluster is refused before it registers. So the token stays good for the others. */
+/** Decides the next step. A conflicting member is rejected before it registers, so the token stays usable. */
 export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registration, "order">): RosterStep {
   if (sizeText === undefined)
     return refuse("size key not found: put the number of members into _config/size first");
@@ -40,7 +39,7 @@ export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registra
         "Give each member its own --initial-advertise-peer-urls",
     );
   }
-  // As in etcd, a key that names no member takes no place.
+  // As in etcd, a malformed registration doesn't occupy a slot.
   const members = registrations.filter(({ text }) => text.includes("="));
   const first = members.toSorted((one, other) => one.order - other.order).slice(0, size);
   const isAmongFirst = first.some(({ id }) => id === own.id);
@@ -57,7 +56,7 @@ export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registra
   return { kind: "begin", initialCluster: first.map(({ text }) => text).join(",") };
 }
 
-/** The texts of the first two members that have one name. --initial-cluster would take them for one member. */
+/** The first two registrations with the same name, which --initial-cluster would treat as one member. */
 function sameName(members: readonly Pick<Registration, "text">[]): readonly [string, string] | undefined {
   const textsByName = new Map<string, string>();
   for (const { text } of members) {

@@ -5,7 +5,7 @@ import { refusal } from "./errors.ts";
 
 const FLAGS = { ca: "--discovery-cacert", cert: "--discovery-cert", key: "--discovery-key" };
 
-/** Reads the files for TLS with a discovery service. Throws CodedError EDISCOVERY, which names the flag. */
+/** Reads the TLS files for the discovery service. Throws CodedError EDISCOVERY, naming the flag. */
 export function readServiceTls({ tlsPaths }: DiscoveryService): Promise<TlsFiles> {
   return readTlsFiles(tlsPaths, ({ name, path, cause }) =>
     refusal(`Cannot use ${FLAGS[name]} ${path}: ${errorMessage(cause)}`, cause),

@@ -6,11 +6,11 @@ import type { BootstrapPorts, NewClusterConfig } from "../membership/bootstrap-p
 import { sameUrls } from "../membership/same-urls.ts";
 import { refusal, unreachable } from "./errors.ts";
 
-/** With these codes DNS says that there is no such record. After any other, asking again may help. */
+/** These DNS errors mean that the record doesn't exist. Any other may be transient. */
 const FINAL_CODES: readonly unknown[] = ["ENOTFOUND", "ENODATA", "EBADNAME"];
 
 export interface SrvMembersQuery extends SrvQuery {
-  /** Certificates of any public authority are accepted. Then a forged record must not name a host outside the domain. */
+  /** Set when public CAs are trusted. Hosts must then be inside the domain, to defeat forged records. */
   readonly staysInDomain: boolean;
 }
 
@@ -18,8 +18,9 @@ type Own = Pick<NewClusterConfig, "name" | "advertisePeerUrls">;
 type Ports = Pick<BootstrapPorts, "lookup" | "signal">;
 
 /**
- * The peer URLs that a domain's SRV records name, and which of them is this member's. A host that has no address yet stays in
- * the list, because members with different lists would begin different clusters. Throws CodedError EDISCOVERY or EUNREACHABLE.
+ * Returns the peer URLs from a domain's SRV records, and this member's among them. Hosts that don't resolve yet are
+ * kept, because members with different lists would form different clusters. Throws CodedError EDISCOVERY or
+ * EUNREACHABLE.
  */
 export async function membersBySrv(
   query: SrvMembersQuery,
@@ -42,7 +43,7 @@ export async function membersBySrv(
     throw refusal(
       `Cannot use the SRV records: ${own} and ${second} are both this member, expected one record for each`,
     );
-  // A port serves one scheme. A domain that lists it under both names does not have twice the members.
+  // A port serves one scheme, so a host listed under both SRV names is one member.
   const [ownScheme] = own.split("://");
   const urls = found.filter((url) => {
     const twin = url.replace(/^https?/, ownScheme ?? "");
@@ -55,7 +56,7 @@ export async function membersBySrv(
 async function ask(query: SrvQuery, scheme: "http" | "https") {
   const name = srvName("etcd-server", { ...query, scheme });
   try {
-    // The ids are made of the URLs, and name servers may change the case of a name.
+    // Member IDs are derived from the URLs, and DNS servers may change a name's case.
     const urls = (await query.resolve(name)).map(
       (server) => `${scheme}://${hostPortText(server).toLowerCase()}`,
     );
@@ -66,7 +67,7 @@ async function ask(query: SrvQuery, scheme: "http" | "https") {
   }
 }
 
-/** Hosts are looked up only if no URL is written as this member's. */
+/** Resolves host names only if no URL matches this member's literally. */
 async function ownAmong(
   urls: readonly string[],
   { advertisePeerUrls }: Own,

@@ -5,7 +5,6 @@ import type { Random } from "../../base/random.ts";
 import type { BootstrapPorts } from "../membership/bootstrap-plan.ts";
 import type { Registration, Roster } from "./roster.ts";
 
-/** What waiting needs. */
 export interface WaitPorts extends Abortable {
   readonly clock: Pick<Clock, "sleep">;
   readonly random: Random;
@@ -15,15 +14,15 @@ export interface WaitPorts extends Abortable {
 export type DiscoveryPorts = BootstrapPorts & WaitPorts;
 
 /**
- * The place in another store at which the first members of one cluster register. Its calls throw CodedError EDISCOVERY if
- * asking again cannot help, and EUNREACHABLE if it can.
+ * The key prefix in another store where a cluster's initial members register. Methods throw CodedError EDISCOVERY for
+ * permanent failures, and EUNREACHABLE for transient ones.
  */
 export interface Registry extends Disposable {
-  /** For messages. It has no password. */
+  /** For error messages. Contains no password. */
   readonly place: string;
-  /** `position` is the revision or index of the answer. */
+  /** `position` is the response's revision (v3) or index (v2). */
   read(options: Abortable): Promise<Roster & { readonly position: number }>;
-  /** Does nothing if the id is there already. */
+  /** Does nothing if the ID is already registered. */
   add(registration: Omit<Registration, "order">, options: Abortable): Promise<void>;
   /** Resolves when the registrations may have changed after `position`. */
   changed(position: number, options: Abortable): Promise<void>;

@@ -20,13 +20,13 @@ const answerSchema = z.union([
   z.object({ errorCode: z.number(), message: z.string().default("") }),
 ]);
 
-/** The registry of the old discovery: a folder of the v2 keys API. Throws CodedError EDISCOVERY for files that can't be used. */
+/** The v2 discovery registry: a directory in the v2 keys API. Throws CodedError EDISCOVERY for unusable TLS files. */
 export async function openV2Registry(discovery: V2Discovery): Promise<Registry> {
   const folder = new URL(discovery.token);
   const place = folder.origin + folder.pathname;
   const http = await HttpClient.open(discovery);
 
-  /** `node` is undefined after the error `tolerated`. */
+  /** `node` is undefined if the service returns the `tolerated` error code. */
   async function ask(path: string, { tolerated, ...asking }: HttpAsking & { readonly tolerated: number }) {
     const url = new URL(folder);
     const [key = "", query = ""] = path.split("?");
@@ -35,7 +35,7 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
     const { status, headers, body } = await http.ask(url, asking);
     const position = Number(headers["x-etcd-index"] ?? 0);
     if (status >= 500 || status === 429) throw unreachable(`Cannot use ${place}: status ${status}`);
-    // A service that ends a wait sends nothing.
+    // A long poll that times out has an empty body.
     if (asking.isWait && status === 200 && body === "") return { node: undefined, position };
     const answer = parseAnswer(body);
     if (answer === undefined) {
@@ -51,7 +51,7 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
 
   return {
     place,
-    // A member of the service that lags would hide registrations. So reads ask for a quorum.
+    // Use quorum reads, because a lagging member of the service would hide registrations.
     read: async ({ signal }) => {
       const size = await ask("_config/size?quorum=true", { tolerated: KEY_NOT_FOUND, signal });
       const { node, position } = await ask("?quorum=true", { tolerated: KEY_NOT_FOUND, signal });

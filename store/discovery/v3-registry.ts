@@ -6,7 +6,7 @@ import { refusal, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 import type { Registry } from "./types.ts";
 
-/** The registry of etcd's v3 discovery protocol. Throws CodedError EDISCOVERY or EINVAL for files or endpoints that can't be used. */
+/** The v3 discovery registry. Throws CodedError EDISCOVERY or EINVAL for unusable TLS files or endpoints. */
 export async function openV3Registry(discovery: V3Discovery): Promise<Registry> {
   const client = await clientOf(discovery);
   const folder = posix.join("/_etcd/registry", discovery.token, ".");
@@ -53,7 +53,7 @@ async function clientOf(discovery: V3Discovery): Promise<StoreClient> {
     limits: {
       dialTimeoutMs,
       tryTimeoutMs: requestTimeoutMs,
-      // A call asks each endpoint, and may renew its token. Then it fails, and the log says why.
+      // Try each endpoint once, with one spare attempt for a token refresh. Then fail, so that the reason is logged.
       retriesMax: endpoints.length,
       callTimeoutMs: endpoints.length * (dialTimeoutMs + requestTimeoutMs),
       keepAliveTimeMs: keepAlive.timeMs,

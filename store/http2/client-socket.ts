@@ -9,31 +9,31 @@ import type { FrameWriter } from "./frame-writer.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 import { ConnectionError, ERROR } from "./protocol.ts";
 
-/** Who is at the other end of a connection. */
+/** The remote end of a connection. */
 export interface Client {
   /** Address and port, for logs. */
   readonly peer: string;
-  /** The connection has TLS. */
+  /** Whether the connection uses TLS. */
   readonly isSecure: boolean;
-  /** Of its certificate. */
+  /** From the client certificate. */
   readonly commonName?: string | undefined;
 }
 
-/** What all sockets of a server share. */
+/** The server, as its sockets see it. */
 export interface SocketOwner {
   readonly options: ConnectionOptions & {
-    /** Is asked once for each connection. */
+    /** Called once per connection. */
     readonly handlerFor: (client: Client) => RequestHandler;
-    /** Takes over a connection whose first bytes are a request of HTTP/1. */
+    /** Takes over a connection that starts with an HTTP/1 request. */
     readonly onHttp1: (socket: Duplex, client: Client, first: Buffer) => void;
-    /** Hears why a connection was ended: a ConnectionError, or a bug. */
+    /** Called with the ConnectionError or bug that ended a connection. */
     readonly onFailure: (peer: string, error: unknown) => void;
   };
-  /** Asks for a later call of `flush()`. */
+  /** Schedules a `flush()`. */
   schedule(client: ClientSocket): void;
-  /** Asks for a call of `wake()` within `pingAckMs`. */
+  /** Schedules a `wake()` within `pingAckMs`. */
   scheduleSoon(client: ClientSocket): void;
-  /** Asks for each tick, until one finds the connection at rest. */
+  /** Ticks the connection at the full rate until it is idle again. */
   keepAwake(client: ClientSocket): void;
   forget(client: ClientSocket): void;
 }
@@ -41,7 +41,7 @@ export interface SocketOwner {
 const HTTP1_REQUEST = /^(?:GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH) /;
 const HTTP1_METHOD_BYTES_MAX = 8;
 
-/** Moves bytes between a socket and its {@link Connection}. */
+/** Connects a socket to its {@link Connection} state machine. */
 export class ClientSocket implements ConnectionHost {
   readonly onRequest: RequestHandler;
   readonly #owner: SocketOwner;
@@ -74,7 +74,7 @@ export class ClientSocket implements ConnectionHost {
     this.#owner.scheduleSoon(this);
   }
 
-  /** Writes once, unless the socket is full. */
+  /** Writes once, unless the socket is waiting to drain. */
   flush(writer: FrameWriter): void {
     this.#isScheduled = false;
     const socket = this.#socket;
@@ -84,19 +84,19 @@ export class ClientSocket implements ConnectionHost {
     }
     this.#connection.writeTo(writer);
     if (writer.length > 0 && !socket.write(writer.take())) socket.once("drain", () => this.wake());
-    // Reading goes on. A close with unread bytes would reset the connection, and the client could lose our last frames.
+    // Half-close and keep reading. Closing with unread data sends a TCP RST, which could drop our last frames.
     if (this.#connection.isOver) socket.end();
     if (!this.#connection.isAtRest) this.#stir();
   }
 
-  /** Returns true if nothing is under way that needs the next tick on time. */
+  /** Returns true if the connection is idle, so that the next tick may be late. */
   tick(ms: number): boolean {
     if (this.#connection.isOver) {
       this.#overMs += ms;
       if (this.#overMs > HTTP2_LIMITS.lingerMs) this.destroy();
       return false;
     }
-    // An answer that is about to leave has not waited for all the time of the rest.
+    // Don't charge a long idle tick to a response that was only just scheduled.
     if (this.#isResting && this.#isScheduled) {
       this.#isResting = false;
       return false;
@@ -140,7 +140,7 @@ export class ClientSocket implements ConnectionHost {
     }
   }
 
-  /** The server is silent until here, so the first bytes can choose another protocol. */
+  /** Sniffs the protocol from the first bytes. The server sends nothing before this. */
   #chooseProtocol(first: Buffer): void {
     this.#hasSpoken = true;
     if (HTTP1_REQUEST.test(first.toString("latin1", 0, HTTP1_METHOD_BYTES_MAX))) {

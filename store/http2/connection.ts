@@ -33,22 +33,22 @@ export interface ConnectionOptions {
   readonly keepalive: Keepalive;
 }
 
-/** Begins to answer a request. It needs no listener if it has ended the stream. */
+/** Starts handling a request. May return undefined if it has already ended the stream. */
 export type RequestHandler = (stream: Stream, head: RequestHead) => StreamListener | undefined;
 
 export interface ConnectionHost {
   readonly onRequest: RequestHandler;
-  /** Asks for a later call of `writeTo()`. */
+  /** Schedules a `writeTo()`. */
   wake(): void;
-  /** The same within `pingAckMs`. */
+  /** Schedules a `writeTo()` within `pingAckMs`. */
   wakeSoon(): void;
 }
 
 const NO_DATA: Span = { bytes: NO_BYTES, start: 0, end: 0 };
-/** A new initial window touches every stream. This many of them cost about as much as a frame. */
+/** Changing the initial window updates every stream. This many updates cost about as much as one frame. */
 const STREAMS_PER_WASTED_FRAME = 256;
 
-/** The server's side of one HTTP/2 connection (RFC 9113). Bytes and ticks go in, and bytes come out. It does no I/O. */
+/** The server-side state machine of one HTTP/2 connection (RFC 9113). Consumes bytes and ticks, and does no I/O. */
 export class Connection implements FrameHandler {
   readonly #host: ConnectionHost;
   readonly #streamsMax: number;
@@ -60,9 +60,9 @@ export class Connection implements FrameHandler {
   #greetingMs = 0;
   #lastStreamId = 0;
   #lastAcceptedId = 0;
-  /** Streams above this one were opened after the last tick. */
+  /** Streams with a higher ID were opened after the last tick. */
   #lastOldId = 0;
-  /** DATA that the connection's window has not got back yet. */
+  /** DATA bytes not yet returned to the connection window. */
   #receivedBytes = 0;
 
   constructor(host: ConnectionHost, options: ConnectionOptions) {
@@ -77,7 +77,7 @@ export class Connection implements FrameHandler {
     return this.#state === "closed" || (this.#state === "draining" && this.#sender.streams.size === 0);
   }
 
-  /** True if a late tick does no harm: no stream is new, no answer is held back, and the client has wasted little. */
+  /** True if a late tick is harmless: no new streams, no blocked responses, and a nearly full flood budget. */
   get isAtRest(): boolean {
     return (
       this.#state === "open" &&
@@ -87,7 +87,7 @@ export class Connection implements FrameHandler {
     );
   }
 
-  /** Sends the server's preface. */
+  /** Sends the server's connection preface. */
   greet(): void {
     this.#sender.send(serverSettings(this.#streamsMax));
     this.#sender.send(
@@ -95,7 +95,7 @@ export class Connection implements FrameHandler {
     );
   }
 
-  /** Takes the chunk over, and returns the number of its frames. Throws ConnectionError, which is for `close()`. */
+  /** Takes ownership of the chunk and returns its frame count. Throws ConnectionError, to be passed to `close()`. */
   receive(chunk: Buffer): number {
     if (this.isOver) return 0;
     this.#watchdog.heard();
@@ -110,7 +110,7 @@ export class Connection implements FrameHandler {
     this.#watchdog.sent(this.#sender.writeTo(writer));
   }
 
-  /** Lets time pass. Returns true if the next tick may be late. Throws ConnectionError, which is for `close()`. */
+  /** Advances time. Returns true if the next tick may be late. Throws ConnectionError, to be passed to `close()`. */
   tick(ms: number): boolean {
     if (this.#state === "greeting") {
       this.#greetingMs += ms;
@@ -125,7 +125,7 @@ export class Connection implements FrameHandler {
     return unsentBytes === 0 && this.isAtRest;
   }
 
-  /** Takes no new streams, and tells the open ones to end. The client learns which calls it may safely try elsewhere. */
+  /** Graceful shutdown: asks open streams to end, and sends GOAWAY so the client knows which calls are safe to retry. */
   drain(): void {
     if (this.#state === "closed" || this.#state === "draining") return;
     this.#state = "draining";
@@ -133,7 +133,7 @@ export class Connection implements FrameHandler {
     for (const stream of this.#sender.streams.values()) stream.listener?.onStop();
   }
 
-  /** Ends all streams at once. The client is told of the error, if there is one. Idempotent. */
+  /** Closes all streams immediately, with a GOAWAY if there is an error. Idempotent. */
   close(error?: ConnectionError): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
@@ -192,7 +192,7 @@ export class Connection implements FrameHandler {
     const { streamId, length } = frame;
     const isLast = (frame.flags & FLAG.endStream) !== 0;
     if (frame.start === frame.end && !isLast) this.#watchdog.wasted();
-    // The DATA of a closed stream counts too. Otherwise the window would shrink with each cancelled call.
+    // DATA on a closed stream counts too. Otherwise each cancelled call would shrink the window.
     this.#receivedBytes += length;
     if (this.#receivedBytes >= HTTP2_LIMITS.connectionWindowBytes / 2) {
       this.#sender.send(windowUpdate({ streamId: 0, bytes: this.#receivedBytes }));
@@ -216,7 +216,7 @@ export class Connection implements FrameHandler {
       }
     }
     stream.hasRequestEnded = isLast;
-    // A client may write all of its request before it reads the answer.
+    // A client may finish writing its request before it reads the response.
     if (stream.hasAnswerEnded) stream.askForMore();
     else stream.listener?.onData(data, isLast);
   }
@@ -238,12 +238,12 @@ export class Connection implements FrameHandler {
     const stream = this.#streamOf(frame);
     if (stream === undefined) return;
     this.#sender.close(stream);
-    // Only a rapid reset counts (CVE-2023-44487). A proxy may end any number of older watches at once.
+    // Only rapid resets count (CVE-2023-44487). A proxy may cancel any number of older watches at once.
     if (stream.id > this.#lastOldId) this.#watchdog.wasted(HTTP2_LIMITS.wastedFramesPerReset);
     if (this.isOver) this.#host.wake();
   }
 
-  /** PRIORITY, GOAWAY and unknown frames need nothing from us. A client that goes away closes the socket itself. */
+  /** PRIORITY, GOAWAY and unknown frames are ignored. After its GOAWAY, the client closes the socket itself. */
   #onOther(frame: Frame): void {
     this.#watchdog.wasted();
     if ((frame.flags & FLAG.ack) !== 0) return;
@@ -267,7 +267,7 @@ export class Connection implements FrameHandler {
     throw new ConnectionError(ERROR.protocol, `Stream ${streamId} was never opened`);
   }
 
-  /** A reset that the client provokes counts like one that it sends (CVE-2025-8671). */
+  /** A reset that the client provokes counts against its budget too (CVE-2025-8671). */
   #refuse(streamId: number, code: ErrorCode): void {
     this.#sender.reset(streamId, code);
     this.#watchdog.wasted();

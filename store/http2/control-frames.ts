@@ -13,7 +13,7 @@ import {
   WINDOW_BYTES_MAX,
 } from "./protocol.ts";
 
-/** A frame that flow control does not hold back. */
+/** A frame that isn't subject to flow control. */
 export interface ControlFrame extends FrameHeader {
   readonly payload: Uint8Array;
 }
@@ -66,7 +66,7 @@ export function serverSettings(streamsMax: number): ControlFrame {
   return { type: FRAME.settings, flags: 0, streamId: 0, payload };
 }
 
-/** The values of a SETTINGS frame by their id. The last value of an id counts. Throws ConnectionError. */
+/** Parses a SETTINGS frame into values by ID. The last value of an ID wins. Throws ConnectionError. */
 export function readSettings({ bytes, start, end }: Span): ReadonlyMap<number, number> {
   const settings = new Map<number, number>();
   for (let at = start; at < end; at += SETTING_BYTES) {

@@ -12,12 +12,12 @@ import {
   type Span,
 } from "./protocol.ts";
 
-/** A frame of a valid shape. The span is its payload without padding and priority. HEADERS has the whole header block. */
+/** A validated frame. The span is the payload without padding and priority. For HEADERS it is the whole header block. */
 export interface Frame extends Span {
   readonly type: number;
   readonly flags: number;
   readonly streamId: number;
-  /** With padding, as flow control counts it. */
+  /** Includes padding, as flow control requires. */
   readonly length: number;
 }
 
@@ -27,10 +27,10 @@ export interface FrameHandler {
 
 const PRIORITY_BYTES = 5;
 
-/** Finds the frames in what a client sends. It copies only a frame that lies in two chunks, and it never writes over bytes. */
+/** Parses frames from the client's bytes. Copies only frames that span chunks, and never overwrites a buffer. */
 export class FrameReader {
   #prefaceBytes = 0;
-  /** Room for the rest of a frame header, or for the rest of a frame whose header is known. */
+  /** Accumulates an incomplete frame header, or an incomplete frame once its length is known. */
   #partial = NO_BYTES;
   #partialBytes = 0;
   #continued: { readonly first: Frame; readonly parts: Buffer[] } | undefined;
@@ -60,7 +60,7 @@ export class FrameReader {
     return at;
   }
 
-  /** Returns how many bytes it took. */
+  /** Returns the number of bytes consumed. */
   #gather(bytes: Buffer, handler: FrameHandler): number {
     if (this.#partialBytes === 0) this.#partial = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
     const partial = this.#partial;
@@ -87,7 +87,7 @@ export class FrameReader {
     if (whole !== undefined) handler.onFrame(whole);
   }
 
-  /** RFC 9113 §6.10. */
+  /** Joins HEADERS and CONTINUATION frames (RFC 9113 §6.10). */
   #join(frame: Frame): Frame | undefined {
     const expected = this.#continued === undefined ? FRAME.headers : FRAME.continuation;
     this.#continued ??= { first: frame, parts: [] };

@@ -9,20 +9,20 @@ export interface FrameHeader {
 }
 
 /**
- * Lays out the frames of one write. All connections use one writer, one after another, so none owns a buffer. No byte is
- * used twice: a socket may keep what it was given.
+ * Serializes the frames of one socket write. All connections share one writer, so none needs its own buffer. Slab
+ * memory is never reused, because a socket may retain it.
  */
 export class FrameWriter {
   #slab = NO_BYTES;
   #start = 0;
   #end = 0;
 
-  /** The bytes since the last `take()`. */
+  /** Bytes written since the last `take()`. */
   get length(): number {
     return this.#end - this.#start;
   }
 
-  /** Begins a frame. Exactly `length` bytes must follow by `append()`. */
+  /** Starts a frame. The caller must `append()` exactly `length` bytes. */
   begin({ type, flags, streamId }: FrameHeader, length: number): void {
     if (this.#end + FRAME_HEADER_BYTES + length > this.#slab.length) this.#grow(FRAME_HEADER_BYTES + length);
     const slab = this.#slab;
@@ -44,7 +44,7 @@ export class FrameWriter {
     this.#end += bytes.length;
   }
 
-  /** The result is the caller's. */
+  /** The caller owns the result. */
   take(): Buffer {
     const bytes = this.#slab.subarray(this.#start, this.#end);
     this.#start = this.#end;

@@ -12,17 +12,17 @@ const CACHED_BLOCKS_MAX = 8;
 const CACHED_BLOCK_BYTES_MAX = 256;
 
 /**
- * Unpacks the header blocks of one connection (RFC 7541). A client sends the same few bytes for each call of a method. They
- * mean the same until the dynamic table changes, so their meaning is cached until then.
+ * Decodes the header blocks of one connection (RFC 7541). Clients send identical bytes for every call of a method, so
+ * decoded blocks are cached until the dynamic table changes.
  */
 export class HpackDecoder {
-  /** The oldest field is first. */
+  /** The dynamic table, oldest field first. */
   readonly #table: Field[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;
   #cache: { readonly packed: string; readonly block: HeaderBlock }[] | undefined;
 
-  /** Every block has to pass here in order, also that of a refused stream. Throws ConnectionError. */
+  /** Every block must be decoded, in order, even for a refused stream. Throws ConnectionError. */
   decode(span: Span): HeaderBlock {
     this.#cache ??= [];
     const cache = this.#cache;
@@ -41,7 +41,7 @@ export class HpackDecoder {
   }
 
   #fields(reader: BlockReader): Field[] {
-    // RFC 7541 §4.2: a block may begin with the least size since the last block, and then the final size.
+    // RFC 7541 §4.2: a block may start with two size updates, the minimum since the last block and the final size.
     for (let count = 0; count < 2 && reader.hasMore && reader.first >> 5 === 1; count += 1) {
       this.#tableBytesMax = reader.integer(5);
       if (this.#tableBytesMax > TABLE_BYTES_MAX) throw unreadable("its table is too large");
@@ -95,7 +95,7 @@ export class HpackDecoder {
   }
 }
 
-/** The integers and texts of one block (RFC 7541 §5). */
+/** Reads the integers and string literals of one block (RFC 7541 §5). */
 class BlockReader {
   readonly #bytes: Buffer;
   readonly #end: number;
@@ -111,7 +111,7 @@ class BlockReader {
     return this.#at < this.#end;
   }
 
-  /** The next byte, which stays unread. */
+  /** Peeks at the next byte. */
   get first(): number {
     if (!this.hasMore) throw unreadable("it ends in a field");
     return this.#bytes[this.#at]!;

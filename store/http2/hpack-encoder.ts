@@ -1,9 +1,9 @@
 import { STATIC_FIELDS } from "./hpack-tables.ts";
 
-/** Sets the dynamic table to 0 bytes (RFC 7541 §6.3). That is within every limit that a client can name. */
+/** Sets the dynamic table size to 0 (RFC 7541 §6.3), which satisfies any limit that a client sets. */
 export const EMPTY_TABLE = Buffer.from([0x20]);
 
-/** Packs ASCII headers without the dynamic table. So one block is right on every connection, at any time. */
+/** Encodes ASCII headers without the dynamic table, so a block can be reused on any connection. */
 export function encodeHeaders(headers: Readonly<Record<string, string>>): Buffer {
   const bytes = Object.entries(headers).flatMap(([name, value]) => {
     const whole = STATIC_FIELDS.findIndex((field) => field[0] === name && field[1] === value) + 1;

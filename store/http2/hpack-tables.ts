@@ -63,7 +63,7 @@ export const STATIC_FIELDS: readonly (readonly [name: string, value: string])[] 
   ["www-authenticate", ""],
 ];
 
-/** RFC 7541 appendix B: the bits in the code of each byte. The code is canonical, so the lengths define it. */
+/** RFC 7541 appendix B: the code length of each byte. The code is canonical, so the lengths define it. */
 export const HUFFMAN_BITS: readonly number[] = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28,
   28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7,

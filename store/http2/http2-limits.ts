@@ -1,48 +1,49 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** What one client connection may cost. docs/limits.md says what happens at each limit. */
+/** Resource limits per client connection. docs/limits.md describes what happens at each. */
 export const HTTP2_LIMITS = {
-  /** Open streams, unless the operator sets a number. */
+  /** Concurrent streams, unless `--max-concurrent-streams` is set. */
   streams: 65_536,
-  /** The headers of a request, both packed and unpacked. */
+  /** Size of a request's headers, both encoded and decoded. */
   headerBytes: 64 * KIB,
-  /** The frames that carry the headers of a request. */
+  /** HEADERS and CONTINUATION frames per request. */
   headerFrames: 64,
-  /** What a client may send on a stream before its handler reads. */
+  /** Receive window per stream. */
   streamWindowBytes: 256 * KIB,
   /**
-   * What may be on its way to us. It is given back on arrival, so a stream that stands still stops no other. It is small, because the
-   * renewal of a lease waits behind all of it. The rest of a burst stays at the client, where the streams take turns.
+   * Receive window per connection. It is replenished on arrival, so a stalled stream doesn't block the others. It is
+   * small because a lease renewal queues behind all in-flight data. The rest of a burst stays in the client, which
+   * interleaves its streams.
    */
   connectionWindowBytes: 256 * KIB,
-  /** The unsent bytes at which the writer of a stream has to wait. */
+  /** Unsent bytes per stream at which the writer must wait. */
   streamUnsentBytes: 32 * KIB,
-  /** A connection stalls if it has more unsent bytes than this and takes none. */
+  /** A connection is stalled if it has more unsent bytes than this and reads none. */
   stalledBytes: 64 * MIB,
   stalledRefuseMs: 2_000,
   stalledCloseMs: 30_000,
-  /** Above this a connection gets no new streams, even if it takes some bytes. */
+  /** Above this, new streams are refused even if the client is reading. */
   connectionUnsentBytes: 1024 * MIB,
-  /** The answers in one write to a socket. A connection gets one write a turn. */
+  /** Size of one socket write. A connection gets one write per event loop turn. */
   writeBytes: 256 * KIB,
-  /** Acknowledgements, resets and window updates that wait for the socket. */
+  /** Queued acknowledgements, resets and window updates. */
   controlFrames: 20_000,
-  /** The budget for frames that lead to no answer. */
+  /** Token bucket for frames that produce no response (flood protection). */
   wastedFrames: 10_000,
   wastedFramesPerSecond: 1_000,
-  /** A rapid reset counts as this share of such a frame. After a pause of ours, a client may give up all of its open calls at once. */
+  /** Cost of a rapid reset. It is low because a client may cancel all its calls at once after a server pause. */
   wastedFramesPerReset: 1 / 8,
-  /** gRPC clients measure the bandwidth with a PING after DATA, and may then send SETTINGS. */
+  /** Credit per DATA frame sent: gRPC clients follow it with a BDP PING, and maybe SETTINGS. */
   wastedFramesPerDataFrame: 2,
-  /** After a read with more frames than this, other connections have their turn. */
+  /** After a read with more frames than this, yield to other connections. */
   framesPerTurn: 1_000,
-  /** The sockets that are written in one turn. */
+  /** Sockets written per event loop turn. */
   writesPerTurn: 512,
-  /** From the accept to the client's first SETTINGS, as in grpc-go. */
+  /** Timeout from accept to the client's first SETTINGS, as in grpc-go. */
   handshakeMs: 120_000,
-  /** From the end of a connection until the client has closed its side. */
+  /** How long we wait for the client to close its side after we have closed ours. */
   lingerMs: 2_000,
-  /** How long the answer to a ping may wait for other bytes. */
+  /** How long a PING ack may be delayed to share a write with other frames. */
   pingAckMs: 10,
 } as const;

@@ -5,16 +5,16 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 
 const TICK_MS_MAX = 1_000;
 const TICK_MS_MIN = 50;
-/** A connection that rests gets up to this many ticks as one. To visit 10,000 each second would take a percent of a core. */
+/** An idle connection gets up to this many ticks as one. Ticking 10,000 every second would cost 1% of a core. */
 const RESTING_TICKS_MAX = 60;
-/** The ping of a silent client may be late by this part of its interval. */
+/** A keepalive ping may be late by this fraction of its interval. */
 const PING_LATENESS = 0.05;
 
-/** Serves HTTP/2 on the sockets that it is given. They share their timers and one writer. */
+/** Serves HTTP/2 on sockets that were accepted elsewhere. All connections share the timers and one writer. */
 export class Http2Server implements SocketOwner {
   readonly options: SocketOwner["options"];
   readonly #clients = new Set<ClientSocket>();
-  /** Those of them that get each tick. */
+  /** The clients that get every tick. */
   readonly #awake = new Set<ClientSocket>();
   readonly #writer = new FrameWriter();
   readonly #scheduled: ClientSocket[] = [];
@@ -25,7 +25,7 @@ export class Http2Server implements SocketOwner {
     this.options = options;
   }
 
-  /** Takes over any byte stream: a TCP socket, or a TLS socket whose ALPN chose "h2". */
+  /** Takes over any byte stream: a TCP socket, or a TLS socket that negotiated "h2". */
   accept(socket: Duplex, client: Client): void {
     const accepted = new ClientSocket(socket, client, this);
     this.#clients.add(accepted);
@@ -33,17 +33,17 @@ export class Http2Server implements SocketOwner {
     this.#ticker ??= this.#startTicks();
   }
 
-  /** Each connection takes no new streams, and ends after its last one. */
+  /** Refuses new streams, and closes each connection after its last stream. */
   drain(): void {
     for (const client of this.#clients) client.drain();
   }
 
-  /** Ends all connections at once, whatever they have left to send. */
+  /** Closes all connections immediately, discarding unsent data. */
   destroy(): void {
     for (const client of this.#clients) client.destroy();
   }
 
-  /** The write waits for the end of the turn, so it carries all answers of the turn. */
+  /** Defers the write to the end of the event loop turn, to batch all of that turn's responses. */
   schedule(client: ClientSocket): void {
     if (this.#scheduled.push(client) === 1) setImmediate(this.#flush);
   }

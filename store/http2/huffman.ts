@@ -4,15 +4,15 @@ import { ConnectionError, ERROR, type Span } from "./protocol.ts";
 
 const BITS_MIN = 5;
 const BITS_MAX = 30;
-/** The bytes in the order of their codes. The end-of-string symbol is left out, because no text may hold it. */
+/** Symbols in code order. EOS is omitted, because it must not occur in a string. */
 const SYMBOLS = Uint8Array.from(HUFFMAN_BITS.keys()).sort(
   (a, b) => HUFFMAN_BITS[a]! - HUFFMAN_BITS[b]! || a - b,
 );
-/** For each length: the code after the last one, and what turns a code into its place in SYMBOLS. */
+/** Per code length: one past the last code, and the offset from a code to its index in SYMBOLS. */
 const { ends, shifts } = codeRanges();
 const text = Buffer.allocUnsafeSlow(Math.ceil((HTTP2_LIMITS.headerBytes * 8) / BITS_MIN));
 
-/** Unpacks at most `headerBytes` into Latin-1 text (RFC 7541 §5.2). Throws ConnectionError. */
+/** Decodes at most `headerBytes` of input to a Latin-1 string (RFC 7541 §5.2). Throws ConnectionError. */
 export function decodeHuffman({ bytes, start, end }: Span): string {
   let length = 0;
   let code = 0;

@@ -1,11 +1,11 @@
 import type { Stream } from "./stream.ts";
 
 /**
- * The open streams of a connection. Their ids only grow, so an array stays sorted by itself. A Map would cost more: V8 keeps
- * the outgrown tables of an old Map until a full collection, and with them the finished streams.
+ * A connection's open streams, in an array that stays sorted because IDs only increase. A long-lived Map would cost
+ * more: V8 keeps its outgrown tables, and the finished streams in them, until a full GC.
  */
 export class OpenStreams {
-  /** At most half of them are closed. */
+  /** Closed streams are removed lazily, and make up at most half. */
   #streams: Stream[] = [];
   #size = 0;
 
@@ -19,7 +19,7 @@ export class OpenStreams {
     return bytes;
   }
 
-  /** The id must be above all earlier ones. */
+  /** The ID must be higher than all earlier ones. */
   add(stream: Stream): void {
     this.#streams.push(stream);
     this.#size += 1;
@@ -28,7 +28,7 @@ export class OpenStreams {
   get(id: number): Stream | undefined {
     let low = 0;
     let high = this.#streams.length - 1;
-    // The search begins at the newest stream, because most frames are for that one.
+    // Binary search that probes the newest stream first, because most frames are for it.
     for (let at = high; low <= high; at = (low + high) >> 1) {
       const stream = this.#streams[at]!;
       if (stream.id === id) return stream.isClosed ? undefined : stream;
@@ -43,7 +43,7 @@ export class OpenStreams {
     if (stream.isClosed) return;
     stream.isClosed = true;
     this.#size -= 1;
-    // slice() gives back the room that filter() has reserved.
+    // slice() releases the spare capacity that filter() allocated.
     if (this.#streams.length > 2 * this.#size) this.#streams = this.values().slice();
   }
 

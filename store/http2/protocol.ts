@@ -1,7 +1,7 @@
-/** The first bytes of a client (RFC 9113 §3.4). */
+/** The client connection preface (RFC 9113 §3.4). */
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const FRAME_HEADER_BYTES = 9;
-/** Every peer takes a payload of this size. We neither take nor send a larger one. */
+/** The default SETTINGS_MAX_FRAME_SIZE. We neither accept nor send larger payloads. */
 export const PAYLOAD_BYTES_MAX = 16_384;
 export const DEFAULT_WINDOW_BYTES = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
@@ -49,7 +49,7 @@ export const ERROR = {
 
 export type ErrorCode = (typeof ERROR)[keyof typeof ERROR];
 
-/** A fault that ends the connection. The client gets the code and the message in a GOAWAY frame. */
+/** A connection error (RFC 9113 §5.4.1). The code and message are sent to the client in a GOAWAY frame. */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly code: ErrorCode;
@@ -60,7 +60,7 @@ export class ConnectionError extends Error {
   }
 }
 
-/** Some bytes of a buffer. A span is cheaper than a view, and it is valid only during the call that gets it. */
+/** A byte range of a buffer, cheaper than a subarray. Valid only during the call that receives it. */
 export interface Span {
   readonly bytes: Buffer;
   readonly start: number;

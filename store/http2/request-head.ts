@@ -1,17 +1,17 @@
-/** One header. It is checked once, however often the client refers to it. */
+/** One header field. It is validated once, however often the client references it. */
 export interface Field {
   readonly name: string;
   readonly value: string;
   readonly isValid: boolean;
 }
 
-/** The headers of a request. Requests with the same header block may share one object. */
+/** A request's headers. Requests with the same header block may share one object. */
 export interface RequestHead {
   readonly kind: "request";
   readonly method: string;
   readonly path: string;
   readonly authority: string | undefined;
-  /** Without pseudo-headers. Of repeated names the first counts. */
+  /** Excludes pseudo-headers. If a name is repeated, the first value wins. */
   readonly headers: ReadonlyMap<string, string>;
   readonly contentLength: number | undefined;
 }
@@ -35,7 +35,7 @@ export function checkedField(name: string, value: string): Field {
   return { name, value, isValid };
 }
 
-/** Says what these headers are as a whole (RFC 9113 §8.3). */
+/** Classifies a field list as a request, trailers or malformed (RFC 9113 §8.3). */
 export function headerBlockOf(fields: readonly Field[]): HeaderBlock {
   const pseudo: (string | undefined)[] = [undefined, undefined, undefined, undefined];
   const headers = new Map<string, string>();

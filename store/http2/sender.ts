@@ -20,14 +20,14 @@ interface Host {
   wakeSoon(): void;
 }
 
-/** Holds the open streams of a connection, and decides what leaves next. Streams take turns, one DATA frame each. */
+/** Owns a connection's open streams and schedules their output round-robin, one DATA frame at a time. */
 export class Sender implements StreamOwner {
   readonly #host: Host;
   readonly #streams = new OpenStreams();
   #control: ControlFrame[] | undefined;
-  /** A stream that is closed meanwhile stays in it for a while. */
+  /** Streams with something to send. Closed streams are removed lazily. */
   #ready: Stream[] | undefined;
-  /** Streams that wait for the connection's window. One that waits for its own window is in no list. */
+  /** Streams blocked on the connection window. A stream blocked on its own window is in neither list. */
   #starved: Set<Stream> | undefined;
   #window = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
@@ -48,17 +48,17 @@ export class Sender implements StreamOwner {
     return this.#control?.length ?? 0;
   }
 
-  /** True from when a write leaves bytes behind until `unblock()`. */
+  /** True from the first write that leaves data unsent until `unblock()`. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
 
-  /** Call it when no stream has unsent bytes. Only a walk over all streams shows that, and a write must not pay for one. */
+  /** Call when no stream has unsent bytes. Checking that takes a scan of all streams, too slow for the write path. */
   unblock(): void {
     this.#isBlocked = false;
   }
 
-  /** True if frames of this closed stream may have crossed a reset of ours (RFC 9113 §5.1). */
+  /** True if frames for this closed stream may have been in flight when we reset it (RFC 9113 §5.1). */
   mayHaveReset(streamId: number): boolean {
     return streamId <= this.#highestResetId;
   }
@@ -70,11 +70,11 @@ export class Sender implements StreamOwner {
     return stream;
   }
 
-  /** Forgets a stream, and sends nothing. */
+  /** Closes a stream without sending anything. */
   close(stream: Stream): void {
     this.#starved?.delete(stream);
     this.#forget(stream);
-    // A client that reads nothing must not make the queue grow.
+    // Keep the queue bounded even if the client never reads.
     if (this.#ready !== undefined && this.#ready.length > 2 * this.#streams.size)
       this.#ready = this.#ready.filter(({ isClosed }) => !isClosed);
   }
@@ -92,7 +92,7 @@ export class Sender implements StreamOwner {
     this.#host.wake();
   }
 
-  /** gRPC's clients ping after each answer, to measure the line. That ping is answered with the next write, which halves the writes. */
+  /** gRPC clients send a BDP ping after each response. Piggybacking its ack on the next write halves the writes. */
   answerPing(ack: ControlFrame): void {
     if (this.#hasDataSincePing && this.#control === undefined) {
       this.#control = [ack];
@@ -109,7 +109,7 @@ export class Sender implements StreamOwner {
     this.#host.wake();
   }
 
-  /** The client has named a table size. The next header block must confirm one (RFC 7541 §4.2). */
+  /** The client set a header table size, so the next header block must start with a size update (RFC 7541 §4.2). */
   confirmTableSize(): void {
     this.#owesTableSize = true;
   }
@@ -121,14 +121,14 @@ export class Sender implements StreamOwner {
     if (this.#starved !== undefined) this.#host.wake();
   }
 
-  /** Returns false if the window is too large now. */
+  /** Returns false if the window overflows. */
   growStreamWindow(stream: Stream, bytes: number): boolean {
     stream.sendWindow += bytes;
     if (stream.unsentBytes > 0) this.schedule(stream);
     return stream.sendWindow <= WINDOW_BYTES_MAX;
   }
 
-  /** Moves the window of every stream, also below 0 (RFC 9113 §6.9.2). Throws ConnectionError. */
+  /** Adjusts every stream's window, which may become negative (RFC 9113 §6.9.2). Throws ConnectionError. */
   setInitialWindow(bytes: number): void {
     const change = bytes - this.#initialWindow;
     this.#initialWindow = bytes;
@@ -136,7 +136,7 @@ export class Sender implements StreamOwner {
       if (!this.growStreamWindow(stream, change)) throw windowTooLarge();
   }
 
-  /** Lays out one write, and wakes the host again if more can leave. Returns the number of DATA frames. */
+  /** Serializes one write, and wakes the host if more is ready. Returns the number of DATA frames. */
   writeTo(writer: FrameWriter): number {
     this.#writeControl(writer);
     let frames = 0;
@@ -214,7 +214,7 @@ export class Sender implements StreamOwner {
   #finish(stream: Stream, writer: FrameWriter): void {
     if (stream.trailers !== undefined) this.#writeHeaders(stream, stream.trailers, FLAG.endStream, writer);
     if (stream.hasRequestEnded) this.#forget(stream);
-    // RFC 9113 §8.1: the client learns that the rest of its request is not needed.
+    // RFC 9113 §8.1: tell the client to stop sending the request.
     else this.reset(stream.id, ERROR.none);
   }
 

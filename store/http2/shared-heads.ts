@@ -1,6 +1,6 @@
 import { checkedField, type Field, type HeaderBlock, headerBlockOf } from "./request-head.ts";
 
-/** A whole fleet sends these with the same few values. None of them is a secret. */
+/** Headers worth interning: a whole fleet sends the same few values, and none is secret. */
 const SHARED_NAMES = new Set([
   ":method",
   ":scheme",
@@ -15,7 +15,7 @@ const SHARED_NAMES = new Set([
   "client-api-version",
 ]);
 const VALUE_BYTES_MAX = 128;
-/** Of fields, and of blocks. A full table starts over. */
+/** Entries per intern table. A full table is cleared. */
 const SHARED_MAX = 256;
 
 const fields = new Map<string, Field>();
@@ -23,7 +23,7 @@ const blocks = new Map<string, HeaderBlock>();
 const numbers = new WeakMap<Field, number>();
 let nextNumber = 0;
 
-/** Like `checkedField()`. All connections share the result if the header is a common one. */
+/** Like `checkedField()`, but interns common headers across connections. */
 export function sharedField(name: string, value: string): Field {
   if (value.length > VALUE_BYTES_MAX || !SHARED_NAMES.has(name)) return checkedField(name, value);
   return kept(fields, `${name} ${value}`, () => {
@@ -33,7 +33,7 @@ export function sharedField(name: string, value: string): Field {
   });
 }
 
-/** Like `headerBlockOf()`. All connections share the result if they share its fields. */
+/** Like `headerBlockOf()`, but interns the block if all its fields are interned. */
 export function sharedBlock(list: readonly Field[]): HeaderBlock {
   if (list.length > SHARED_NAMES.size || !list.every((field) => numbers.has(field)))
     return headerBlockOf(list);

@@ -3,41 +3,41 @@ import { windowUpdate } from "./control-frames.ts";
 import { HTTP2_LIMITS } from "./http2-limits.ts";
 import type { ErrorCode, Span } from "./protocol.ts";
 
-/** Answers one request. */
+/** Handles one request. */
 export interface StreamListener {
-  /** Gets a piece of the request's body. Nobody writes over the buffer later. */
+  /** Receives part of the request body. The buffer is never overwritten. */
   onData(data: Span, isLast: boolean): void;
-  /** All that was written has gone to the socket. */
+  /** Called when all written data has been handed to the socket. */
   onRoom(): void;
-  /** The server stops, so the answer should end soon. */
+  /** Called at server shutdown. The response should end soon. */
   onStop(): void;
-  /** The answer has left, or it never will. This is the last call. */
+  /** Called when the response has been sent or the stream was aborted. This is the last callback. */
   onClose(): void;
 }
 
-/** What a stream needs of its connection. */
+/** The connection, as a stream sees it. */
 export interface StreamOwner {
-  /** The stream has something new to send. */
+  /** Called when the stream has new data to send. */
   schedule(stream: Stream): void;
   send(frame: ControlFrame): void;
   reset(streamId: number, code: ErrorCode): void;
 }
 
-/** One request and its answer. A listener uses the methods. The fields are the connection's to change. */
+/** One HTTP/2 stream. Listeners call the methods, and only the connection modifies the fields. */
 export class Stream {
   readonly id: number;
   readonly #owner: StreamOwner;
   listener: StreamListener | undefined;
   sendWindow = 0;
   receiveWindow: number = HTTP2_LIMITS.streamWindowBytes;
-  /** What the request's content-length still promises. */
+  /** Bytes remaining according to the request's content-length. */
   expectedBytes: number | undefined;
   hasRequestEnded = false;
   hasAnswerEnded = false;
   isClosed = false;
-  /** It waits in the queue of those that can send. */
+  /** Whether it is in the sender's ready queue. */
   isReady = false;
-  /** These three wait to be sent, in this order. */
+  /** Unsent output, in this order. */
   head: Uint8Array | undefined;
   body: Uint8Array[] | undefined;
   trailers: Uint8Array | undefined;
@@ -48,17 +48,17 @@ export class Stream {
     this.#owner = owner;
   }
 
-  /** True if the listener should wait for `onRoom()` before it writes more. */
+  /** True if the listener should wait for `onDrain()` before writing more. */
   get isFull(): boolean {
     return this.unsentBytes >= HTTP2_LIMITS.streamUnsentBytes;
   }
 
-  /** Sets the packed headers of the answer. They must fit into one frame, and they leave with what follows. */
+  /** Sets the HPACK-encoded response headers. They must fit in one frame, and are sent with the next write. */
   begin(head: Uint8Array): void {
     this.head = head;
   }
 
-  /** The bytes are not copied, so they must stay as they are. */
+  /** The bytes aren't copied, so don't modify them afterwards. */
   write(...parts: Uint8Array[]): void {
     if (this.isClosed || this.hasAnswerEnded) return;
     for (const part of parts) this.unsentBytes += part.length;
@@ -70,7 +70,7 @@ export class Stream {
     this.#owner.schedule(this);
   }
 
-  /** Ends the answer after what was written. Without `begin()`, the trailers are the whole answer. */
+  /** Ends the response after the written data. Without `begin()`, the trailers are the whole response. */
   end(trailers?: Uint8Array): void {
     if (this.isClosed || this.hasAnswerEnded) return;
     this.hasAnswerEnded = true;
@@ -78,12 +78,12 @@ export class Stream {
     if (this.body === undefined) this.#owner.schedule(this);
   }
 
-  /** Ends the stream at once, and drops what is unsent. */
+  /** Resets the stream and drops unsent data. */
   reset(code: ErrorCode): void {
     if (!this.isClosed) this.#owner.reset(this.id, code);
   }
 
-  /** Lets the client send more. A listener that stops asking gets at most one more window. */
+  /** Sends WINDOW_UPDATE once half the window is used. Without this call, at most one more window of data arrives. */
   askForMore(): void {
     const bytes = HTTP2_LIMITS.streamWindowBytes - this.receiveWindow;
     if (bytes < this.receiveWindow || this.hasRequestEnded || this.isClosed) return;

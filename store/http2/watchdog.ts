@@ -2,15 +2,15 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 import { ConnectionError, ERROR } from "./protocol.ts";
 
 export interface Keepalive {
-  /** How long a client may be silent before it is pinged; 0: for ever. */
+  /** Idle time before the client is pinged. 0 disables pings. */
   readonly intervalMs: number;
-  /** How long it may stay silent after the ping. */
+  /** How long to wait for any data after a ping. */
   readonly timeoutMs: number;
 }
 
 /**
- * Notices a client that floods, stalls or has gone. It counts ticks and reads no clock. So a pause of our own process is not
- * held against the client.
+ * Detects flooding, stalled and dead clients. It counts ticks instead of reading a clock, so a pause of our own process
+ * isn't blamed on the client.
  */
 export class Watchdog {
   readonly #keepalive: Keepalive;
@@ -25,12 +25,12 @@ export class Watchdog {
     this.#keepalive = keepalive;
   }
 
-  /** True while the client should get no new streams, because too many answers wait for it. */
+  /** True while new streams should be refused because too much response data is unsent. */
   get isStalled(): boolean {
     return this.#isOverloaded || this.#stalledMs >= HTTP2_LIMITS.stalledRefuseMs;
   }
 
-  /** True if it awaits no answer to a ping, and the client needs no refill of its budget. */
+  /** True if no ping is outstanding, the client isn't stalled, and its flood budget is nearly full. */
   get isAtRest(): boolean {
     const isRich = this.#budget > HTTP2_LIMITS.wastedFrames - HTTP2_LIMITS.wastedFramesPerSecond;
     return isRich && this.#sincePingMs === undefined && !this.isStalled;
@@ -45,7 +45,7 @@ export class Watchdog {
     this.#refill(dataFrames * HTTP2_LIMITS.wastedFramesPerDataFrame);
   }
 
-  /** Counts frames that cost work and lead to no answer. Throws ConnectionError when the budget is spent. */
+  /** Charges for frames that cost work but produce no response. Throws ConnectionError when the budget is spent. */
   wasted(frames = 1): void {
     this.#budget -= frames;
     if (this.#budget < 0)
@@ -55,7 +55,7 @@ export class Watchdog {
       );
   }
 
-  /** Returns true if a ping is due. Throws ConnectionError if the connection is to end. */
+  /** Returns true if a ping is due. Throws ConnectionError if the connection must close. */
   tick({ ms, unsentBytes }: { readonly ms: number; readonly unsentBytes: number }): boolean {
     this.#refill(Math.ceil((ms * HTTP2_LIMITS.wastedFramesPerSecond) / 1_000));
     this.#isOverloaded = unsentBytes > HTTP2_LIMITS.connectionUnsentBytes;

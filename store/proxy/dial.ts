@@ -7,7 +7,7 @@ import type { Endpoint } from "../client/endpoint.ts";
 import { tlsFailureText } from "../tls/handshake-errors.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 
-/** Connects to a member, with TLS if `tls` is given. Rejects with an Error whose message is a clause. */
+/** Connects to a member, with TLS if `tls` is given. The error message is a clause to embed in a sentence. */
 export async function dial(
   endpoint: Pick<Endpoint, "address" | "socket">,
   { tls, signal }: { readonly tls?: TlsClientOptions | undefined; readonly signal: AbortSignal },
@@ -15,7 +15,7 @@ export async function dial(
   signal.throwIfAborted();
   try {
     const socket = await dialAddress(splitSocketAddress(endpoint.address), {
-      // For a Unix socket, the certificate must have the file's name.
+      // For a Unix socket, the certificate must match the file name.
       tls: tls && { ...(endpoint.socket && { host: endpoint.socket.serverName }), ...tls },
       timeoutMs: PROXY_LIMITS.dialMs,
       signal,

@@ -8,22 +8,22 @@ import type { MemberSearch, ProxyAddress } from "../../conf/store/proxy-settings
 import { type Endpoint, parseEndpoint } from "../client/endpoint.ts";
 import { PROXY_LIMITS } from "./proxy-limits.ts";
 
-/** A member's address with its rank, as in an SRV record (RFC 2782). */
+/** A member's endpoint with its SRV priority and weight (RFC 2782). */
 export interface Target extends Endpoint {
-  /** The lowest one is preferred. */
+  /** Lower values are preferred. */
   readonly priority: number;
   readonly weight: number;
 }
 
 export interface FindOptions {
   readonly logger: Logger;
-  /** Rejects if a member that DNS has named is not to be trusted. */
+  /** Rejects if a member discovered through DNS can't be trusted. */
   readonly check?: ((target: Target) => Promise<void>) | undefined;
 }
 
 const ALL_ADDRESSES = ["", "0.0.0.0", "::"];
 
-/** The members that DNS names, or else those of `--endpoints`. Throws CodedError. */
+/** Returns the members from DNS SRV records, falling back to `--endpoints`. Throws CodedError. */
 export async function findMembers(
   { endpoints, srv, address }: MemberSearch & { readonly address: ProxyAddress },
   options: FindOptions,
@@ -51,7 +51,7 @@ async function discover(
   const ranks = new Map<string, dns.SrvRecord>();
   const resolver = new dns.promises.Resolver({ timeout: PROXY_LIMITS.dialMs, tries: 2 });
   resolver.setServers(dns.getServers());
-  // The system's ResolveSrv drops the ranks, and the gateway needs them.
+  // systemResolveSrv drops priority and weight, which the gateway needs.
   const resolve = async (name: string) =>
     (await resolver.resolveSrv(name)).flatMap((record) => {
       const place = { host: record.name.replace(/\.$/, ""), port: record.port };
@@ -78,7 +78,7 @@ async function discover(
   return (await Promise.all(trusted)).flat();
 }
 
-/** Each connection to such an endpoint would make another one, without end. */
+/** Whether an endpoint is the proxy's own address, which would cause an endless connection loop. */
 export async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<boolean> {
   const { host, port } = splitHostPort(address);
   if (port !== own.port) return false;
@@ -93,7 +93,7 @@ export async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<b
   );
 }
 
-/** A name that is unknown now may be known later. */
+/** Returns no addresses on failure, because the name may resolve later. */
 async function addressesOf(host: string): Promise<readonly string[]> {
   return (await dns.promises.lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
 }

@@ -1,50 +1,50 @@
 const KIB = 1024;
 
-/** The limits of both proxies. docs/operations/proxies.md says what happens at the ones that clients can notice. */
+/** Limits of both proxies. docs/operations/proxies.md describes those that clients can notice. */
 export const PROXY_LIMITS = {
-  /** For TCP and TLS to one member. */
+  /** Timeout for the TCP and TLS handshakes with a member. */
   dialMs: 5_000,
-  /** TCP asks a silent peer after this time whether it is still there. */
+  /** Idle time before TCP keepalive probes start. */
   tcpKeepaliveMs: 15_000,
-  /** Between two searches for a member. */
+  /** Minimum delay between searches for a healthy member. */
   searchPauseMs: 250,
-  /** Between two checks of the member in use, unless `--dial-keepalive-time` is set. */
+  /** Health check interval, unless `--dial-keepalive-time` is set. */
   checkEveryMs: 2_000,
-  /** A member that is silent for this long after a check gets no new calls, if there is another one. */
+  /** Fail over, if possible, when a member is unresponsive for this long during a health check. */
   checkMs: 3_000,
-  /** For a call that the proxy makes for itself. */
+  /** Timeout for the proxy's own calls. */
   ownCallMs: 5_000,
-  /** What a member may send on one stream before the proxy reads it. */
+  /** HTTP/2 receive window per upstream stream. */
   streamWindowBytes: 256 * KIB,
   connectionWindowBytes: 16 * KIB * KIB,
-  /** Larger headers could end the connection that all clients share. */
+  /** Larger headers could kill the connection that all clients share. */
   tokenBytes: 8 * KIB,
   pathBytes: 512,
-  /** The key and the end of a watch together. Every member takes this much, so one request cannot end a shared stream. */
+  /** Key plus range end of a watch. Every member accepts this much, so one request can't kill a shared stream. */
   watchKeyBytes: 256 * KIB,
-  /** What waits for one client's watch stream before its watchers are set aside. */
+  /** Bytes queued for a client's watch stream before its watchers are paused. */
   clientQueueBytes: 1024 * KIB,
-  /** Requests for watchers that a member has not answered yet, on one stream. */
+  /** In-flight watch create requests per upstream stream. */
   createsUnderWay: 512,
-  /** How often a stream with several watchers asks how far they are. */
+  /** Interval of progress requests on a stream with several watchers. */
   progressEveryMs: 5_000,
-  /** A member drops a request for progress while a watcher is behind. It is repeated for a client that waits. */
+  /** Retry interval for a client's progress request, which a member drops while any watcher is unsynced. */
   progressRetryMs: 100,
   progressTries: 50,
-  /** After this time without a member, renewals fail, and so do watch streams that require a leader. */
+  /** After this long without a member, renewals and watch streams that require a leader fail. */
   outageMs: 5_000,
   reopen: { baseMs: 50, maxMs: 1_000 },
-  /** Renewals without an answer, of one client's stream and of one stream to a member. */
+  /** In-flight renewals, per client stream and per upstream stream. */
   renewalsUnderWay: 64,
-  /** A member answers the renewals of a stream one by one. One more stream is opened when a renewal has waited this long. */
+  /** A member handles a stream's renewals sequentially, so more streams are opened once a renewal waits this long. */
   renewalWaitMs: 250,
   renewalStreams: 32,
-  /** A stream for renewals is closed when it was not needed for this long. */
+  /** An upstream renewal stream is closed after being idle for this long. */
   renewalIdleMs: 2_000,
   registerRetryMs: 1_000,
   memberMetricsBytes: 16 * KIB * KIB,
-  /** Methods that have a label of their own in the metrics. A client can make up names. */
+  /** Caps the cardinality of the method label, because clients can send arbitrary names. */
   countedMethods: 256,
-  /** Each kind of trouble is logged once in this time. */
+  /** Each kind of error is logged at most once per interval. */
   logEveryMs: 10_000,
 } as const;

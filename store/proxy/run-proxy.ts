@@ -7,12 +7,12 @@ import { loadProxyConfig, type ProxyKind } from "../../conf/store/proxy-command-
 import { Gateway } from "./gateway/gateway.ts";
 import { GrpcProxy } from "./grpc/grpc-proxy.ts";
 
-/** What a proxy shares with a member's process. */
+/** Process handling shared with main.ts. */
 export interface ProcessHooks {
   stopRequest(logger: Logger): Promise<void>;
 }
 
-/** Runs `logstore gateway` or `logstore grpc-proxy` until it is asked to stop. Resolves with the exit code. Throws UsageError. */
+/** Runs `logstore gateway` or `logstore grpc-proxy` until stopped. Resolves with the exit code. Throws UsageError. */
 export async function runProxy(
   kind: ProxyKind,
   argv: readonly string[],

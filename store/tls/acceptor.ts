@@ -10,16 +10,16 @@ import { addressRefusalOf, otherSideOf, refusalOf } from "./remote-certificate.t
 import type { Revocations } from "./revocations.ts";
 import type { OnConnection, TlsAcceptor } from "./types.ts";
 
-/** For the handshake and its checks together. */
+/** Timeout for the handshake and the certificate checks together. */
 export const HANDSHAKE_MS = 10_000;
-/** Each kind of refusal is logged once in this time. A fleet with expired certificates tries again and again. */
+/** Each kind of rejection is logged once per interval, because a fleet with expired certificates retries constantly. */
 const REFUSAL_LOG_MS = 5_000;
 const REVOKED = { kind: "revoked", reason: "its certificate was revoked while it was connected" };
 
 interface Options {
   readonly files: CredentialFiles;
   readonly revocations: Revocations;
-  /** For ALPN, the preferred one first. */
+  /** ALPN protocols in order of preference. */
   readonly protocols: readonly string[];
   readonly clock: Clock;
   readonly logger: Logger;
@@ -30,11 +30,11 @@ interface Handshake {
   readonly onSecure: OnConnection;
 }
 
-/** The server's side of TLS on one port. */
+/** Terminates TLS for one listener. */
 export class NodeTlsAcceptor implements TlsAcceptor {
   readonly #options: Options;
   readonly #logLimits: LogLimits;
-  /** By {@link keyOf}: Node does not tell which TCP socket a TLS socket was made of. */
+  /** Keyed by {@link keyOf}, because Node doesn't expose the TCP socket behind a TLS socket. */
   readonly #handshakes = new Map<string, Handshake>();
   #localSockets = 0;
   #serving: { readonly credentials: Credentials; readonly server: Server } | undefined;
@@ -61,7 +61,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     });
     void this.#options.files.current().then((credentials) => {
       if (socket.destroyed) return;
-      // A socket in the file system has no address to know it by, so it gets a server of its own.
+      // A Unix socket has no address to use as a key, so it gets its own TLS server.
       const server = isLocal ? this.#newServer(credentials, () => key) : this.#serverOf(credentials);
       server.emit("connection", socket);
     });
@@ -84,7 +84,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
       ALPNProtocols: protocols,
       requestCert: files.settings.requiresCertificate,
       rejectUnauthorized: true,
-      // A resumed session would pass with a certificate that has expired since.
+      // Disable tickets: a resumed session would be accepted even after its certificate expired.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     });
     server.on("secureConnection", (socket) => void this.#admit(socket, keyFor(socket), credentials));
@@ -111,7 +111,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     }
   }
 
-  /** Without a failure nothing is logged: a probe of the port has only connected. */
+  /** Logs nothing without a `failure`, as when a port probe just connects and disconnects. */
   #refuse(socket: Socket, failure: { readonly kind: string; readonly reason: string } | undefined): void {
     const suppressed = failure && this.#logLimits.admit(failure.kind);
     if (suppressed !== undefined)
@@ -123,7 +123,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
   }
 }
 
-/** Node closes a socket with a bad certificate before it tells of it. Then only the TCP socket below still has the address. */
+/** Node closes a socket with a bad certificate before reporting it. Only the underlying socket still has the address. */
 function addressOf(socket: Socket & { readonly _parent?: Socket | null }): string | undefined {
   return socket.remoteAddress ?? socket._parent?.remoteAddress;
 }

@@ -8,7 +8,7 @@ import { clientContext } from "../../base/net/tls-client.ts";
 import { readNamedTlsFiles, readTlsFiles } from "../../base/net/tls-files.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
 
-/** Files that could not be read for one of these reasons are read again, although they have not changed. */
+/** After these errors, the files are reloaded even if they haven't changed. */
 const PASSING_FAULTS = ["EMFILE", "ENFILE", "ENOMEM", "EIO", "ESTALE"];
 const RETRY_MS = 5_000;
 
@@ -17,18 +17,17 @@ interface Options {
   readonly logger: Logger;
 }
 
-/** The files of TLS as they were at one time. */
+/** A snapshot of the TLS files. */
 export interface Credentials {
-  /** For a server. */
   readonly serving: SecureContextOptions;
   readonly dialing: SecureContext;
-  /** Serial numbers. */
+  /** Serial numbers of revoked certificates. */
   readonly revoked: ReadonlySet<bigint>;
 }
 
 /**
- * Keeps the certificates, authorities and revocations of one side. It reads all files again when one has changed. A certificate and
- * its key are replaced one after the other, so files that do not fit leave the last good ones in use.
+ * Holds certificates, CAs and CRLs, and reloads them all when any file changes. A certificate and its key aren't
+ * replaced atomically, so the last good set stays in use if loading fails.
  */
 export class CredentialFiles {
   readonly settings: TlsSettings;
@@ -46,7 +45,7 @@ export class CredentialFiles {
     this.#current = readCredentials(settings);
   }
 
-  /** Throws CodedError ETLS, which names the flag and the file. */
+  /** Throws CodedError ETLS, naming the flag and the file. */
   static async open(settings: TlsSettings, options: Options): Promise<CredentialFiles> {
     const files = new CredentialFiles(settings, options);
     await files.#current;
@@ -81,7 +80,7 @@ export class CredentialFiles {
   }
 }
 
-/** A stat follows links. So this also changes when Kubernetes points the link of a secret elsewhere. */
+/** stat() follows symlinks, so this also changes when Kubernetes swaps a secret's symlink. */
 function stampOf({ own, dialing, authorities, revoked }: TlsSettings): string {
   const files = new Set([own?.cert, own?.key, dialing?.cert, dialing?.key, authorities, revoked]);
   return [...files]
@@ -99,7 +98,7 @@ async function readCredentials(settings: TlsSettings): Promise<Credentials> {
     minVersion,
     maxVersion,
     ...(ciphers !== undefined && { ciphers }),
-    // As in Go, an intermediate authority may be the trusted one.
+    // As in Go, an intermediate CA may be the trust anchor.
     allowPartialTrustChain: true,
   };
   return {

@@ -13,7 +13,7 @@ interface Dialing {
   readonly signal: AbortSignal;
 }
 
-/** The client's side of TLS, from one member to another. */
+/** The TLS client for connections to other members. */
 export function tlsDialer(files: CredentialFiles, revocations: Revocations): TlsDialer {
   return { secure: (socket, host, { signal }) => secure(socket, { files, revocations, host, signal }) };
 }
@@ -38,7 +38,7 @@ async function secure(plain: Socket, { files, revocations, host, signal }: Diali
     socket.destroy();
     throw new Error(refusal);
   }
-  // The log goes to a member on this connection. The next dial is refused, and says why.
+  // This connection carries the Raft log, so close it on revocation. The next dial fails and reports why.
   if (other !== undefined)
     revocations.watch(socket, { serials: other.serials, onRevoked: () => socket.destroy() });
   return socket;

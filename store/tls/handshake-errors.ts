@@ -6,7 +6,7 @@ const PLAIN = "it speaks without TLS; its URL must begin with https://";
 const FOREIGN = "no trusted authority has signed its certificate";
 const DISTRUSTED = "it does not trust the certificate of this member";
 
-/** By OpenSSL's code. */
+/** By OpenSSL error code. */
 const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: PLAIN,
   ERR_SSL_HTTP_REQUEST: PLAIN,
@@ -26,12 +26,12 @@ const REASONS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: FOREIGN,
 };
 
-/** Says in a clause why a handshake has failed. `kind` is one of few words. Undefined: the other side has only hung up. */
+/** Explains a handshake failure in a clause. `kind` is a short code. Undefined if the peer just disconnected. */
 export function tlsFailureText(
   error: unknown,
   socket: Partial<Pick<TLSSocket, "authorizationError">> = {},
 ): { readonly kind: string; readonly reason: string } | undefined {
-  // Node ends a connection with a bad certificate as if it were reset, and leaves the code on the socket.
+  // Node reports a bad certificate as ECONNRESET, and leaves the real code on the socket.
   const kind = String(socket.authorizationError ?? errorCode(error) ?? "other");
   if (kind === "ECONNRESET") return undefined;
   const known = isOwnCertificateRejected(kind) ? DISTRUSTED : REASONS[kind];

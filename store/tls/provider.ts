@@ -8,14 +8,14 @@ import { Revocations } from "./revocations.ts";
 import { ensureSelfSigned } from "./self-signed.ts";
 import type { TlsAcceptor, TlsDialer } from "./types.ts";
 
-/** TLS towards clients, or towards members. */
+/** TLS for either client or peer connections. */
 export interface TlsSide {
   readonly dialer: TlsDialer;
-  /** Makes the acceptor of one port. The port closes it. `protocols` are for ALPN. */
+  /** Creates the acceptor for one listener, which must close it. `protocols` are for ALPN. */
   acceptor(protocols: readonly string[]): TlsAcceptor;
 }
 
-/** Reads the files, so that a bad one ends the start. Throws CodedError ETLS. */
+/** Loads the files eagerly, so that a bad one fails startup. Throws CodedError ETLS. */
 export async function openTlsSide(
   settings: TlsSettings,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },

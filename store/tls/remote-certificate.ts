@@ -4,35 +4,35 @@ import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import type { TlsSettings } from "../../base/net/tls-settings.ts";
 
-/** As Go does it: the common name is no host, and a wildcard is a whole label. */
+/** Go's host name rules: the common name is ignored, and a wildcard must be a whole label. */
 const HOST_RULES = { subject: "never", partialWildcards: false } as const;
 
-/** The certificate that the other side of a connection has shown. */
+/** The certificate that the remote end presented. */
 export interface OtherSide {
   readonly certificate: X509Certificate;
   readonly commonName: string | undefined;
-  /** Of the certificate, and of the authorities between it and the root. */
+  /** Serial numbers of the certificate and its intermediate CAs. */
   readonly serials: readonly bigint[];
 }
 
-/** Undefined: it has shown none. */
+/** Undefined if no certificate was presented. */
 export function otherSideOf(socket: TLSSocket): OtherSide | undefined {
   const shown = socket.getPeerCertificate(true);
   if (shown?.raw === undefined) return undefined;
   const chain = new Set<DetailedPeerCertificate>();
   // A root is its own issuer.
   for (let one = shown; one !== undefined && !chain.has(one); one = one.issuerCertificate) chain.add(one);
-  // No list revokes a root. Its number often comes again among those that it has signed.
+  // Skip the root: a CRL can't revoke it, and its serial often recurs among the certificates it issued.
   const revocable = [...chain].filter((one) => one === shown || one.issuerCertificate !== one);
   return {
     certificate: new X509Certificate(shown.raw),
-    // Of several, Go takes the last.
+    // If there are several, Go uses the last.
     commonName: [shown.subject?.CN].flat().at(-1),
     serials: revocable.map(({ serialNumber }) => BigInt(`0x${serialNumber.replace("-", "")}`)),
   };
 }
 
-/** Says why a certificate is refused although an authority has signed it. Undefined: it is welcome. */
+/** Checks a CA-signed certificate against the CRL and the allowed names. Returns the reason for a rejection, if any. */
 export function refusalOf(
   { certificate, commonName, serials }: OtherSide,
   { allowedNames, allowedHosts }: TlsSettings,
@@ -47,7 +47,7 @@ export function refusalOf(
   return undefined;
 }
 
-/** Says why a certificate does not fit the address that its holder connects from. One without hosts fits any (etcd checkCertSAN). */
+/** Checks the SANs against the remote address (etcd checkCertSAN). Passes without SANs. Returns the reason, if any. */
 export async function addressRefusalOf(
   { certificate }: OtherSide,
   remote: string,

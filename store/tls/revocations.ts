@@ -1,20 +1,20 @@
 import type { Socket } from "node:net";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
 
-/** A connection whose certificate is revoked ends within this time. */
+/** A connection is closed within this time after its certificate is revoked. */
 export const REVOCATION_CHECK_MS = 2_000;
 
 interface Watched {
   readonly serials: readonly bigint[];
-  /** It closes the socket. */
+  /** Must close the socket. */
   readonly onRevoked: () => void;
 }
 
-/** Finds the open connections whose certificate is revoked. Agents and members keep theirs for months. */
+/** Rechecks open connections against the CRL, because agents and members keep theirs for months. */
 export class Revocations {
   readonly #files: CredentialFiles;
   readonly #watched = new Set<Watched>();
-  /** It runs while a connection is watched. */
+  /** Runs while any connection is watched. */
   #timer: NodeJS.Timeout | undefined;
   #checked: Credentials | undefined;
 
@@ -22,12 +22,12 @@ export class Revocations {
     this.#files = files;
   }
 
-  /** Lasts until the socket closes. It does nothing if there is no list of revocations. */
+  /** Watches until the socket closes. Does nothing if no CRL is configured. */
   watch(socket: Socket, watched: Watched): void {
     if (this.#files.settings.revoked === undefined || socket.destroyed) return;
     this.#watched.add(watched);
     socket.once("close", () => this.#forget(watched));
-    // The list may have changed during its handshake.
+    // The CRL may have changed during the handshake.
     this.#checked = undefined;
     this.#timer ??= setInterval(() => void this.#check(), REVOCATION_CHECK_MS).unref();
   }

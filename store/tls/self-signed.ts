@@ -5,10 +5,10 @@ import { CodedError, errorMessage } from "../../base/errors.ts";
 import type { KeyPairPaths, TlsSettings } from "../../base/net/tls-settings.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
-/** The clock of a client may be behind. */
+/** Allows for clients whose clock is behind. */
 const BACKDATED_MS = 3_600_000;
 
-/** Makes the certificate of `--auto-tls`, unless there is one that is still valid. Throws CodedError ETLS. */
+/** Generates the `--auto-tls` certificate, unless a valid one exists. Throws CodedError ETLS. */
 export async function ensureSelfSigned({ own, selfSigned }: TlsSettings, nowMs: number): Promise<void> {
   if (own === undefined || selfSigned === undefined || (await isValid(own, nowMs))) return;
   const made = await (await import("./x509.ts")).selfSigned({
@@ -19,7 +19,7 @@ export async function ensureSelfSigned({ own, selfSigned }: TlsSettings, nowMs: 
   const { cert, key } = own;
   try {
     await mkdir(dirname(cert.path), { recursive: true, mode: 0o700 });
-    // The certificate comes last, so a crash leaves none without its key.
+    // Write the key first, so that a crash never leaves a certificate without its key.
     await writeFile(key.path, made.key, { mode: 0o600, flush: true });
     await writeFile(`${cert.path}.tmp`, made.cert, { flush: true });
     await rename(`${cert.path}.tmp`, cert.path);

@@ -1,17 +1,20 @@
 import type { Socket } from "node:net";
 
-/** Gets a connection that is ready for use. `commonName` is set if the certificate names the user. */
+/** Receives an established connection. `commonName` is set if the certificate identifies the user. */
 export type OnConnection = (socket: Socket, commonName?: string) => void;
 
-/** Secures the connections that come in on one port. */
+/** Terminates TLS for one listener. */
 export interface TlsAcceptor {
-  /** Takes over a socket. `onSecure` is called if its handshake and all checks pass. */
+  /** Takes ownership of a socket. Calls `onSecure` if the handshake and all checks pass. */
   accept(socket: Socket, onSecure: OnConnection): void;
-  /** Ends the handshakes that are under way. Idempotent. */
+  /** Aborts pending handshakes. Idempotent. */
   close(): void;
 }
 
 export interface TlsDialer {
-  /** Takes over a connected socket. The certificate must be for `host`. Rejects with an Error whose message is a clause, or with the signal's reason. */
+  /**
+   * Upgrades a connected socket and verifies the certificate for `host`. Rejects with the signal's reason, or with an
+   * Error whose message is a clause.
+   */
   secure(socket: Socket, host: string, options: { readonly signal: AbortSignal }): Promise<Socket>;
 }

@@ -1,4 +1,4 @@
-// The only file that names the library for certificates. It is large, so others load this file when they need it.
+// The only user of the X.509 library. The library is large, so import this file lazily.
 import "reflect-metadata";
 import { KeyObject, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -15,7 +15,7 @@ import {
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const SERIAL_BYTES = 16;
 
-/** The serial numbers in a revocation list in DER, or in any number of lists in PEM. As in etcd, no signature or date is checked. */
+/** The serial numbers in one DER CRL or any number of PEM CRLs. As in etcd, signatures and dates aren't checked. */
 export function revokedSerials(bytes: Buffer): ReadonlySet<bigint> {
   const lists = bytes.includes("-----BEGIN")
     ? PemConverter.decode(bytes.toString("latin1"))
@@ -29,7 +29,7 @@ export function revokedSerials(bytes: Buffer): ReadonlySet<bigint> {
   }
 }
 
-/** Makes a key, and a certificate that it signs itself. Both are in PEM. */
+/** Generates a key and a self-signed certificate, both in PEM. */
 export async function selfSigned(options: {
   readonly hosts: readonly string[];
   readonly notBefore: Date;

@@ -3,12 +3,12 @@ export interface Ranked {
   readonly weight: number;
 }
 
-/** What a weight of 0 counts beside others. RFC 2782 asks for a very small chance. */
+/** The effective weight of a target with weight 0. RFC 2782 gives it a very small chance of selection. */
 const LEAST_WEIGHT = 0.01;
 
 /**
- * Chooses among the targets with the lowest priority: by weight if any has one, and otherwise in turn. `turn` counts the choices
- * so far, and `chance` is in [0, 1).
+ * Picks among the targets with the lowest priority value: by weight if any has one, otherwise round-robin. `sequence`
+ * counts previous picks, and `random` is in [0, 1).
  */
 export function chooseTarget<Target extends Ranked>(
   targets: readonly Target[],

@@ -14,7 +14,7 @@ import { findMembers, type Target } from "../find-members.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { chooseTarget } from "./choose-target.ts";
 
-/** `logstore gateway start`: joins each connection of a client to one of a member. It does not look at the bytes. */
+/** `logstore gateway start`: a TCP proxy that pipes each client connection to a member. */
 export class Gateway implements AsyncDisposable {
   readonly #settings: GatewaySettings;
   readonly #world: World;
@@ -32,7 +32,7 @@ export class Gateway implements AsyncDisposable {
     this.#targets = targets;
     this.#ports = new ClientPorts((socket) => void this.#serve(socket), world.logger);
     this.#logLimits = new LogLimits({ clock: world.clock, intervalMs: PROXY_LIMITS.logEveryMs });
-    // Each dial under way listens.
+    // Every pending dial adds a listener.
     setMaxListeners(0, this.#closing.signal);
   }
 
@@ -44,7 +44,7 @@ export class Gateway implements AsyncDisposable {
     return new Gateway(settings, await findMembers(settings, { logger: world.logger, check }), world);
   }
 
-  /** Resolves with fields for the log. Throws CodedError ELISTEN. */
+  /** Resolves with log fields. Throws CodedError ELISTEN. */
   async listen(): Promise<object> {
     const wanted = this.#settings.address;
     const { address } = await bind(wanted, () => this.#ports.listen(hostPortText(wanted)));
@@ -72,20 +72,20 @@ export class Gateway implements AsyncDisposable {
       [member, client],
     ] as const) {
       from.pipe(to);
-      // After an orderly end, what was sent before it still arrives.
+      // On a clean close, flush the remaining data first.
       from.once("close", (hadError) => (hadError ? to.destroy() : to.destroySoon()));
     }
   }
 
   #keep(socket: Socket): void {
     this.#sockets.add(socket);
-    // A client may end its side and still wait for the answer.
+    // A client may half-close and still wait for the response.
     socket.allowHalfOpen = true;
     socket.setKeepAlive(true, PROXY_LIMITS.tcpKeepaliveMs);
     socket.on("error", () => socket.destroy()).once("close", () => this.#sockets.delete(socket));
   }
 
-  /** Tries each member once. Those that failed a short time ago come last, because even they are better than none. */
+  /** Tries each member once, with recently failed members as a last resort. */
   async #connect(client: Socket): Promise<Socket | undefined> {
     const { clock, random, logger } = this.#world;
     const { signal } = this.#closing;
@@ -97,7 +97,7 @@ export class Gateway implements AsyncDisposable {
       const target = chooseTarget(rested.length > 0 ? rested : [...untried], choice);
       if (target === undefined) break;
       untried.delete(target);
-      // One client finds out whether the member is back. The others do not wait for that.
+      // Let only one client probe a failed member. The others keep avoiding it.
       if (this.#failedAtMs.has(target)) this.#failedAtMs.set(target, clock.monotonicMs());
       try {
         const socket = await dial(target, { signal });
@@ -113,7 +113,7 @@ export class Gateway implements AsyncDisposable {
   }
 }
 
-/** The certificate must be for the member's host, or for the whole domain. */
+/** The certificate must be valid for the member's host or for the discovery domain. */
 async function checkCertificate(target: Target, files: CredentialFiles, domain: string): Promise<void> {
   const socket = await dial(target, {
     signal: new AbortController().signal,

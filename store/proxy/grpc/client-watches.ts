@@ -18,16 +18,16 @@ import { type Feed, NO_WATCH_ID, revisionOf, type Subscriber } from "./watch-bro
 
 export interface ClientWatchOptions {
   readonly answerBytesMax: number;
-  /** An event went to a client, and a watcher of its own was not needed for that. */
+  /** Called for events that were delivered from a shared upstream watcher. */
   readonly onEventsShared: (count: number) => void;
-  /** A watcher was set aside, because its client is slow. */
+  /** Called when a watcher is paused because its client is slow. */
   readonly onSlow: () => void;
-  /** The stream has ended. */
+  /** Called when the stream ends. */
   readonly onLeft: () => void;
 }
 
 interface Watch extends Subscriber {
-  /** Undefined until the client is told of it. */
+  /** Undefined until the create response is sent. */
   id: number | undefined;
 }
 
@@ -35,10 +35,10 @@ interface Watch extends Subscriber {
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const FROM_FIRST_KEY = Buffer.from([0]);
 const FILTERS = [WatchCreateRequest_FilterType.NOPUT, WatchCreateRequest_FilterType.NODELETE];
-/** What a decoded response or event takes in memory beside its keys and values. */
+/** Estimated memory overhead of a decoded response or event, excluding keys and values. */
 const OBJECT_BYTES = 512;
 
-/** One client's watch stream: its ids, and what waits to be sent to it. */
+/** One client's watch stream: its watch IDs and its outbound queue. */
 export class ClientWatches implements WatchClient {
   readonly requiresLeader: boolean;
   readonly #shared: SharedWatches;
@@ -46,9 +46,9 @@ export class ClientWatches implements WatchClient {
   readonly #queue: OutboundQueue;
   readonly #ended = new AbortController();
   readonly #watches = new Map<number, Watch>();
-  /** These have no feed while the queue is full. The member's history keeps their events, and the proxy does not. */
+  /** Watches unsubscribed while the queue is full. They resume from the member's history, so we buffer nothing. */
   readonly #setAside = new Set<Watch>();
-  /** One at a time, because a client tells the answers apart by their order. */
+  /** One create at a time, because clients match create responses by order. */
   #creating: { readonly watch: Watch; readonly done: () => void } | undefined;
   #nextId = 0;
   #toldRevision = 0;
@@ -77,7 +77,7 @@ export class ClientWatches implements WatchClient {
     return this.#watches.size;
   }
 
-  /** Ends only by throwing. As at a member, a client that has ended its requests still gets events. */
+  /** Ends only by throwing. As on a member, a client that half-closes keeps receiving events. */
   async serve(requests: AsyncIterable<Uint8Array>, { signal }: CallContext): Promise<void> {
     this.#shared.clients.add(this);
     if (signal.aborted) this.fail(signal.reason);
@@ -102,7 +102,7 @@ export class ClientWatches implements WatchClient {
     if (this.#queue.isFull || this.#creating !== undefined || revisionOf(response) < this.#toldRevision)
       return false;
     for (const watch of this.#watches.values()) {
-      // A client would go on from this revision after a break, also with a watcher that begins later.
+      // After a reconnect the client would resume from this revision, even for a watch that starts later.
       if (!this.#shared.feeds.isCovered(watch) || watch.next > revisionOf(response) + 1) return false;
     }
     if (this.#watches.size > 0) this.#send(response);
@@ -111,10 +111,10 @@ export class ClientWatches implements WatchClient {
 
   async #read(requests: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const bytes of requests) {
-      // A client that only asks and never reads is not read from either.
+      // Stop reading from a client that doesn't read its responses.
       await this.#queue.room();
       if (this.#ended.signal.aborted) return;
-      // The keys of a watch live long. As a copy they do not keep a whole chunk of the socket in memory.
+      // Watch keys are long-lived, so copy them to avoid pinning a whole socket chunk.
       const request = decodeRequest(WatchRequest, new Uint8Array(bytes)).requestUnion;
       if (request?.$case === "createRequest") await this.#create(request.value);
       else if (request?.$case === "cancelRequest") this.#cancel(request.value.watchId);
@@ -173,7 +173,7 @@ export class ClientWatches implements WatchClient {
 
   #watchEnded({ id }: Watch, response: WatchResponse): void {
     if (id === undefined) this.#answerCreate(response);
-    // Its token may have run out since it began. A client logs in again when its stream breaks, and goes on where it was.
+    // The token may have expired. Failing the stream makes the client log in again and resume.
     else if (response.created) this.fail(unavailable(`cannot go on with a watch: ${response.cancelReason}`));
     else {
       this.#watches.delete(id);
@@ -215,12 +215,12 @@ export class ClientWatches implements WatchClient {
   }
 
   #notify(fields: Partial<WatchResponse>): void {
-    // Clients count on a header, also before a member has sent one.
+    // Clients expect a header, even before a member has sent one.
     const header = this.#shared.newest ?? ResponseHeader.fromPartial({});
     this.#send({ ...WatchResponse.fromPartial({}), header, ...fields });
   }
 
-  /** `whole`: the member's response, which stays in memory as long as a part of it does. */
+  /** `whole` is the member's full response, which stays in memory as long as any part of it is queued. */
   #send(response: WatchResponse, whole = response): void {
     this.#toldRevision = Math.max(this.#toldRevision, revisionOf(response));
     this.#queue.put({ bytes: bytesOf(whole), encode: () => [WatchResponse.encode(response).finish()] });

@@ -33,13 +33,13 @@ interface Parts {
   readonly clientTls: TlsSide | undefined;
 }
 
-/** What etcd's client takes where a limit is 0. */
+/** The defaults of etcd's client when a flag is 0. */
 const REQUEST_BYTES_UNSET = 2 * 1024 * 1024;
 const SILENCE_MS_UNSET = 20_000;
-/** `/package.Service/Method`. So no call can name a path of HTTP at a member. */
+/** `/package.Service/Method`. Prevents calls from reaching a member's HTTP endpoints. */
 const METHOD_PATH = /^\/\w+(?:\.\w+)+\/\w+$/;
 
-/** `logstore grpc-proxy start`: where its parts are put together. */
+/** `logstore grpc-proxy start`: wires up the gRPC proxy. */
 export class GrpcProxy implements AsyncDisposable {
   readonly #settings: GrpcProxySettings;
   readonly #world: World;
@@ -71,7 +71,7 @@ export class GrpcProxy implements AsyncDisposable {
     this.#metricsPort = new OwnAdapter({ ...options, table: new Map() });
   }
 
-  /** It needs no member to start. Throws CodedError. */
+  /** Succeeds even if no member is reachable. Throws CodedError. */
   static async open(settings: GrpcProxySettings, world: World): Promise<GrpcProxy> {
     const found = await findMembers(settings, world);
     const endpoints = found.map((endpoint) =>
@@ -82,7 +82,7 @@ export class GrpcProxy implements AsyncDisposable {
     return new GrpcProxy(settings, { endpoints, memberFiles, clientTls }, world);
   }
 
-  /** Resolves with fields for the log. Throws CodedError ELISTEN. */
+  /** Resolves with log fields. Throws CodedError ELISTEN. */
   async listen(): Promise<object> {
     const { address, metricsAddress, flags } = this.#settings;
     const { signal } = this.#closing;
@@ -171,7 +171,7 @@ export class GrpcProxy implements AsyncDisposable {
     };
   }
 
-  /** Each connection takes the files as they are then. */
+  /** Each new connection uses the current TLS files. */
   #dialer(protocol: string): (endpoint: Endpoint, options: Abortable) => ReturnType<typeof dial> {
     return async (endpoint, { signal }) => {
       if (!endpoint.tls) return dial(endpoint, { signal });
@@ -203,7 +203,7 @@ export class GrpcProxy implements AsyncDisposable {
   }
 }
 
-/** A table that passes on each method which it does not have. */
+/** A service table that forwards any method without a handler to a member. */
 class EveryMethod extends Map<string, Handler> {
   readonly #options: PassOptions;
 

@@ -20,7 +20,7 @@ import type { CallPlan } from "./member-connection.ts";
 import type { Members } from "./member-pool.ts";
 
 interface Types<Request, Answer> {
-  /** "KV/Put" */
+  /** For example "KV/Put". */
   readonly method: string;
   readonly request: {
     encode(message: Request): { finish(): Uint8Array };
@@ -48,7 +48,7 @@ export const MEMBER_LIST = {
   answer: MemberListResponse,
 };
 
-/** A call that the proxy makes up itself, with a time limit. Throws CallError, or the signal's reason. */
+/** Makes a call that originates in the proxy, with a timeout. Throws CallError, or the signal's reason. */
 export async function ask<Request, Answer>(
   { method, request, answer }: Types<Request, Answer>,
   fields: Partial<Request>,

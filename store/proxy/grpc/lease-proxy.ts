@@ -7,7 +7,7 @@ import { type Token, tokenOf } from "./login.ts";
 import type { Members } from "./member-pool.ts";
 import { SharedRenewals } from "./shared-renewals.ts";
 
-/** The method LeaseKeepAlive. As with watches, only clients with the same token share a stream. */
+/** Proxies LeaseKeepAlive. As with watches, only clients with the same token share an upstream stream. */
 export class LeaseProxy {
   readonly #options: World & { readonly members: Members };
   readonly #byToken = new Map<Token, SharedRenewals>();
@@ -16,19 +16,19 @@ export class LeaseProxy {
     this.#options = options;
   }
 
-  /** The streams that stand at the member. */
+  /** The number of upstream streams. */
   get streams(): number {
     return [...this.#byToken.values()].reduce((sum, shared) => sum + shared.streams, 0);
   }
 
-  /** Answers in the order of the requests, also those of a client that has ended its side. */
+  /** Responds in request order, even after the client has half-closed. */
   readonly serve: StreamHandler = async (requests, respond, context) => {
     const token = tokenOf(context);
     let answered = Promise.resolve();
     let count = 0;
     for await (const bytes of requests) {
       const answer = this.#sharedOf(token).renew(decodeRequest(LeaseKeepAliveRequest, bytes).ID, context);
-      // Its failure is told when its turn comes.
+      // Avoid an unhandled rejection. The chain below reports the error in order.
       answer.catch(() => undefined);
       answered = answered.then(() => answer).then(respond);
       answered.catch((error: unknown) => context.stop?.(error));

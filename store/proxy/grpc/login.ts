@@ -2,15 +2,15 @@ import { StoreError } from "../../proto/errors.ts";
 import type { CallContext } from "../../server/rpc/service.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 
-/** A client's token as it was sent. Undefined: it has sent none. */
+/** A client's token as sent, or undefined if it sent none. */
 export type Token = string | undefined;
 
-/** Stands for the proxy where a call is its own. Only then its certificate may log it in. */
+/** Marks the proxy's own calls, the only ones that may authenticate with its certificate. */
 export const PROXY_ITSELF = Symbol("the proxy itself");
 
 export type Login = Token | typeof PROXY_ITSELF;
 
-/** Throws StoreError InvalidAuthToken for what no member has issued, and what might not fit into a header. */
+/** Throws StoreError InvalidAuthToken if the token is too long or isn't a valid header value. */
 export function tokenOf({ metadata }: CallContext): Token {
   const token = metadata.get("token") ?? metadata.get("authorization");
   if (token === undefined) return undefined;
@@ -24,8 +24,8 @@ export function requiresLeader({ metadata }: CallContext): boolean {
 }
 
 /**
- * The headers that tell a member who calls. A member takes the common name of a certificate for the user of a call without a token.
- * With the header of etcd's JSON gateway it does not. etcd logs each such call, so the header is sent only where it is needed.
+ * The auth headers for an upstream call. Without a token, a member would treat the proxy's common name as the user. The
+ * JSON gateway's header prevents that, but etcd logs each such call, so it is sent only when needed.
  */
 export function loginHeaders(login: Login, hasCommonName: boolean): Readonly<Record<string, string>> {
   if (login === PROXY_ITSELF) return {};

@@ -10,15 +10,15 @@ import type { Translation } from "./namespace.ts";
 export interface MemberCallOptions {
   readonly translation: Translation | undefined;
   readonly answerBytesMax: number;
-  /** The member has sent something. */
+  /** Called whenever the member sends anything. */
   readonly onHeard: () => void;
 }
 
-/** One gRPC call to a member, over marshalled messages. Whoever opens it must read its answers to their end, or cancel it. */
+/** One gRPC call to a member, with marshalled messages. The owner must read all responses or cancel it. */
 export class MemberCall {
   readonly #stream: ClientHttp2Stream;
   readonly #options: MemberCallOptions;
-  /** Ends the stream with a reset. `close()` would first end the requests, and a member would take that for a whole call. */
+  /** Resets the stream. `close()` would half-close first, and the member would treat the request as complete. */
   readonly #reset: AbortController;
   #status: IncomingHttpHeaders | undefined;
   #failure: unknown;
@@ -33,14 +33,14 @@ export class MemberCall {
       if (headers["grpc-status"] === undefined) return;
       this.#status = headers;
     };
-    // The reader learns of an error by the missing status.
+    // The reader detects errors by the missing status.
     this.#stream
       .on("response", see)
       .on("trailers", see)
       .on("error", () => undefined);
   }
 
-  /** The member has ended the call with a status of its own. */
+  /** Whether the member ended the call with a gRPC status. */
   get hasStatus(): boolean {
     return this.#status !== undefined;
   }
@@ -49,13 +49,13 @@ export class MemberCall {
     this.#stream.once("close", listener);
   }
 
-  /** Does nothing after the call's end. Throws CallError for a message that cannot be put into the namespace. */
+  /** Does nothing after the call has ended. Throws CallError if the namespace can't be applied to the message. */
   send(request: Uint8Array): void {
     const message = this.#options.translation?.request(request) ?? request;
     if (this.#stream.writable) this.#stream.write(Buffer.concat([prefixOf(message.length), message]));
   }
 
-  /** Resolves when more can be sent, or when the call is over. */
+  /** Resolves when more can be sent or the call has ended. */
   async room(): Promise<void> {
     if (!this.#stream.writableNeedDrain) return;
     await once(this.#stream, "drain", { signal: this.#reset.signal }).catch(() => undefined);
@@ -65,13 +65,13 @@ export class MemberCall {
     if (this.#stream.writable) this.#stream.end();
   }
 
-  /** `answers()` then throws the reason. The first reason counts. */
+  /** Makes `responses()` throw the reason. The first reason wins. */
   cancel(reason: unknown = CANCELLED): void {
     this.#failure ??= reason;
     this.#reset.abort(CANCELLED);
   }
 
-  /** Sends the only request, and resolves with the answer when the call has ended. Throws CallError. */
+  /** Performs a unary call. Throws CallError. */
   async exchange(request: Uint8Array): Promise<Uint8Array> {
     let last: Uint8Array | undefined;
     this.send(request);
@@ -81,7 +81,7 @@ export class MemberCall {
     return last;
   }
 
-  /** The member sends only as fast as this is read. Throws CallError unless the call ends with OK. */
+  /** Yields responses with backpressure. Throws CallError unless the call ends with OK. */
   async *answers(): AsyncGenerator<Uint8Array, void> {
     const { translation, answerBytesMax, onHeard } = this.#options;
     const inbox = new Inbox({ unreadBytes: 0 });
@@ -107,7 +107,7 @@ export class MemberCall {
     try {
       yield* this.#stream.iterator({ destroyOnReturn: false });
     } catch {
-      // A stream that broke may have lost answers, also if its status has arrived.
+      // A broken stream may have lost responses, even if its status arrived.
       if (this.#status?.["grpc-status"] === "0") this.#status = undefined;
     }
   }
@@ -119,10 +119,10 @@ export function unavailable(reason: string): CallError {
   return new CallError(GRPC_CODE.unavailable, `logstore grpc-proxy: ${reason}`);
 }
 
-/** Tells whether another member, or the same one later, may answer otherwise. */
+/** Whether a retry, later or on another member, may succeed. */
 export function isUnavailable(error: unknown): boolean {
   if (!(error instanceof CallError)) return false;
-  // A member that stops may cancel its streams.
+  // A member that shuts down may cancel its streams.
   const codes: readonly GrpcCode[] = [GRPC_CODE.unavailable, GRPC_CODE.canceled];
   return codes.includes(error.grpcCode) || error.message.endsWith("not supported for learner");
 }

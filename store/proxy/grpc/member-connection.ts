@@ -10,35 +10,35 @@ import { type Login, loginHeaders } from "./login.ts";
 import { MemberCall, unavailable } from "./member-call.ts";
 import type { Namespace } from "./namespace.ts";
 
-/** What is asked of a member. */
+/** Describes a call to a member. */
 export interface CallPlan {
   readonly path: string;
   readonly login: Login;
   readonly requiresLeader?: boolean;
-  /** More metadata. */
+  /** Additional metadata. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly answerBytesMax?: number;
-  /** The call ends when the proxy moves to another member, so that its owner can follow. */
+  /** Cancel the call when the proxy switches members, so that its owner can reopen it there. */
   readonly follows?: boolean;
 }
 
 export interface ConnectionOptions {
   readonly namespace: Namespace | undefined;
   readonly checkEveryMs: number;
-  /** How long the member may be silent before the connection is ended. */
+  /** How long the member may be unresponsive before the connection is closed. */
   readonly silenceMs: number;
-  /** Whether the proxy knows another member than this one. */
+  /** Whether there is another member to fail over to. */
   readonly hasOthers: (endpoint: Endpoint) => boolean;
-  /** May be told more than once. */
+  /** May be called more than once. */
   readonly onUnfit: (connection: MemberConnection, reason: string) => void;
 }
 
-/** It needs no login. With `hasleader`, a learner and a member without a leader refuse it. */
+/** The health check. It needs no auth, and with `hasleader` it fails on learners and leaderless members. */
 const CHECK: CallPlan = { path: "/grpc.health.v1.Health/Check", login: undefined, requiresLeader: true };
-/** In MiB. Each stream's window bounds the memory. Node's default of 10 would reset the streams of other clients. */
+/** In MiB. Stream windows already bound memory, and Node's default of 10 would reset other clients' streams. */
 const SESSION_MEMORY_MAX = 1_000_000;
 
-/** One HTTP/2 connection to one member. It keeps checking whether the member is fit to serve. */
+/** One HTTP/2 connection to a member, with periodic health checks. */
 export class MemberConnection {
   readonly endpoint: Endpoint;
   readonly #options: ConnectionOptions;
@@ -47,7 +47,7 @@ export class MemberConnection {
   readonly #hasCommonName: boolean;
   readonly #calls = new Map<MemberCall, CallPlan>();
   readonly #checkTimer: NodeJS.Timeout;
-  /** These run while a check waits. Whatever the member sends starts them again. */
+  /** Run while a health check is pending. Any data from the member restarts them. */
   #silenceTimers: NodeJS.Timeout[] = [];
   #checking: Promise<string | undefined> | undefined;
   #clientCalls = 0;
@@ -57,7 +57,7 @@ export class MemberConnection {
   #lostBy: string | undefined;
   #unfitBy: string | undefined;
 
-  /** Takes over a connected socket. */
+  /** Takes ownership of a connected socket. */
   constructor(endpoint: Endpoint, socket: Socket, options: ConnectionOptions) {
     this.endpoint = endpoint;
     this.#options = options;
@@ -83,12 +83,12 @@ export class MemberConnection {
     this.#checkTimer = setInterval(() => void this.check(), options.checkEveryMs).unref();
   }
 
-  /** New calls can be opened. */
+  /** Whether new calls can be opened. */
   get isUsable(): boolean {
     return !this.#session.closed && !this.#session.destroyed;
   }
 
-  /** The member has not answered yet, or has stopped answering. */
+  /** True if the member hasn't responded yet, or has stopped responding. */
   get isSilent(): boolean {
     return this.#isSilent;
   }
@@ -96,12 +96,12 @@ export class MemberConnection {
   /** Throws CallError. */
   open(plan: CallPlan): MemberCall {
     if (!this.isUsable) throw unavailable("the member has closed the connection");
-    // Thousands of shared streams try again in an outage. One check asks for them all.
+    // Thousands of shared streams retry during an outage. One health check probes for all of them.
     if (plan.follows && this.#unfitBy !== undefined) {
       void this.check();
       throw new CallError(GRPC_CODE.unavailable, this.#unfitBy);
     }
-    // Beyond the member's limit, Node would let the call wait without a word. One stream stays free for the check.
+    // Node would silently queue calls beyond the member's limit. One stream is reserved for the health check.
     const streamsMax = this.#session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
     if (plan !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
       throw new CallError(
@@ -132,7 +132,7 @@ export class MemberConnection {
     return call;
   }
 
-  /** Resolves with the reason why the member is unfit, or with undefined. Those who ask together share one check. */
+  /** Resolves with the reason if the member is unhealthy, otherwise undefined. Concurrent callers share one check. */
   check(): Promise<string | undefined> {
     this.#checking ??= new Promise((resolve) => {
       const tell = (reason: string | undefined) => {
@@ -159,7 +159,7 @@ export class MemberConnection {
     return this.#checking;
   }
 
-  /** The proxy has moved on. Calls that do not follow it go on to their end, and then the connection closes. */
+  /** Called after a failover. Cancels `followsFailover` calls, and closes the connection once the rest have ended. */
   retire(): void {
     this.#isRetired = true;
     for (const [call, { follows }] of this.#calls)
@@ -177,7 +177,7 @@ export class MemberConnection {
     this.#options.onUnfit(this, reason);
   }
 
-  /** The proxy itself may have been busy. So the socket is read once more before the member gets the blame. */
+  /** Our own event loop may have been blocked, so poll the socket once more before blaming the member. */
   #afterSilence(ms: number, act: () => void): NodeJS.Timeout {
     return setTimeout(() => {
       const before = this.#heardCount;
@@ -203,7 +203,7 @@ export class MemberConnection {
       return undefined;
     } catch (error) {
       if (call?.hasStatus !== true) this.#isSilent = true;
-      // etcd's own proxy has no such service.
+      // etcd's grpc-proxy has no health service.
       if (error instanceof CallError && error.grpcCode === GRPC_CODE.unimplemented) return undefined;
       return this.#lostBy ?? errorMessage(error);
     }

@@ -13,18 +13,18 @@ export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit"
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }
 
-/** The cluster as the gRPC proxy uses it: one member serves all calls until it is unfit, and then the next one does. */
+/** Manages the proxy's upstream connection. One member serves all calls until it is unhealthy, then the next does. */
 export class Members {
   endpoints: readonly Endpoint[];
   readonly #options: MembersOptions;
   readonly #logLimits: LogLimits;
   readonly #closing = new AbortController();
-  /** Also those that only finish their calls. */
+  /** Includes retired connections that are finishing their calls. */
   readonly #connections = new Set<MemberConnection>();
   #current: MemberConnection | undefined;
   #search: Promise<MemberConnection> | undefined;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
-  /** The place in `endpoints` where the next search begins. */
+  /** The index in `endpoints` where the next search starts. */
   #turn: number;
   #lastAddress: string | undefined;
 
@@ -32,11 +32,11 @@ export class Members {
     this.endpoints = options.endpoints;
     this.#options = options;
     this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: PROXY_LIMITS.logEveryMs });
-    // So several proxies spread over the members.
+    // Start at a random member, so that multiple proxies spread their load.
     this.#turn = Math.floor(options.random.next() * options.endpoints.length);
   }
 
-  /** Rejects with CallError UNAVAILABLE when each member was tried and none has answered. */
+  /** Rejects with CallError UNAVAILABLE if no member responds. */
   async connection(): Promise<MemberConnection> {
     if (this.#current?.isUsable === false) this.leave(this.#current, "it has closed the connection");
     if (this.#current !== undefined) return this.#current;
@@ -46,7 +46,7 @@ export class Members {
     return this.#search;
   }
 
-  /** Runs one call. It is cancelled when `use` has ended, or the signal is aborted. */
+  /** Runs one call, and cancels it when `use` settles or the signal aborts. */
   async call<Result>(
     plan: CallPlan,
     { signal }: Abortable,
@@ -62,7 +62,7 @@ export class Members {
     try {
       return await use(call, connection);
     } catch (error) {
-      // Only the check decides. So no client can make the proxy move.
+      // Only the health check triggers a failover, so a client can't force one.
       if (connection === this.#current && isUnavailable(error)) void connection.check();
       throw error;
     } finally {
@@ -71,12 +71,12 @@ export class Members {
     }
   }
 
-  /** One request, and its answer. Throws CallError, or the signal's reason. */
+  /** Throws CallError, or the signal's reason. */
   unary(plan: CallPlan, request: Uint8Array, options: Abortable): Promise<Uint8Array> {
     return this.call(plan, options, (call) => call.exchange(request));
   }
 
-  /** Goes on to the next member, if this connection is the one in use. */
+  /** Fails over to the next member, if this is the current connection. */
   leave(connection: MemberConnection, reason: string): void {
     if (connection !== this.#current) return;
     if (!this.#hasOthers(connection.endpoint) && connection.isUsable && !connection.isSilent) return;
@@ -91,7 +91,7 @@ export class Members {
     for (const connection of this.#connections) connection.destroy("the proxy is stopping");
   }
 
-  /** A member without a leader is better than none, because it answers some calls. Among such members the last one stays. */
+  /** Falls back to a leaderless member, which can still serve some calls, preferring the one used last. */
   async #find(): Promise<MemberConnection> {
     const { clock, logger } = this.#options;
     const pauseMs = this.#searchedAtMs + PROXY_LIMITS.searchPauseMs - clock.monotonicMs();
@@ -125,7 +125,7 @@ export class Members {
     return chosen;
   }
 
-  /** Gives the connection if the member answers, and the reason if it is unfit. */
+  /** Returns the connection if the member responds, and a reason if it is unhealthy. */
   async #try(endpoint: Endpoint): Promise<{ connection?: MemberConnection; reason: string | undefined }> {
     const { signal } = this.#closing;
     try {

@@ -4,15 +4,15 @@ import { BinaryWriter } from "../../proto/binary-writer.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
 import { CallError, decodeRequest } from "../../server/rpc/service.ts";
 
-/** Puts the keys of one method's requests into the namespace, and takes those of its answers out. Both throw CallError. */
+/** Adds the namespace prefix to a method's request keys and strips it from response keys. Both throw CallError. */
 export interface Translation {
   request(message: Uint8Array): Uint8Array;
   answer(message: Uint8Array): Uint8Array;
 }
 
 /**
- * Where the keys are in a message, by field number. An empty "key" stays empty, so that the member refuses it. An "end" is the end
- * of a range. The "name" of a lock or an election gets the prefix also if it is empty.
+ * Locates the keys in a message by field number. An empty "key" stays empty, so that the member rejects it. "end" is a
+ * range end. The "name" of a lock or election is prefixed even if empty.
  */
 interface Shape {
   [field: number]: "key" | "end" | "name" | Shape;
@@ -47,13 +47,13 @@ const SHAPES: ReadonlyMap<string, readonly [request: Shape, answer: Shape]> = ne
   ["/v3electionpb.Election/Observe", [NAME, PAIRS]],
   ["/v3electionpb.Election/Resign", [{ 1: LEADER }, NONE]],
 ]);
-/** These are about the whole cluster. As in etcd, the keys of a role's rights are the real ones. */
+/** Cluster-wide methods. As in etcd, the keys in role permissions aren't prefixed. */
 const UNCHANGED = /^\/(?:etcdserverpb\.(?:KV\/Compact$|(?:Lease|Cluster|Maintenance|Auth)\/)|grpc\.)/;
 const WITH_LENGTH = 2;
-/** As the members' decoders have it. */
+/** The same limit as in the members' decoders. */
 const DEPTH_MAX = 100;
 
-/** `--namespace`. It works on the wire format, so fields that it does not know pass as they are. */
+/** Implements `--namespace` on the protobuf wire format, so unknown fields pass through unchanged. */
 export class Namespace {
   readonly #prefix: Buffer;
 
@@ -61,7 +61,7 @@ export class Namespace {
     this.#prefix = Buffer.from(prefix);
   }
 
-  /** Undefined: the method has no keys. Throws CallError for an unknown method, whose keys would land outside the namespace. */
+  /** Undefined if the method has no keys. Throws CallError for an unknown method, which could escape the namespace. */
   translationOf(path: string): Translation | undefined {
     const shapes = SHAPES.get(path);
     if (shapes === undefined && UNCHANGED.test(path)) return undefined;
@@ -80,7 +80,7 @@ export class Namespace {
       throw new CallError(GRPC_CODE.invalidArgument, "logstore grpc-proxy: the message is nested too deeply");
     const reader = new BinaryReader(message);
     const fields: (readonly [tag: number | undefined, bytes: Uint8Array])[] = [];
-    // An empty name is not on the wire. Of two values of a field the last one counts.
+    // An empty name isn't encoded, so emit the prefix as a default. A later value of the field overrides it.
     if (at.isRequest && shape[1] === "name") fields.push([(1 << 3) | WITH_LENGTH, this.#prefix]);
     while (reader.pos < reader.len) {
       const start = reader.pos;
@@ -110,7 +110,7 @@ export class Namespace {
     return Buffer.concat([this.#prefix, key]);
   }
 
-  /** A lease may also have keys of other namespaces. They are left out. */
+  /** Returns undefined for keys of other namespaces, which a lease may also hold. */
   #outside(key: Buffer): Buffer | undefined {
     const { length } = this.#prefix;
     return key.subarray(0, length).equals(this.#prefix) ? key.subarray(length) : undefined;

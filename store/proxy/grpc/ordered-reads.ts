@@ -4,14 +4,14 @@ import type { Handler, ServiceTable } from "../../server/rpc/service.ts";
 import { decodeRequest } from "../../server/rpc/service.ts";
 import { checkSize, type PassOptions, passThrough, planOf } from "./pass-through.ts";
 
-/** Gives the linearizable form of a serializable read, and undefined for any other request. */
+/** Returns the linearizable form of a serializable read, or undefined for any other request. */
 type Strengthen = (request: Uint8Array) => Uint8Array | undefined;
 
 const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
 
 /**
- * `--experimental-serializable-ordering`: a serializable read that a member answers from before the newest revision that the proxy
- * has passed on is asked again, as a linearizable one.
+ * `--experimental-serializable-ordering`: if a serializable read returns an older revision than the proxy has already
+ * served, it is retried as a linearizable read.
  */
 export function orderedReads(options: PassOptions): ServiceTable {
   let newest = 0;
@@ -38,7 +38,7 @@ export function orderedReads(options: PassOptions): ServiceTable {
     ordered("/etcdserverpb.KV/Txn", strengthenTxn),
     ordered("/etcdserverpb.KV/Put"),
     ordered("/etcdserverpb.KV/DeleteRange"),
-    // Its revision comes with its last piece, which is too late to ask again.
+    // Always linearizable: the revision arrives in the last message, too late for a retry.
     [
       RANGE_STREAM,
       { kind: "stream", call: (requests, ...rest) => stream(allStrengthened(requests), ...rest) },
@@ -55,7 +55,7 @@ function strengthenRange(request: Uint8Array): Uint8Array | undefined {
   return range.serializable ? RangeRequest.encode({ ...range, serializable: false }).finish() : undefined;
 }
 
-/** A transaction is serializable if it has nothing but serializable reads. */
+/** A transaction is serializable if it contains only serializable reads. */
 function strengthenTxn(request: Uint8Array): Uint8Array | undefined {
   const txn = decodeRequest(TxnRequest, request);
   const operations = [...txn.success, ...txn.failure].map((operation) => operation.request);

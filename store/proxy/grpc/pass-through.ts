@@ -15,12 +15,12 @@ export interface PassOptions extends MessageLimits {
   readonly members: Members;
 }
 
-/** Beside the token and `hasleader`, only these reach a member. */
+/** The only headers forwarded, apart from the token and `hasleader`. */
 const PASSED_HEADERS = ["grpc-timeout", "client-api-version", FLEET_LEASE_KEY];
 
 /**
- * Carries any call to the member in use, without knowing its types. Each side is read only as fast as the other one takes it.
- * A call is never repeated, because a member that died may have carried it out.
+ * Forwards any call to the current member as opaque bytes, with backpressure in both directions. Never retries, because
+ * a member that failed may already have applied the call.
  */
 export function passThrough(path: string, options: PassOptions): StreamHandler {
   return async (requests, respond, context) =>
@@ -30,7 +30,7 @@ export function passThrough(path: string, options: PassOptions): StreamHandler {
     });
 }
 
-/** The client's call as it goes to a member. Throws StoreError InvalidAuthToken. */
+/** Describes the upstream call for a client's call. Throws StoreError InvalidAuthToken. */
 export function planOf(path: string, context: CallContext, { answerBytesMax }: MessageLimits): CallPlan {
   const headers: Record<string, string> = {};
   for (const name of PASSED_HEADERS) {

@@ -13,16 +13,16 @@ import type { ProxyMetrics } from "./proxy-metrics.ts";
 export interface ProxyHttpOptions {
   readonly members: Members;
   readonly metrics: ProxyMetrics;
-  /** Connects for HTTP/1. */
+  /** Opens an HTTP/1 connection. */
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }
 
-/** A member that has a leader and wants a login is healthy. */
+/** These errors only mean that auth is enabled, so the member counts as healthy. */
 const WANTS_LOGIN = [new StoreError("UserEmpty").message, new StoreError("PermissionDenied").message];
 
-/** The paths of etcd's proxy. `/metrics` is that of the member in use, and `/proxy/metrics` the proxy's own. */
+/** The HTTP endpoints of etcd's proxy. `/metrics` comes from the current member, `/proxy/metrics` from the proxy. */
 export function proxyHttp(options: ProxyHttpOptions): AnswerHttp {
-  // Requests that come together share the work, so that many of them cost the member no more than one.
+  // Concurrent requests share one upstream request.
   const health = shared(() => checkHealth(options.members));
   const memberMetrics = shared(() => fetchMetrics(options));
   return async ({ method, url }) => {

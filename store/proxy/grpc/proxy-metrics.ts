@@ -7,7 +7,7 @@ import type { WatchCounts } from "./watch-proxy.ts";
 const BOTH_WAYS = /\.Watch\/Watch$|\/LeaseKeepAlive$/;
 const ANSWERS_ONLY = /\/(?:RangeStream|Snapshot|Observe|Watch)$/;
 
-/** What `/proxy/metrics` shows. The names that begin with `etcd_` and `grpc_` are those of etcd's proxy. */
+/** The metrics of `/proxy/metrics`. Names that start with `etcd_` or `grpc_` match etcd's proxy. */
 export class ProxyMetrics {
   readonly registry = new Registry();
   readonly eventsShared: Counter;
@@ -31,7 +31,7 @@ export class ProxyMetrics {
     collectDefaultMetrics({ register: this.registry });
   }
 
-  /** From now on a scrape reads these. */
+  /** Registers the gauges that are read at scrape time. */
   observe(read: () => WatchCounts & { readonly renewalStreams: number }): void {
     const gauge = (name: string, help: string, value: (counts: ReturnType<typeof read>) => number) =>
       new Gauge({

@@ -15,19 +15,19 @@ import type { Members } from "./member-pool.ts";
 
 export interface RegistrationOptions extends World {
   readonly members: Members;
-  /** Empty: the proxies do not register. */
+  /** Empty if registration is disabled. */
   readonly prefix: string;
   readonly ttlSeconds: number;
-  /** Where clients reach this proxy. */
+  /** The proxy's advertised client address. */
   readonly address: string;
   readonly hostName: string;
 }
 
-/** The value under the prefix, as etcd's resolver for gRPC reads it. `Metadata` is JSON once more. */
+/** The registration format of etcd's gRPC resolver. `Metadata` is a nested JSON string. */
 const recordSchema = z.object({ Addr: z.string(), Metadata: z.unknown() });
 const metadataSchema = z.object({ name: z.string() });
 
-/** Keeps this proxy's key under the prefix until the signal is aborted, and then takes it away. Never rejects. */
+/** Keeps this proxy registered under a lease until the signal aborts, then revokes the lease. Never rejects. */
 export async function keepRegistered(options: RegistrationOptions, { signal }: Abortable): Promise<void> {
   const { members, prefix, address, hostName, clock, logger } = options;
   const own = { members, login: PROXY_ITSELF, signal } as const;
@@ -64,12 +64,12 @@ export async function keepRegistered(options: RegistrationOptions, { signal }: A
   );
 }
 
-/** Also with a long TTL, a lease that somebody has revoked is noticed in this time. */
+/** Caps the renewal interval, so that a revoked lease is noticed even with a long TTL. */
 const RENEW_MS_MAX = 60_000;
 
 /**
- * MemberList with the proxies in the place of the members, so that a client which follows the list stays with the proxies. The
- * registrations are read with the client's own login. If it may not read them, or no member answers, the list has only this proxy.
+ * A MemberList that returns the registered proxies, so that auto-syncing clients stay on them. Reads the registrations
+ * with the client's token. If that fails, the list contains only this proxy.
  */
 export function listProxies({ members, prefix, address, hostName }: RegistrationOptions): UnaryHandler {
   const registered = async (context: Parameters<UnaryHandler>[1]) => {

@@ -11,16 +11,16 @@ export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
 interface Renewal {
   readonly id: bigint;
   readonly sinceMs: number;
-  /** The clients that asked for it. */
+  /** One per waiting client. */
   readonly signals: Set<AbortSignal>;
   readonly answer: PromiseWithResolvers<Uint8Array>;
 }
 
-/** One stream to the member. */
+/** One upstream LeaseKeepAlive stream. */
 interface Lane {
-  /** Undefined while it is being opened. */
+  /** Undefined while opening. */
   call: MemberCall | undefined;
-  /** A member answers them in this order. */
+  /** In-flight renewals. The member responds in this order. */
   readonly sent: Renewal[];
   usedAtMs: number;
 }
@@ -28,25 +28,25 @@ interface Lane {
 type Options = World & { readonly members: Members; readonly onIdle: () => void };
 
 /**
- * Carries the renewals of one login on one stream, or on a few if the member cannot keep up with one. It sends only what a client
- * has asked for and still waits for, and gives only the member's answers. So a lease runs out when its client is gone.
+ * Multiplexes the renewals of one token onto one upstream stream, or several under load. It never renews on its own or
+ * invents a response, so a lease still expires when its client dies.
  */
 export class SharedRenewals {
   readonly #token: Token;
   readonly #options: Options;
   readonly #closing = new AbortController();
   readonly #timer: NodeJS.Timeout;
-  /** The oldest first. */
+  /** Oldest first. */
   #waiting = new Set<Renewal>();
-  /** A renewal that has not left yet serves all who ask for its lease. */
+  /** Unsent renewals by lease ID, so that duplicates are coalesced. */
   readonly #joinable = new Map<bigint, Renewal>();
   readonly #lanes = new Set<Lane>();
-  /** Why the member could not be used. Until the next tick no stream is opened. */
+  /** The last upstream failure. After one, no stream is opened until the next tick. */
   #trouble: unknown;
   #isPaused = false;
   #openedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** `onIdle` is told when it has closed by itself. */
+  /** Calls `onIdle` after closing for lack of use. */
   constructor(token: Token, options: Options) {
     this.#token = token;
     this.#options = options;
@@ -57,7 +57,7 @@ export class SharedRenewals {
     return this.#lanes.size;
   }
 
-  /** Resolves with the member's marshalled answer. Rejects with CallError. */
+  /** Resolves with the member's marshalled response. Rejects with CallError. */
   renew(id: bigint, { signal }: Abortable): Promise<Uint8Array> {
     const renewal = this.#joinable.get(id) ?? {
       id,
@@ -79,7 +79,7 @@ export class SharedRenewals {
     for (const renewal of this.#waiting) this.#giveUp(renewal);
   }
 
-  /** The first streams are filled first, so the others fall idle when they are not needed. */
+  /** Fills the oldest streams first, so that surplus ones go idle. */
   #sendWaiting(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const renewal of this.#waiting) {
@@ -101,7 +101,7 @@ export class SharedRenewals {
     }
   }
 
-  /** The number of streams doubles each time that renewals have waited too long. */
+  /** Doubles the number of streams whenever renewals have waited too long. */
   #openIfNeeded(waitedMs: number): void {
     const { renewalWaitMs, renewalStreams } = PROXY_LIMITS;
     const { size } = this.#lanes;
@@ -128,7 +128,7 @@ export class SharedRenewals {
       });
     } catch (error) {
       this.#lanes.delete(lane);
-      // A member ends the stream at the first renewal that it refuses. That is no fault of those behind it.
+      // A member ends the stream at the first renewal that it rejects. The ones behind it are requeued.
       const refused = isUnavailable(error) ? undefined : lane.sent.shift();
       refused?.answer.reject(error);
       this.#isPaused = refused === undefined;

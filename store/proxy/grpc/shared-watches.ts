@@ -12,22 +12,22 @@ import { isStreamProgress, type Subscriber, WatchFeeds } from "./watch-broadcast
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 
-/** A client's watch stream, as the shared stream sees it. */
+/** The shared stream's view of a client's watch stream. */
 export interface WatchClient {
   readonly requiresLeader: boolean;
-  /** Answers its request for progress, if the response speaks of all its watchers. Returns whether it has. */
+  /** Forwards a progress response if it covers all of the client's watchers. Returns whether it did. */
   tellProgress(response: WatchResponse): boolean;
-  /** Ends its stream with this status. */
+  /** Ends the client's stream with this error. */
   fail(error: unknown): void;
 }
 
-/** The one watch stream that the clients of one login have at the cluster. It follows the proxy from member to member. */
+/** The upstream watch stream shared by all clients with the same token. It reconnects after a failover. */
 export class SharedWatches {
   readonly feeds = new WatchFeeds(PROXY_LIMITS.createsUnderWay);
   readonly clients = new Set<WatchClient>();
   readonly #token: Token;
   readonly #options: World & { readonly members: Members };
-  /** Those who wait for progress, with the number of requests that were sent for them. */
+  /** Clients waiting for a progress response, with the number of attempts so far. */
   readonly #asking = new Map<WatchClient, number>();
   readonly #closing = new AbortController();
   #isRunning = false;
@@ -49,7 +49,7 @@ export class SharedWatches {
     return this.#isConnected;
   }
 
-  /** The header with the highest revision so far. */
+  /** The header with the highest revision seen. */
   get newest(): ResponseHeader | undefined {
     return this.#newest;
   }
@@ -57,7 +57,7 @@ export class SharedWatches {
   add(subscriber: Subscriber): void {
     this.feeds.add(subscriber);
     if (!this.#isRunning) void this.#run();
-    // A quiet watcher must know how far it is, or a compaction would end it at the next move. This also lets equal ones join.
+    // Keep idle watchers' revisions current, so they survive a failover after a compaction and can be coalesced.
     if (this.feeds.size > 1)
       this.#progressTimer ??= setInterval(() => this.#askMember(), PROXY_LIMITS.progressEveryMs).unref();
   }
@@ -82,7 +82,7 @@ export class SharedWatches {
   async #run(): Promise<void> {
     const { members, clock, random } = this.#options;
     const { signal } = this.#closing;
-    // With `hasleader`, a member that is cut off ends the stream, and does not leave it silent.
+    // With `hasleader`, a partitioned member ends the stream instead of going silent.
     const plan = { path: WATCH_PATH, login: this.#token, requiresLeader: true, follows: true };
     this.#isRunning = true;
     while (!signal.aborted && this.feeds.size > 0) {
@@ -113,7 +113,7 @@ export class SharedWatches {
         askProgress: () => send({ $case: "progressRequest", value: {} }),
       });
       for await (const bytes of call.answers()) {
-        // Events may wait for a slow client. As a copy they do not keep a whole chunk of the socket in memory.
+        // Events may be queued for a slow client, so copy them to avoid pinning a whole socket chunk.
         const response = WatchResponse.decode(new Uint8Array(bytes));
         if (isFirst) this.#checkHistory(response.header, connection);
         isFirst = false;
@@ -126,7 +126,7 @@ export class SharedWatches {
     }
   }
 
-  /** A member that is behind soon catches up. A store that was restored does not, and only the clients can deal with that. */
+  /** Detects a revision rollback. A lagging member soon catches up, but only clients can handle a restored store. */
   #checkHistory(header: ResponseHeader | undefined, connection: MemberConnection): void {
     const newest = this.#newest;
     if (header !== undefined && newest !== undefined) {
@@ -173,7 +173,7 @@ export class SharedWatches {
     this.#retryTimer = setTimeout(() => this.#askForClients(), PROXY_LIMITS.progressRetryMs);
   }
 
-  /** Notes a failure, and tells whether nothing has worked for long. */
+  /** Records a failure, and returns whether failures have lasted for `outageMs`. */
   #isOutage(): boolean {
     const nowMs = this.#options.clock.monotonicMs();
     this.#failingSinceMs ??= nowMs;

@@ -13,11 +13,11 @@ import type { Members } from "./member-pool.ts";
 
 interface SyncOptions extends World, Abortable {
   readonly everyMs: number;
-  /** Where this proxy listens. */
+  /** The proxy's listen address. */
   readonly address: ProxyAddress;
 }
 
-/** `--endpoints-auto-sync-interval`: the client URLs of the voting members replace the endpoints. Never rejects. */
+/** `--endpoints-auto-sync-interval`: replaces the endpoints with the voting members' client URLs. Never rejects. */
 export async function syncEndpoints(
   members: Members,
   { everyMs, address, clock, logger, signal }: SyncOptions,
@@ -27,13 +27,13 @@ export async function syncEndpoints(
     await sleepUnlessAborted(clock, everyMs, { signal });
     try {
       const list = await ask(MEMBER_LIST, { linearizable: true }, { members, login: PROXY_ITSELF, signal });
-      // Tokens that have gone with TLS never go without.
+      // Never downgrade from TLS, which would expose tokens.
       const needsTls = members.endpoints.every(({ tls }) => tls);
       const listed = list.members
         .flatMap(({ isLearner, clientURLs }) => (isLearner ? [] : clientURLs))
         .flatMap((url) => unlessSystemError(() => parseEndpoint(url)) ?? [])
         .filter(({ tls }) => tls || !needsTls);
-      // Members may advertise the proxy's address, so that their clients stay with it.
+      // Members may advertise the proxy's address to keep clients on it.
       const own = await Promise.all(listed.map((endpoint) => isOwn(endpoint, address)));
       const endpoints = listed.filter((_, index) => !own[index]);
       const texts = endpoints.map(({ text }) => text);

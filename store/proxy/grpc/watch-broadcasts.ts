@@ -1,41 +1,41 @@
 import type { WatchCreateRequest, WatchResponse } from "../../proto/gen/rpc.ts";
 
-/** One watcher of one client. */
+/** One client's watch. */
 export interface Subscriber {
-  /** What it watches. The start, the id and `progressNotify` play no part here. */
+  /** Its start revision, ID and `progressNotify` are ignored here. */
   readonly request: WatchCreateRequest;
-  /** It has had all that it wants of the revisions before this one. 0: it begins now, and the member says when that is. */
+  /** The next revision that it needs. 0 means "now", which the member's create response resolves. */
   next: number;
-  /** Set by {@link WatchFeeds}. */
+  /** Set by {@link WatchBroadcasts}. */
   feed: Feed | undefined;
-  /** The member has checked its rights and made its watcher. This is told again after each new start. */
+  /** Called when the member has authorized and created the watcher, and again after each restart. */
   onCreated(response: WatchResponse): void;
-  /** Gets whole revisions. There is more than one response only for fragments. Some events may be older than `next`. */
+  /** Receives whole revisions, in several pieces only if fragmented. Some events may precede `next`. */
   onEvents(pieces: readonly WatchResponse[]): void;
   onProgress(response: WatchResponse): void;
-  /** The member has refused or ended the watcher. The subscriber is out already. */
+  /** Called when the member rejects or cancels the watcher. The subscriber has already been removed. */
   onEnded(response: WatchResponse): void;
 }
 
-/** One watcher at the member. No subscriber's `next` is below the feed's. */
+/** One upstream watch and its subscribers (etcd grpcproxy watchBroadcast). No subscriber's `next` is below its own. */
 export interface Feed {
-  /** Equal for equal watches. */
+  /** Equal for watches that can be coalesced. */
   readonly kind: string;
   readonly request: WatchCreateRequest;
   readonly subscribers: Set<Subscriber>;
   next: number;
-  /** Its watcher on the stream that stands. Undefined while that is not asked for. */
+  /** The watcher on the current upstream stream. Undefined until the create request is sent. */
   watcher: Watcher | undefined;
 }
 
 interface Watcher {
   readonly id: number;
   readonly start: number;
-  /** Undefined: nobody needs it any more. */
+  /** Undefined once released. */
   feed: Feed | undefined;
-  /** The revision at which the member made it, and the requests for progress until then. */
+  /** The revision of the create response, and the number of progress requests sent before it. */
   created: { readonly revision: number; readonly asks: number } | undefined;
-  /** It has no history left to read. */
+  /** True once it has caught up with history. */
   isCurrent: boolean;
   fragments: WatchResponse[];
 }
@@ -47,31 +47,32 @@ export interface FeedsOutput {
 }
 
 /**
- * Joins the watches of one login on one stream. Pure.
+ * Coalesces the watches of one token on one upstream stream. No I/O.
  *
- * Each subscriber first gets a watcher of its own. So the member checks its rights and its revision, as if there were no proxy.
- * As soon as an equal watcher can give it all that is left, it moves there and its own is cancelled.
+ * Each subscriber starts with its own watcher, so the member checks its permissions and start revision as it would
+ * without a proxy. Once an equivalent watcher can deliver all remaining events, the subscriber moves there and its own
+ * is cancelled.
  */
 export class WatchFeeds {
   readonly #createsMax: number;
   #output: FeedsOutput | undefined;
   readonly #waiting = new Set<Feed>();
-  /** In the order of the requests, because a refusal has no id. */
+  /** In request order, because a rejection carries no watch ID. */
   #unanswered: Watcher[] = [];
   readonly #watchers = new Map<number, Watcher>();
-  /** By kind: the watcher that others move to. */
+  /** By kind: the watcher that others are coalesced into. */
   readonly #shared = new Map<string, Watcher>();
   #lastId = 0;
   #asks = 0;
-  /** The newest revision that the member of this stream has told of. */
+  /** The highest revision seen on the current upstream stream. */
   #revision = 0;
 
-  /** `createsMax`: requests for watchers that may be without an answer. */
+  /** `createsMax` limits in-flight create requests. */
   constructor(createsMax: number) {
     this.#createsMax = createsMax;
   }
 
-  /** The number of feeds. */
+  /** The number of broadcasts. */
   get size(): number {
     return this.#waiting.size + this.#watchers.size;
   }
@@ -91,13 +92,13 @@ export class WatchFeeds {
     if (feed?.subscribers.delete(subscriber) && feed.subscribers.size === 0) this.#release(feed);
   }
 
-  /** Every feed goes on where it was, on a new stream. */
+  /** Resumes every broadcast on a new upstream stream. */
   connect(output: FeedsOutput): void {
     this.#output = output;
     this.#createWaiting();
   }
 
-  /** The stream is gone. Half a revision is forgotten, because the next stream brings it whole. */
+  /** Call when the upstream stream ends. Partial revisions are dropped, because the next stream resends them. */
   disconnect(): void {
     this.#output = undefined;
     for (const { feed } of this.#watchers.values()) if (feed !== undefined) this.#restart(feed);
@@ -110,12 +111,12 @@ export class WatchFeeds {
     this.#output?.askProgress();
   }
 
-  /** Whether an answer to the last request for progress speaks of this subscriber. */
+  /** Whether the response to the latest progress request covers this subscriber. */
   isCovered({ feed }: Subscriber): boolean {
     return (feed?.watcher?.created?.asks ?? this.#asks) < this.#asks;
   }
 
-  /** etcd tells no progress on a stream while one watcher begins in the future. Such watchers begin again, in the present. */
+  /** etcd sends no progress while a watcher's start revision is in the future, so restart those at the current one. */
   leaveTheFuture(): void {
     for (const { feed, created, start } of [...this.#watchers.values()]) {
       if (feed === undefined || created === undefined || start <= this.#revision) continue;
@@ -125,7 +126,7 @@ export class WatchFeeds {
     this.#createWaiting();
   }
 
-  /** Takes the next response of the stream. */
+  /** Handles the next upstream response. */
   accept(response: WatchResponse): void {
     this.#revision = Math.max(this.#revision, revisionOf(response));
     if (response.created) this.#created(response);
@@ -175,7 +176,7 @@ export class WatchFeeds {
   #deliver(watcher: Watcher, feed: Feed, response: WatchResponse): void {
     const pieces = [...watcher.fragments.splice(0), response];
     const last = pieces.findLast(({ events }) => events.length > 0)?.events.at(-1);
-    // The header of events may be ahead of them: etcd sends its newest revision while a watcher reads history.
+    // Use the last event's revision: while a watcher catches up, etcd puts its latest revision in the header.
     const revision = last?.kv?.modRevision ?? revisionOf(response);
     for (const subscriber of feed.subscribers) {
       if (last === undefined && revision + 1 >= subscriber.next) subscriber.onProgress(response);
@@ -186,7 +187,7 @@ export class WatchFeeds {
   }
 
   #allProgressed(revision: number): void {
-    // etcd may have worked this out before it made a watcher, and have sent it later. A newer revision rules that out.
+    // etcd may have computed this progress before creating a watcher. Only a newer revision rules that out.
     const covered = [...this.#watchers.values()].filter(
       ({ created, fragments }) =>
         created !== undefined && created.revision < revision && fragments.length === 0,
@@ -203,7 +204,7 @@ export class WatchFeeds {
     for (const subscriber of feed.subscribers) subscriber.next = Math.max(subscriber.next, feed.next);
   }
 
-  /** Nobody moves to a watcher that is ahead, or that would make them wait while it reads history. */
+  /** Coalesces equivalent watchers. Subscribers never move to one that is ahead of them, or behind and catching up. */
   #join(watcher: Watcher): void {
     const { feed } = watcher;
     if (feed === undefined) return;
@@ -227,10 +228,10 @@ export class WatchFeeds {
   #ended(feed: Feed, response: WatchResponse): void {
     this.#release(feed);
     for (const subscriber of [...feed.subscribers]) {
-      // One that ended before may have taken its client's other watchers with it.
+      // Ending an earlier subscriber may have removed its client's other watches.
       if (subscriber.feed !== feed) continue;
       subscriber.feed = undefined;
-      // The feed may have been further back than this subscriber.
+      // The broadcast was compacted, but this subscriber may be far enough ahead to continue.
       if (response.compactRevision > feed.next && subscriber.next >= response.compactRevision)
         this.add(subscriber);
       else subscriber.onEnded(response);
@@ -242,7 +243,7 @@ export class WatchFeeds {
     this.#waiting.add(feed);
   }
 
-  /** Takes its watcher from a feed. One that the member has not made yet is cancelled when it has. */
+  /** Detaches and cancels a broadcast's watcher. If its create is still in flight, the cancel follows the response. */
   #release(feed: Feed): void {
     const { watcher } = feed;
     this.#waiting.delete(feed);
@@ -255,7 +256,7 @@ export class WatchFeeds {
   }
 }
 
-/** Stands for the whole stream in a response. */
+/** The watch ID of a response for the whole stream. */
 export const NO_WATCH_ID = -1;
 
 export function isStreamProgress({ watchId, created, canceled }: WatchResponse): boolean {

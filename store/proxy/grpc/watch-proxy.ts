@@ -14,7 +14,7 @@ export interface WatchCounts {
 
 type Options = World & Omit<ClientWatchOptions, "onLeft"> & { readonly members: Members };
 
-/** The service Watch. A member checks rights by the token of a stream, so only clients with the same token share one. */
+/** Proxies the Watch service. Members authorize by the stream's token, so only clients with the same token share one. */
 export class WatchProxy {
   readonly #options: Options;
   readonly #byToken = new Map<Token, SharedWatches>();
