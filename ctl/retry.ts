@@ -16,7 +16,7 @@ interface RetryOptions extends CallOptions {
 }
 
 /** Retries a call while the store is unavailable. Throws the last error when it gives up. */
-export async function persist<Result>(
+export async function retryWhileUnavailable<Result>(
   call: () => Promise<Result>,
   { signal, clock = systemClock, isRetryable = (error) => error.retryable, onRetry }: RetryOptions,
 ): Promise<Result> {

@@ -47,17 +47,17 @@ export function addApply(program: Command, session: Session): void {
 }
 
 async function apply(run: Run, flags: Flags): Promise<void> {
-  const { session, ports } = run;
+  const { session, context } = run;
   const { file, prune, message, overwrite } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
-  await cleanUpAbandonedRollout(ports);
+  await cleanUpAbandonedRollout(context);
   // Use the shared input, because a password may precede the file on stdin.
-  const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
+  const read = await readPlan({ ...context, file, prune, io: { input: session.input } });
   const {
     refusals: [obstacle],
     warnings,
-  } = await foresee(ports, read, flags);
+  } = await foresee(context, read, flags);
   const plan = { ...read, warnings: [...read.warnings, ...warnings] };
   const { fleet, changes, seenRevision } = plan;
   if (session.formatName === "json") run.result.plan = planJson(plan);

@@ -42,18 +42,18 @@ export function addPlan(program: Command, session: Session): void {
   command.action(() => fleetVerb(session, command.opts<Options>(), showPlan));
 }
 
-async function showPlan({ session, ports }: Run, options: Options): Promise<void> {
+async function showPlan({ session, context }: Run, options: Options): Promise<void> {
   const { io, formatName } = session;
   const { file, prune, ask = DEFAULT_SAMPLE, askTimeout = ASK_TIMEOUT_DEFAULT_MS } = options;
   // Use the shared input, because a password may precede the file on stdin.
-  const read = await readPlan({ ...ports, file, prune, io: { input: session.input } });
-  const { refusals, warnings } = await foresee(ports, read, options);
+  const read = await readPlan({ ...context, file, prune, io: { input: session.input } });
+  const { refusals, warnings } = await foresee(context, read, options);
   const plan = {
     ...read,
     refusals: [...read.refusals, ...refusals],
     warnings: [...read.warnings, ...warnings],
   };
-  const asker = { ...ports, timeoutMs: askTimeout };
+  const asker = { ...context, timeoutMs: askTimeout };
   const answers =
     ask.hostsPerEntry === 0 ? undefined : await askHosts(chooseQuestions(plan.affected, ask), asker);
   io.out(

@@ -36,7 +36,7 @@ import {
 } from "../fleet/rollout/history/history-text.ts";
 import { momentsOf, type Owner, ownerName, timelineOf } from "../fleet/rollout/history/timeline.ts";
 import { refuseUnusable, wayBack } from "../fleet/rollout/history/undo.ts";
-import type { Ports } from "../fleet/rollout/storage/context.ts";
+import type { RolloutContext } from "../fleet/rollout/storage/context.ts";
 import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
 
 /** The union of all subcommands' flags. */
@@ -86,10 +86,10 @@ export function addRollout(program: Command, session: Session): void {
   diffing.option("--to <revision>", "compare to this revision of the group's history", countOption);
 }
 
-async function status({ session, ports }: Run, { owner }: Flags): Promise<void> {
-  const found = await readRolloutStatus(ports);
-  if (owner !== undefined && (await rolloutOf(ports, owner)) === undefined) {
-    const { moments } = await readMoments(ports, owner);
+async function status({ session, context }: Run, { owner }: Flags): Promise<void> {
+  const found = await readRolloutStatus(context);
+  if (owner !== undefined && (await rolloutOf(context, owner)) === undefined) {
+    const { moments } = await readMoments(context, owner);
     const last = moments.findLast((moment) => moment.outcome !== "by hand");
     const own = { state: undefined, steerer: undefined, observed: undefined, last };
     return session.io.out(
@@ -100,26 +100,26 @@ async function status({ session, ports }: Run, { owner }: Flags): Promise<void> 
 }
 
 async function pause(run: Run, { owner }: Flags): Promise<void> {
-  await expectRolloutOf(run.ports, owner);
+  await expectRolloutOf(run.context, owner);
   const { change } = await writing(run, pauseRollout);
   Object.assign(run.result, { outcome: "paused", id: change.id });
-  run.ports.report(
+  run.context.report(
     `Rollout ${change.id} is paused. The hosts that it has reached keep the new lists; logctl rollout resume goes on`,
   );
 }
 
 async function resume(run: Run, flags: Flags): Promise<void> {
   checkWaitFlags(flags);
-  await expectRolloutOf(run.ports, flags.owner);
+  await expectRolloutOf(run.context, flags.owner);
   const ending = await writing(run, resumeRollout);
   if (ending !== undefined) return waitIfAsked(run, flags, { ending: expectApplied(run, ending) });
   run.result.outcome = "resumed";
-  run.ports.report("The pause is over, and the terminal that steers the rollout goes on");
+  run.context.report("The pause is over, and the terminal that steers the rollout goes on");
   if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal steers");
 }
 
 async function undo(run: Run, flags: Flags): Promise<void> {
-  const { ports } = run;
+  const { context } = run;
   const { owner, to } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
@@ -128,22 +128,22 @@ async function undo(run: Run, flags: Flags): Promise<void> {
       throw new UsageError("--to and --steps need a group, or --host");
     return undoRunning(run, flags);
   }
-  await cleanUpAbandonedRollout(ports);
+  await cleanUpAbandonedRollout(context);
   // The user probably means the running rollout, but this would undo the change before it.
-  const running = await rolloutOf(ports, owner);
+  const running = await rolloutOf(context, owner);
   if (running !== undefined) {
     const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, takes it back`;
     throw new CommandFailed(printable(`nothing is changed: ${runningWords(running, owner)}. ${next}`));
   }
-  const { fleet, moments } = await readMoments(ports, owner);
+  const { fleet, moments } = await readMoments(context, owner);
   const { goal, changes } = wayBack(moments, { owner, to }, fleet);
   if (changes.length === 0)
-    return ports.report(
+    return context.report(
       `Nothing to undo: ${ownerName(owner)} is the same as ${to === undefined ? goal : `at ${goal}`}`,
     );
-  ports.report(`Going back to ${goal}:`);
-  run.io.out(differenceText(ports.prefix, changes.map(editOf)));
-  if (!flags.force) refuseUnusable(ports.prefix, changes);
+  context.report(`Going back to ${goal}:`);
+  run.io.out(differenceText(context.prefix, changes.map(editOf)));
+  if (!flags.force) refuseUnusable(context.prefix, changes);
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
   // Manual changes are in the history that the user chose from, so they may be overwritten.
   const ending = await makeChange(run, { fleet, changes, message, pace, overwrite: true });
@@ -151,9 +151,9 @@ async function undo(run: Run, flags: Flags): Promise<void> {
 }
 
 async function undoRunning(run: Run, flags: Flags): Promise<void> {
-  const ending = await writing(run, (ports) => undoRollout(ports, flags.message));
+  const ending = await writing(run, (context) => undoRollout(context, flags.message));
   noteEnding(run, ending);
-  run.ports.report(endingLine(ending));
+  run.context.report(endingLine(ending));
   if (ending.outcome === "applied")
     throw new CommandFailed(
       "it was too late to take the rollout back. logctl rollout undo GROUP makes a new change",
@@ -162,30 +162,30 @@ async function undoRunning(run: Run, flags: Flags): Promise<void> {
 }
 
 async function history(run: Run, { owner, to }: Flags): Promise<void> {
-  const { session, ports } = run;
+  const { session, context } = run;
   await tellRunning(run, owner);
-  const all = (await readMoments(ports, owner)).moments;
+  const all = (await readMoments(context, owner)).moments;
   const moments =
     to === undefined ? all : all.slice(0, all.findLastIndex(({ revision = Infinity }) => revision <= to) + 1);
-  if (session.formatName === "json") session.io.out(historyJson(ports.prefix, moments));
-  else if (moments.length > 0) session.io.out(historyText(ports.prefix, moments));
+  if (session.formatName === "json") session.io.out(historyJson(context.prefix, moments));
+  else if (moments.length > 0) session.io.out(historyText(context.prefix, moments));
   else {
-    const whose = owner ? ownerName(owner) : `${ports.prefix}/`;
-    ports.report(`The history has no change of ${whose}${to === undefined ? "" : ` up to revision ${to}`}`);
+    const whose = owner ? ownerName(owner) : `${context.prefix}/`;
+    context.report(`The history has no change of ${whose}${to === undefined ? "" : ` up to revision ${to}`}`);
   }
 }
 
 async function diff(run: Run, { owner, to }: Flags): Promise<void> {
-  const { session, ports } = run;
+  const { session, context } = run;
   if (owner === undefined) throw new UsageError("rollout diff needs a group, or --host");
   const show = (title: string, differences: readonly Difference[]) => {
     if (session.formatName === "json")
       return session.io.out(`${JSON.stringify(differenceJson(differences))}\n`);
-    ports.report(title);
-    session.io.out(differenceText(ports.prefix, differences));
+    context.report(title);
+    session.io.out(differenceText(context.prefix, differences));
   };
   await tellRunning(run, owner);
-  const { fleet, moments } = await readMoments(ports, owner);
+  const { fleet, moments } = await readMoments(context, owner);
   const tried = moments.find(({ outcome, revision }) => outcome === "taken back" && revision === to);
   if (tried !== undefined) return show(`Revision ${to} was taken back. It would have changed:`, tried.edits);
   const { goal, changes } = wayBack(moments, { owner, to }, fleet);
@@ -198,8 +198,8 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
 }
 
 /** A rollout enters the history only when it ends. */
-async function tellRunning({ ports, io }: Run, owner: Owner | undefined): Promise<void> {
-  const running = await rolloutOf(ports, owner);
+async function tellRunning({ context, io }: Run, owner: Owner | undefined): Promise<void> {
+  const running = await rolloutOf(context, owner);
   if (running !== undefined)
     io.err(
       `Note: ${printable(runningWords(running, owner))}, and is not shown here: see logctl rollout status\n`,
@@ -207,15 +207,15 @@ async function tellRunning({ ports, io }: Run, owner: Owner | undefined): Promis
 }
 
 /** Reads the keys first, so a change that ends between the two reads is omitted rather than mistaken for a manual put. */
-async function readMoments(ports: Ports, owner: Owner | undefined) {
-  const fleet = await readFleetKeys(ports);
-  const { changes, isTrimmed } = await readHistory(ports);
+async function readMoments(context: RolloutContext, owner: Owner | undefined) {
+  const fleet = await readFleetKeys(context);
+  const { changes, isTrimmed } = await readHistory(context);
   const timeline = timelineOf(
     { changes: changes.filter(({ revision }) => revision <= fleet.revision), isTrimmed },
     fleet,
   );
   if (owner === undefined) return { fleet, moments: timeline };
-  const moments = momentsOf(ports.prefix, timeline, owner);
+  const moments = momentsOf(context.prefix, timeline, owner);
   if (moments.length === 0) expectKnown(owner, fleet);
   return { fleet, moments };
 }

@@ -1,6 +1,6 @@
 import type { StoreClient } from "../../store/client/client.ts";
 import type { CallOptions, Header, KeyValue, RangeResult } from "../../store/client/types.ts";
-import { persist } from "../retry.ts";
+import { retryWhileUnavailable } from "../retry.ts";
 
 /**
  * The client-side waiter queue behind locks and elections, compatible with etcd's clientv3/concurrency. Each waiter
@@ -17,7 +17,7 @@ export async function waitForTurn(
   { lease, value, signal }: CallOptions & { readonly lease: bigint; readonly value: string },
 ): Promise<RangeResult> {
   const key = `${name}/${lease.toString(16)}`;
-  const { header } = await persist(() => client.put(key, value, { lease, signal }), { signal });
+  const { header } = await retryWhileUnavailable(() => client.put(key, value, { lease, signal }), { signal });
   const before = {
     prefix: true,
     sortTarget: "create",
@@ -27,9 +27,9 @@ export async function waitForTurn(
     signal,
   } as const;
   for (;;) {
-    const found = await persist(() => client.range(`${name}/`, before), { signal });
+    const found = await retryWhileUnavailable(() => client.range(`${name}/`, before), { signal });
     const [last] = found.kvs;
-    if (last === undefined) return persist(() => client.range(key, { signal }), { signal });
+    if (last === undefined) return retryWhileUnavailable(() => client.range(key, { signal }), { signal });
     // Watch only the predecessor, to avoid a thundering herd.
     const watch = client.watch({
       key: last.key,
@@ -58,7 +58,7 @@ export async function* leaders(queue: Queue, { signal }: CallOptions): AsyncGene
     const leader =
       kvs[0] === undefined ? await nextCandidate(queue, header.revision, { signal }) : { header, kv: kvs[0] };
     if (leader !== undefined) yield* valuesOf(client, leader, { signal });
-    found = await persist(() => client.range(`${name}/`, first), { signal });
+    found = await retryWhileUnavailable(() => client.range(`${name}/`, first), { signal });
   }
 }
 

@@ -3,7 +3,7 @@ import type { ClientError } from "../../store/client/client-error.ts";
 import { keyRange } from "../../store/client/key-range.ts";
 import type { Operation, WatchEvent } from "../../store/client/types.ts";
 import { CommandFailed } from "../errors.ts";
-import { persist } from "../retry.ts";
+import { retryWhileUnavailable } from "../retry.ts";
 
 /** How changes at the source map to transactions at the destination. */
 export interface Rules {
@@ -63,14 +63,14 @@ async function copyKeys(mirror: Mirror): Promise<number> {
     const last = page.kvs.at(-1);
     if (!page.more || last === undefined) return revision;
     const next = Buffer.concat([last.key, Buffer.from([0])]);
-    page = await persist(() => source.range(next, { ...pageOptions, revision }), mirror);
+    page = await retryWhileUnavailable(() => source.range(next, { ...pageOptions, revision }), mirror);
   }
 }
 
 async function write(mirror: Mirror, changes: readonly Change[]): Promise<void> {
   const { destination, signal } = mirror;
   for (const operations of transactionsOf(changes, mirror)) {
-    await persist(() => destination.txn({ success: operations }, { signal }), mirror);
+    await retryWhileUnavailable(() => destination.txn({ success: operations }, { signal }), mirror);
     mirror.onCopied(operations.length);
   }
 }

@@ -3,7 +3,11 @@ import { hostname } from "node:os";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { setKey } from "../../../ctl/fleet/rollout/storage/batches.ts";
-import { type Ports, type RolloutClient, withTxn } from "../../../ctl/fleet/rollout/storage/context.ts";
+import {
+  type RolloutClient,
+  type RolloutContext,
+  withTxn,
+} from "../../../ctl/fleet/rollout/storage/context.ts";
 import { rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
@@ -13,13 +17,16 @@ import type { Visit } from "../http/module.ts";
 
 const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
 
-export function portsOf({ client, prefix, user, clock, random, log, signal }: Visit): Ports {
+export function portsOf({ client, prefix, user, clock, random, log, signal }: Visit): RolloutContext {
   const report = (line: string) => log.info({ line }, "a rollout has moved");
   return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
 }
 
 /** Runs an engine call to completion, even if the page disconnects. Throws ApiError or ClientError. */
-export async function toTheEnd<Value>(visit: Visit, call: (ports: Ports) => Promise<Value>): Promise<Value> {
+export async function toTheEnd<Value>(
+  visit: Visit,
+  call: (ports: RolloutContext) => Promise<Value>,
+): Promise<Value> {
   using kept = visit.keep();
   try {
     return await call(portsOf(kept));
@@ -44,7 +51,10 @@ function rightsNeeded({ prefix }: Visit): string {
 }
 
 /** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
-export async function inBackground(visit: Visit, call: (ports: Ports) => Promise<unknown>): Promise<void> {
+export async function inBackground(
+  visit: Visit,
+  call: (ports: RolloutContext) => Promise<unknown>,
+): Promise<void> {
   const written = Promise.withResolvers<void>();
   const ended = toTheEnd(visit, (ports) =>
     call({ ...ports, client: telling(ports.client, written.resolve) }),

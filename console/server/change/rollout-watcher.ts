@@ -3,7 +3,7 @@ import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { mayTouch } from "../../../ctl/fleet/live-keys.ts";
 import { Observer, shownHosts } from "../../../ctl/fleet/rollout/gates/observer.ts";
 import { type History, readEdits, readHistory } from "../../../ctl/fleet/rollout/history/history.ts";
-import type { Ports } from "../../../ctl/fleet/rollout/storage/context.ts";
+import type { RolloutContext } from "../../../ctl/fleet/rollout/storage/context.ts";
 import { type RolloutSnapshot, readRolloutSnapshot } from "../../../ctl/fleet/rollout/storage/lock.ts";
 import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
@@ -21,7 +21,7 @@ interface Running {
 
 /** Caches the running rollout and the history for one page. A watch invalidates the cache. */
 export class Ledger {
-  readonly #ports: Ports;
+  readonly #ports: RolloutContext;
   readonly #target: Target | undefined;
   readonly #onChange: () => void;
   #isWatching = false;
@@ -35,7 +35,7 @@ export class Ledger {
 
   /** Runs until the engine context's signal aborts. */
   constructor(
-    ports: Ports,
+    ports: RolloutContext,
     { target, onChange }: { readonly target: Target | undefined; readonly onChange: () => void },
   ) {
     this.#ports = ports;

@@ -13,7 +13,7 @@ import { readFleetAt } from "./gates/observer.ts";
 import { type Move, nextMove, reachText, type Subject, type Timers } from "./gates/step-or-roll-back.ts";
 import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./history/history.ts";
 import { inBatches, type Writes } from "./storage/batches.ts";
-import { isUnanswered, type PatientPorts, timeNow } from "./storage/context.ts";
+import { isTransient, type RetryingContext, timeNow } from "./storage/context.ts";
 import { digestOrNull } from "./storage/edits.ts";
 import { busyError, LOCK_POLL_MS, type RolloutLock, readRolloutSnapshot } from "./storage/lock.ts";
 import type { ChangeRecord, Edit, Pace, RolloutState } from "./storage/schema.ts";
@@ -38,7 +38,7 @@ export interface Staging {
 }
 
 interface Drive {
-  readonly ports: PatientPorts;
+  readonly context: RetryingContext;
   readonly lock: RolloutLock;
   readonly id: string;
   readonly staging?: Staging;
@@ -46,31 +46,31 @@ interface Drive {
 
 /** Throws CodedError "EBUSY" if another process takes over. */
 export async function driveRollout(drive: Drive): Promise<Ending> {
-  const { ports, lock, id } = drive;
+  const { context, lock, id } = drive;
   for (;;) {
     for (let state = await lock.refresh(); state !== undefined; state = await lock.refresh())
       await advance(drive, state);
-    const snapshot = await readRolloutSnapshot(ports);
-    const record = await readRecord(ports, id);
+    const snapshot = await readRolloutSnapshot(context);
+    const record = await readRecord(context, id);
     if (record !== undefined) {
-      await trimHistory(ports);
+      await trimHistory(context);
       return record;
     }
     if (snapshot.state?.change.id !== id || snapshot.state.phase !== "sweeping") throw busyError(snapshot);
     // Another process is rolling it back. Wait until it finishes or its lease expires.
-    await ports.clock.sleep(LOCK_POLL_MS, ports);
+    await context.clock.sleep(LOCK_POLL_MS, context);
   }
 }
 
 /** Returns when the phase ends or a write fails. The caller then reads the state again. */
 function advance(drive: Drive, state: RolloutState): Promise<unknown> {
-  const { ports, lock } = drive;
+  const { context, lock } = drive;
   switch (state.phase) {
     case "staging":
       return stage(drive, state);
     case "stepping":
       invariant(state.pace !== undefined, "a rollout in steps has a pace");
-      return runSteps({ ports, lock, pace: state.pace }, state);
+      return runSteps({ context, lock, pace: state.pace }, state);
     case "settling":
       return settle(drive, state);
     case "sweeping":
@@ -80,31 +80,31 @@ function advance(drive: Drive, state: RolloutState): Promise<unknown> {
   }
 }
 
-async function stage({ ports, lock, id, staging }: Drive, state: RolloutState): Promise<unknown> {
-  const rollBack = (why: string) => lock.write(beginRollback(ports.prefix, state, why));
+async function stage({ context, lock, id, staging }: Drive, state: RolloutState): Promise<unknown> {
+  const rollBack = (why: string) => lock.write(beginRollback(context.prefix, state, why));
   if (staging === undefined)
     return rollBack("its terminal ended while the values were staged; no host has run them");
   const { edits, batches } = staging;
   try {
     while (batches[0] !== undefined && (await lock.write(batches[0]))) batches.shift();
   } catch (error) {
-    if (!(error instanceof ClientError) || isUnanswered(error)) throw error;
+    if (!(error instanceof ClientError) || isTransient(error)) throw error;
     return rollBack(`the store refused a write: ${error.detail}`);
   }
-  const { keys } = await readFleetKeys(ports);
+  const { keys } = await readFleetKeys(context);
   const changed = overtaken(edits, keys);
   if (changed.length > 0) return rollBack(changedMeanwhile(changed, keys));
   if (batches.length > 0) return undefined;
   const why = disturbance(id, edits, keys);
   if (why !== undefined) return rollBack(why);
-  if (state.pace === undefined) return lock.write(beginSettling(ports.prefix, state));
+  if (state.pace === undefined) return lock.write(beginSettling(context.prefix, state));
   return lock.write({ state: { ...state, phase: "stepping" } });
 }
 
 async function settle(drive: Drive, { change }: RolloutState): Promise<void> {
-  const { ports, id } = drive;
-  const edits = drive.staging?.edits ?? (await readEdits(ports, change));
-  const fleet = await readFleetKeys(ports);
+  const { context, id } = drive;
+  const edits = drive.staging?.edits ?? (await readEdits(context, change));
+  const fleet = await readFleetKeys(context);
   const kept = edits.flatMap(({ key, beforeDigest, after }) => {
     const digest = digestOrNull(fleet.keys.get(key)?.value);
     return digest === beforeDigest || digest === digestOrNull(after) ? [] : keyWithRevision(key, fleet.keys);
@@ -114,7 +114,7 @@ async function settle(drive: Drive, { change }: RolloutState): Promise<void> {
 }
 
 async function sweep(drive: Drive, { change, why }: RolloutState): Promise<void> {
-  await end(drive, sweepingWrites(await readFleetKeys(drive.ports)), {
+  await end(drive, sweepingWrites(await readFleetKeys(drive.context)), {
     ...change,
     outcome: "taken back",
     why,
@@ -122,8 +122,8 @@ async function sweep(drive: Drive, { change, why }: RolloutState): Promise<void>
 }
 
 /** The last batch also ends the rollout, so a small change has the same revision in its keys and in the history. */
-async function end({ ports, lock }: Drive, writes: readonly Writes[], record: ChangeRecord): Promise<void> {
-  const { prefix } = ports;
+async function end({ context, lock }: Drive, writes: readonly Writes[], record: ChangeRecord): Promise<void> {
+  const { prefix } = context;
   const closing = { compare: [], success: [setSwitch(prefix, null), putRecord(prefix, record)] };
   const batches = inBatches([...writes, closing]);
   for (const batch of batches) {
@@ -137,7 +137,7 @@ const POLL_MS_MIN = 250;
 const POLL_MS_PER_HOST = 0.2;
 
 interface SteppedDrive {
-  readonly ports: PatientPorts;
+  readonly context: RetryingContext;
   readonly lock: RolloutLock;
   readonly pace: Pace;
 }
@@ -149,9 +149,9 @@ interface Decision {
 
 /** Runs the stepping phase: observe, decide, write. Returns when the phase changes or another process takes over. */
 export async function runSteps(drive: SteppedDrive, first: RolloutState): Promise<void> {
-  const { ports, lock } = drive;
-  const stepper = new Stepper(drive, new Lookout(first.change.id, await readEdits(ports, first.change)));
-  await using live = await LiveKeys.open(ports);
+  const { context, lock } = drive;
+  const stepper = new Stepper(drive, new Lookout(first.change.id, await readEdits(context, first.change)));
+  await using live = await LiveKeys.open(context);
   for (let state = await lock.refresh(); state?.phase === "stepping"; state = await lock.refresh())
     await stepper.tick(state, live);
 }
@@ -169,44 +169,44 @@ class Stepper {
   constructor(drive: SteppedDrive, lookout: Lookout) {
     this.#drive = drive;
     this.#lookout = lookout;
-    this.#outages = drive.ports.outages();
+    this.#outages = drive.context.outages();
   }
 
   async tick(state: RolloutState, live: LiveKeys): Promise<void> {
-    const { ports } = this.#drive;
+    const { context } = this.#drive;
     await this.#findBaseline(state);
     const watched = live.current;
     const isBehind = this.#read !== undefined && watched.revision < newestIn(this.#read);
     const guess = this.#decide(state, (isBehind && this.#read) || watched);
     if (guess.move.kind === "wait" && !isBehind) return this.#wait(state, { ...guess, move: guess.move });
     // A watch can lag silently, so confirm with a linearizable read before writing.
-    const fleet = await readFleetKeys(ports);
+    const fleet = await readFleetKeys(context);
     this.#read = fleet;
     return this.#act(state, { ...this.#decide(state, fleet), fleet });
   }
 
   /** The baseline is read from the store's MVCC history, so it survives a change of driver. */
   async #findBaseline({ reaches }: RolloutState): Promise<void> {
-    const { ports } = this.#drive;
+    const { context } = this.#drive;
     const revision = reaches.at(-1)?.revision;
     if (revision === undefined || revision === this.#baseRevision) return;
-    const before = this.#read?.revision === revision ? this.#read : await readFleetAt(ports, revision);
+    const before = this.#read?.revision === revision ? this.#read : await readFleetAt(context, revision);
     if (before === undefined)
-      ports.report(
+      context.report(
         "The statuses from before this step are compacted: the gates count errors and deaths from now on",
       );
     this.#lookout.beginStep(before);
     this.#baseRevision = revision;
     this.#timers = { outageAtMs: this.#timers.outageAtMs };
     // The next evaluation must see this step's switch.
-    this.#read = await readFleetKeys(ports);
+    this.#read = await readFleetKeys(context);
   }
 
   #decide(state: RolloutState, fleet: FleetKeys): Decision {
-    const { ports, pace } = this.#drive;
-    const nowMs = ports.clock.monotonicMs();
-    if (ports.outages() !== this.#outages) {
-      this.#outages = ports.outages();
+    const { context, pace } = this.#drive;
+    const nowMs = context.clock.monotonicMs();
+    if (context.outages() !== this.#outages) {
+      this.#outages = context.outages();
       this.#timers = { outageAtMs: nowMs };
       this.#lookout.forgetWaits();
     }
@@ -220,20 +220,20 @@ class Stepper {
     { reaches }: RolloutState,
     { move, hosts }: { readonly move: Extract<Move, { kind: "wait" }>; readonly hosts: readonly Subject[] },
   ): Promise<void> {
-    const { ports, lock, pace } = this.#drive;
+    const { context, lock, pace } = this.#drive;
     this.#timers = move.timers;
     const note = `${stepName(pace, reaches.at(-1)?.step ?? 0)}: ${move.note}`;
-    if (await lock.note(note)) ports.report(note);
+    if (await lock.note(note)) context.report(note);
     const pollMs = Math.max(POLL_MS_MIN, hosts.length * POLL_MS_PER_HOST);
-    await ports.clock.sleep(Math.min(pollMs, Math.ceil(move.leftMs ?? pollMs)), ports);
+    await context.clock.sleep(Math.min(pollMs, Math.ceil(move.leftMs ?? pollMs)), context);
   }
 
   async #act(
     state: RolloutState,
     { move, hosts, fleet }: Decision & { readonly fleet: FleetKeys },
   ): Promise<void> {
-    const { ports, lock, pace } = this.#drive;
-    const { prefix, report } = ports;
+    const { context, lock, pace } = this.#drive;
+    const { prefix, report } = context;
     if (move.kind === "wait") return this.#wait(state, { move, hosts });
     if (move.kind === "take back") return void (await lock.write(beginRollback(prefix, state, move.why)));
     const reach = move.kind === "step" && {
@@ -242,7 +242,7 @@ class Stepper {
       revision: fleet.revision,
     };
     const write = reach
-      ? beginStep(prefix, state, { ...reach, at: timeNow(ports) })
+      ? beginStep(prefix, state, { ...reach, at: timeNow(context) })
       : beginSettling(prefix, state);
     if (!(await lock.write(write))) return;
     for (const trouble of toleratedTrouble(hosts, pace.gates)) report(`Passed over, ${trouble}`);

@@ -23,7 +23,7 @@ import { type Ending, newChange, readRecord, recordKey } from "./history/history
 import { refuseOverwriting } from "./history/overwrite-check.ts";
 import { applyDirectly, ensureNotBlocked, inOneTransaction } from "./single-transaction.ts";
 import { inBatches, setKey, unchanged, unguarded } from "./storage/batches.ts";
-import { type PatientPorts, type Ports, patiently, timeNow } from "./storage/context.ts";
+import { type RetryingContext, type RolloutContext, timeNow, withRetries } from "./storage/context.ts";
 import { editOf, type KeyChange } from "./storage/edits.ts";
 import {
   busyError,
@@ -55,54 +55,54 @@ export interface ChangeRequest {
 }
 
 /** Finishes a rollout whose driver died, unless it's stepping and so needs a decision. Undefined if there is none. */
-export async function finishAbandonedRollout(given: Ports): Promise<Ending | undefined> {
+export async function finishAbandonedRollout(given: RolloutContext): Promise<Ending | undefined> {
   const first = await readRolloutSnapshot(given);
   if (first.state === undefined || first.state.phase === "stepping") return undefined;
-  const ports = patiently(given);
-  const seen = await waitForLock(ports, first);
+  const context = withRetries(given);
+  const seen = await waitForLock(context, first);
   if (seen.state === undefined || seen.state.phase === "stepping" || seen.driver !== undefined)
     return undefined;
-  return takeOver(ports, { seen, id: seen.state.change.id });
+  return takeOver(context, { seen, id: seen.state.change.id });
 }
 
-export async function applyChanges(given: Ports, request: ChangeRequest): Promise<Ending> {
-  const ports = patiently(given);
-  const { prefix } = ports;
+export async function applyChanges(given: RolloutContext, request: ChangeRequest): Promise<Ending> {
+  const context = withRetries(given);
+  const { prefix } = context;
   const { pace, message } = request;
   const edits = request.changes.map(editOf);
-  const { change, parts } = newChange(ports, { edits, message });
+  const { change, parts } = newChange(context, { edits, message });
   const direct = pace === undefined ? inOneTransaction(prefix, { change, edits, parts }) : undefined;
-  const seen = await ensureNotBlocked(ports, direct && edits);
-  if (request.overwrite !== true) await refuseOverwriting(ports, { ...request, edits });
-  if (direct !== undefined) return applyDirectly(ports, { seen, change, edits, direct });
+  const seen = await ensureNotBlocked(context, direct && edits);
+  if (request.overwrite !== true) await refuseOverwriting(context, { ...request, edits });
+  if (direct !== undefined) return applyDirectly(context, { seen, change, edits, direct });
 
   const { id } = change;
-  await using lock = new RolloutLock(ports, { id, seen });
+  await using lock = new RolloutLock(context, { id, seen });
   const state: RolloutState = { change, phase: "staging", pace, reaches: [] };
   const begun = await lock.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
-  if (begun) ports.report(`Rollout ${id} begins: ${change.what}`);
+  if (begun) context.report(`Rollout ${id} begins: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
-  return await driveRollout({ ports, lock, id, staging: { edits, batches } });
+  return await driveRollout({ context, lock, id, staging: { edits, batches } });
 }
 
 /** Unpauses the rollout and drives it to its end. Returns undefined if its current driver is alive and continues. */
-export async function resumeRollout(given: Ports, expectedId?: string): Promise<Ending | undefined> {
+export async function resumeRollout(given: RolloutContext, expectedId?: string): Promise<Ending | undefined> {
   const first = await readRolloutSnapshot(given);
   const { change, paused } = activeRollout(first, expectedId);
-  const ports = patiently(given);
-  if (paused !== undefined) await rewriteState(ports, change.id, ({ paused: _, ...state }) => state);
-  const seen = await waitForLock(ports, first);
-  if (seen.state?.change.id !== change.id) return endingOf(ports, change.id);
-  if (seen.driver === undefined) return takeOver(ports, { seen, id: change.id });
+  const context = withRetries(given);
+  if (paused !== undefined) await rewriteState(context, change.id, ({ paused: _, ...state }) => state);
+  const seen = await waitForLock(context, first);
+  if (seen.state?.change.id !== change.id) return endingOf(context, change.id);
+  if (seen.driver === undefined) return takeOver(context, { seen, id: change.id });
   if (paused === undefined) throw busyError(seen);
   return undefined;
 }
 
 /** Prevents further steps until {@link resumeRollout}. The driver keeps evaluating the gates. */
-export async function pauseRollout(given: Ports, expectedId?: string): Promise<RolloutState> {
+export async function pauseRollout(given: RolloutContext, expectedId?: string): Promise<RolloutState> {
   const { id } = activeRollout(await readRolloutSnapshot(given), expectedId).change;
   const paused = { user: given.user, at: timeNow(given) };
-  return rewriteState(patiently(given), id, (state) => {
+  return rewriteState(withRetries(given), id, (state) => {
     if (state.pace !== undefined && (state.phase === "staging" || state.phase === "stepping"))
       return { ...state, paused: state.paused ?? paused };
     throw new CodedError("ETOOLATE", `rollout ${id} cannot be paused: it has no step left`);
@@ -110,24 +110,28 @@ export async function pauseRollout(given: Ports, expectedId?: string): Promise<R
 }
 
 /** Takes the lock from the current driver and rolls back. A rollout that is already settling is finished instead. */
-export async function undoRollout(given: Ports, message: string, expectedId?: string): Promise<Ending> {
+export async function undoRollout(
+  given: RolloutContext,
+  message: string,
+  expectedId?: string,
+): Promise<Ending> {
   let seen = await readRolloutSnapshot(given);
   const { id } = activeRollout(seen, expectedId).change;
-  const ports = patiently(given);
-  const why = `undone by ${ports.user}${message && `: ${message}`}`;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readRolloutSnapshot(ports)) {
+  const context = withRetries(given);
+  const why = `undone by ${context.user}${message && `: ${message}`}`;
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readRolloutSnapshot(context)) {
     const { state } = seen;
-    if (state?.change.id !== id) return endingOf(ports, id);
+    if (state?.change.id !== id) return endingOf(context, id);
     if (state.phase === "settling" && seen.driver !== undefined) {
-      if ((await waitForLock(ports, seen)).driver === undefined) continue;
+      if ((await waitForLock(context, seen)).driver === undefined) continue;
       const next = "logctl rollout undo GROUP makes a new change when it has ended";
       throw new CodedError("ETOOLATE", `rollout ${id} counts for all hosts already. ${next}`);
     }
-    await using lock = new RolloutLock(ports, { id, seen });
+    await using lock = new RolloutLock(context, { id, seen });
     const isOpen = state.phase === "staging" || state.phase === "stepping";
-    const write = isOpen ? beginRollback(ports.prefix, state, why) : {};
-    if (await lock.write(write).catch((error) => deleteSwitchIfFull(ports, { seen, error })))
-      return await driveRollout({ ports, lock, id });
+    const write = isOpen ? beginRollback(context.prefix, state, why) : {};
+    if (await lock.write(write).catch((error) => deleteSwitchIfFull(context, { seen, error })))
+      return await driveRollout({ context, lock, id });
   }
   throw busyError(seen);
 }
@@ -137,7 +141,7 @@ export async function undoRollout(given: Ports, message: string, expectedId?: st
  * CodedError "EFULL" if that worked, and otherwise `error`.
  */
 async function deleteSwitchIfFull(
-  { client, prefix, signal }: Ports,
+  { client, prefix, signal }: RolloutContext,
   { seen, error }: { readonly seen: RolloutSnapshot; readonly error: unknown },
 ): Promise<never> {
   if (errorCode(error) !== "NoSpace" || seen.state?.phase !== "stepping") throw error;
@@ -151,11 +155,11 @@ async function deleteSwitchIfFull(
 }
 
 /** Waits until the lock is free, or its holder proves to be alive by writing or by outlasting the lease's TTL. */
-async function waitForLock(ports: Ports, first: RolloutSnapshot): Promise<RolloutSnapshot> {
-  const { clock, report } = ports;
+async function waitForLock(context: RolloutContext, first: RolloutSnapshot): Promise<RolloutSnapshot> {
+  const { clock, report } = context;
   const endsAtMs = clock.monotonicMs() + LOCK_WAIT_MS;
   for (let polls = 0; ; polls += 1) {
-    const seen = await readRolloutSnapshot(ports);
+    const seen = await readRolloutSnapshot(context);
     if (
       seen.driver === undefined ||
       seen.lockRevision !== first.lockRevision ||
@@ -166,28 +170,28 @@ async function waitForLock(ports: Ports, first: RolloutSnapshot): Promise<Rollou
       report(
         `${seen.driver.user} holds the lock. If that terminal is dead, it is free within ${LOCK_TTL_SECONDS}s`,
       );
-    await clock.sleep(LOCK_POLL_MS, ports);
+    await clock.sleep(LOCK_POLL_MS, context);
   }
 }
 
 async function takeOver(
-  ports: PatientPorts,
+  context: RetryingContext,
   place: { readonly seen: RolloutSnapshot; readonly id: string },
 ): Promise<Ending> {
-  await using lock = new RolloutLock(ports, place);
-  return await driveRollout({ ports, lock, id: place.id });
+  await using lock = new RolloutLock(context, place);
+  return await driveRollout({ context, lock, id: place.id });
 }
 
 /** Updates the state by compare-and-swap, without holding the lock. */
 async function rewriteState(
-  ports: Ports,
+  context: RolloutContext,
   id: string,
   rewrite: (state: RolloutState) => RolloutState,
 ): Promise<RolloutState> {
-  const { client, prefix, signal } = ports;
+  const { client, prefix, signal } = context;
   const key = rolloutKeys(prefix).state;
   for (let tries = 1; ; tries += 1) {
-    const seen = await readRolloutSnapshot(ports);
+    const seen = await readRolloutSnapshot(context);
     if (seen.state?.change.id !== id)
       throw new CodedError("ETOOLATE", `rollout ${id} has just ended: logctl rollout history says how`);
     if (tries > TRIES_MAX) throw busyError(seen);
@@ -200,8 +204,8 @@ async function rewriteState(
   }
 }
 
-async function endingOf(ports: Ports, id: string): Promise<Ending> {
-  const record = await readRecord(ports, id);
+async function endingOf(context: RolloutContext, id: string): Promise<Ending> {
+  const record = await readRecord(context, id);
   if (record === undefined)
     throw new CodedError("ENOROLLOUT", `rollout ${id} is gone, and the history does not have it`);
   return record;

@@ -4,7 +4,7 @@ import type { Operation } from "../../../store/client/types.ts";
 import { readFleetKeys } from "../fleet-keys.ts";
 import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history/history.ts";
 import { inBatches, setKey, unchanged, unguarded, type Writes } from "./storage/batches.ts";
-import type { Ports } from "./storage/context.ts";
+import type { RolloutContext } from "./storage/context.ts";
 import { busyError, type RolloutSnapshot, readRolloutSnapshot, TRIES_MAX } from "./storage/lock.ts";
 import { type Change, type Edit, rolloutKeys } from "./storage/schema.ts";
 import { changedMeanwhile, overtaken } from "./storage/staging.ts";
@@ -34,12 +34,12 @@ export function inOneTransaction(
 
 /** Throws "EBUSY" if a rollout is active, unless `passing` is a single-transaction change of other keys. */
 export async function ensureNotBlocked(
-  ports: Ports,
+  context: RolloutContext,
   passing: readonly Edit[] | undefined,
 ): Promise<RolloutSnapshot> {
-  const snapshot = await readRolloutSnapshot(ports);
+  const snapshot = await readRolloutSnapshot(context);
   if (snapshot.state === undefined) return snapshot;
-  const taken = new Set((await readEdits(ports, snapshot.state.change)).map(({ key }) => key));
+  const taken = new Set((await readEdits(context, snapshot.state.change)).map(({ key }) => key));
   if (passing === undefined || taken.size === 0 || passing.some(({ key }) => taken.has(key)))
     throw busyError(snapshot);
   return snapshot;
@@ -47,7 +47,7 @@ export async function ensureNotBlocked(
 
 /** Throws CodedError "ECHANGED" or "EBUSY". */
 export async function applyDirectly(
-  ports: Ports,
+  context: RolloutContext,
   facts: {
     readonly seen: RolloutSnapshot;
     readonly change: Change;
@@ -55,19 +55,19 @@ export async function applyDirectly(
     readonly direct: Writes;
   },
 ): Promise<Ending> {
-  const { client, prefix, signal } = ports;
+  const { client, prefix, signal } = context;
   const { change, edits, direct } = facts;
   let { seen } = facts;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await ensureNotBlocked(ports, edits)) {
+  for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await ensureNotBlocked(context, edits)) {
     const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision), ...direct.compare];
     const { succeeded, header } = await client.txn({ compare, success: direct.success }, { signal });
     const applied = { ...change, outcome: "applied" as const, revision: header.revision };
-    const ending = succeeded ? applied : await readRecord(ports, change.id);
+    const ending = succeeded ? applied : await readRecord(context, change.id);
     if (ending !== undefined) {
-      await trimHistory(ports);
+      await trimHistory(context);
       return ending;
     }
-    const { keys } = await readFleetKeys(ports);
+    const { keys } = await readFleetKeys(context);
     const changed = overtaken(edits, keys);
     if (changed.length > 0)
       throw new CodedError(

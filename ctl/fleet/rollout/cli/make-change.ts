@@ -12,7 +12,7 @@ import { applyChanges, type ChangeRequest, finishAbandonedRollout } from "../eng
 import { hostsChangedBy } from "../gates/change-impact.ts";
 import { bakeWarning } from "../gates/pace.ts";
 import { type Ending, readEdits } from "../history/history.ts";
-import { type Ports, type RolloutClient, withTxn } from "../storage/context.ts";
+import { type RolloutClient, type RolloutContext, withTxn } from "../storage/context.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
@@ -28,15 +28,15 @@ interface Written {
 
 /** Runs a mutating call. If it's interrupted after a write, prints how to continue. */
 export async function writing<Value>(
-  { ports, io, result }: Run,
-  call: (ports: Ports) => Promise<Value>,
+  { context, io, result }: Run,
+  call: (context: RolloutContext) => Promise<Value>,
 ): Promise<Value> {
   let writes = 0;
   const txn: RolloutClient["txn"] = async (transaction, options) => {
     const count = Number(!isReadOnly(transaction));
     writes += count;
     try {
-      const answer = await ports.client.txn(transaction, options);
+      const answer = await context.client.txn(transaction, options);
       if (!answer.succeeded) writes -= count;
       return answer;
     } catch (error) {
@@ -45,7 +45,7 @@ export async function writing<Value>(
     }
   };
   try {
-    return await call({ ...ports, client: withTxn(ports.client, txn) });
+    return await call({ ...context, client: withTxn(context.client, txn) });
   } catch (error) {
     if (writes > 0) result.outcome = "unknown";
     if (error instanceof ClientError || io.signal.aborted) {
@@ -62,17 +62,17 @@ const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it
 `;
 
 /** Call this before reading the keys for a change. */
-export async function cleanUpAbandonedRollout(ports: Ports): Promise<void> {
-  const ending = await finishAbandonedRollout(ports);
+export async function cleanUpAbandonedRollout(context: RolloutContext): Promise<void> {
+  const ending = await finishAbandonedRollout(context);
   if (ending !== undefined)
-    ports.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
+    context.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
 }
 
 /** Throws CommandFailed unless the change is applied. */
 export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
   const warning = request.pace && bakeWarning(request.pace.bakeMs);
   if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
-  return expectApplied(run, await writing(run, (ports) => applyChanges(ports, request)));
+  return expectApplied(run, await writing(run, (context) => applyChanges(context, request)));
 }
 
 /** Reports the outcome. Throws CommandFailed unless the change was applied. */
@@ -82,7 +82,7 @@ export function expectApplied(run: Run, ending: Ending): Ending {
     throw new CommandFailed(
       printable(`the change is taken back, as revision ${ending.revision}: ${ending.why}`),
     );
-  run.ports.report(endingLine(ending));
+  run.context.report(endingLine(ending));
   return ending;
 }
 
@@ -96,43 +96,43 @@ export function endingLine({ outcome, revision, what, why }: Ending): string {
 
 /** Implements `--wait`, for the given hosts or those that the change affects. Sets the exit code. */
 export async function waitIfAsked(
-  { session, ports, io, result }: Run,
+  { session, context, io, result }: Run,
   flags: WaitFlags,
   whom:
     | { readonly ips: readonly string[]; readonly written?: Written | undefined }
     | { readonly ending: Ending },
 ): Promise<void> {
   if (!flags.wait) return;
-  await using live = await keysAfter(ports, "ips" in whom ? whom.written : undefined);
-  const ips = "ips" in whom ? whom.ips : await hostsOf(ports, { ...whom, live });
+  await using live = await keysAfter(context, "ips" in whom ? whom.written : undefined);
+  const ips = "ips" in whom ? whom.ips : await hostsOf(context, { ...whom, live });
   const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
-  result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: ports.clock });
+  result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: context.clock });
   if (result.hosts.applied.length < ips.length) session.exitCode = 1;
 }
 
 /** Resuming the watch from the plan's snapshot is much cheaper than reading every status again. */
-async function keysAfter(ports: Ports, written: Written | undefined): Promise<LiveKeys> {
-  if (written === undefined) return LiveKeys.open(ports);
+async function keysAfter(context: RolloutContext, written: Written | undefined): Promise<LiveKeys> {
+  if (written === undefined) return LiveKeys.open(context);
   await using unlessKept = new AsyncDisposableStack();
-  const live = unlessKept.use(await LiveKeys.open(ports, written.before));
-  const changed = new Wakeable(ports.clock);
+  const live = unlessKept.use(await LiveKeys.open(context, written.before));
+  const changed = new Wakeable(context.clock);
   using _listening = live.listen(() => changed.wake());
-  const endsAtMs = ports.clock.monotonicMs() + CATCH_UP_MS_MAX;
+  const endsAtMs = context.clock.monotonicMs() + CATCH_UP_MS_MAX;
   while (live.current.revision < written.revision) {
-    const leftMs = endsAtMs - ports.clock.monotonicMs();
-    if (leftMs <= 0) return await LiveKeys.open(ports);
-    await changed.pause(leftMs, ports.signal);
-    ports.signal.throwIfAborted();
+    const leftMs = endsAtMs - context.clock.monotonicMs();
+    if (leftMs <= 0) return await LiveKeys.open(context);
+    await changed.pause(leftMs, context.signal);
+    context.signal.throwIfAborted();
   }
   unlessKept.move();
   return live;
 }
 
 async function hostsOf(
-  ports: Ports,
+  context: RolloutContext,
   { ending, live }: { readonly ending: Ending; readonly live: LiveKeys },
 ): Promise<readonly string[]> {
-  const edits = await readEdits(ports, ending);
+  const edits = await readEdits(context, ending);
   const other = ending.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
   return hostsChangedBy(other, live.current);
 }

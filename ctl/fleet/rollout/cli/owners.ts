@@ -7,23 +7,26 @@ import type { FleetKeys } from "../../fleet-keys.ts";
 import { hostHint, namesOf } from "../../known-names.ts";
 import { readEdits } from "../history/history.ts";
 import { isOfOwner, type Owner, ownerName } from "../history/timeline.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import { readRolloutSnapshot } from "../storage/lock.ts";
 import type { Change } from "../storage/schema.ts";
 
 /** The active rollout, if it affects the owner or no owner is given. One whose edits aren't written yet matches any owner. */
-export async function rolloutOf(ports: Ports, owner: Owner | undefined): Promise<Change | undefined> {
-  const change = (await readRolloutSnapshot(ports)).state?.change;
+export async function rolloutOf(
+  context: RolloutContext,
+  owner: Owner | undefined,
+): Promise<Change | undefined> {
+  const change = (await readRolloutSnapshot(context)).state?.change;
   if (change === undefined || owner === undefined) return change;
-  const edits = await readEdits(ports, change);
-  return edits.length === 0 || edits.some((edit) => isOfOwner(ports.prefix, edit, owner))
+  const edits = await readEdits(context, change);
+  return edits.length === 0 || edits.some((edit) => isOfOwner(context.prefix, edit, owner))
     ? change
     : undefined;
 }
 
 /** Throws CommandFailed if an owner is given and no rollout affects it. */
-export async function expectRolloutOf(ports: Ports, owner: Owner | undefined): Promise<void> {
-  if (owner === undefined || (await rolloutOf(ports, owner)) !== undefined) return;
+export async function expectRolloutOf(context: RolloutContext, owner: Owner | undefined): Promise<void> {
+  if (owner === undefined || (await rolloutOf(context, owner)) !== undefined) return;
   throw new CommandFailed(
     printable(`no rollout of ${ownerName(owner)} is running: see logctl rollout status`),
   );

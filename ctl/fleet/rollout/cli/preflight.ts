@@ -7,7 +7,7 @@ import type { Plan } from "../../plan/make-plan.ts";
 import { type History, newChange, readEdits, readHistory } from "../history/history.ts";
 import { unseenByHand } from "../history/overwrite-check.ts";
 import { inOneTransaction } from "../single-transaction.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import { editOf } from "../storage/edits.ts";
 import { busyError, readRolloutSnapshot } from "../storage/lock.ts";
 import { type Edit, rolloutKeys } from "../storage/schema.ts";
@@ -17,30 +17,31 @@ interface Wish {
 }
 
 /** The refusals are those of an `apply` without steps. `--force` doesn't override them. */
-export async function foresee(ports: Ports, plan: Plan, wish: Wish): Promise<Findings> {
-  const found = await unlessDenied(readFindings(ports, plan, wish));
+export async function foresee(context: RolloutContext, plan: Plan, wish: Wish): Promise<Findings> {
+  const found = await unlessDenied(readFindings(context, plan, wish));
   if (found !== undefined || plan.changes.length === 0) return found ?? { refusals: [], warnings: [] };
-  const blind = `this login may not read ${rolloutKeys(ports.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
+  const blind = `this login may not read ${rolloutKeys(context.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
   return { refusals: [], warnings: [blind] };
 }
 
-async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Promise<Findings> {
+async function readFindings(context: RolloutContext, plan: Plan, { overwrite }: Wish): Promise<Findings> {
   const { fleet, seenRevision } = plan;
-  const snapshot = await readRolloutSnapshot(ports);
+  const snapshot = await readRolloutSnapshot(context);
   const { state, driver } = snapshot;
-  const taken = new Set((state ? await readEdits(ports, state.change) : []).map(({ key }) => key));
+  const taken = new Set((state ? await readEdits(context, state.change) : []).map(({ key }) => key));
   const all = plan.changes.map(editOf);
   // An abandoned rollout that isn't stepping doesn't block, because `apply` finishes it first.
   const stands = state !== undefined && (state.phase === "stepping" || driver !== undefined);
-  if (stands && !passes(ports, all, taken)) return { refusals: [busyError(snapshot).message], warnings: [] };
+  if (stands && !passes(context, all, taken))
+    return { refusals: [busyError(snapshot).message], warnings: [] };
   // The active rollout's values aren't in the history yet, so they would look like manual puts.
   const edits = all.filter(({ key }) => !taken.has(key));
   if (edits.length === 0) return { refusals: [], warnings: [] };
-  const history = await readHistory(ports);
-  const unseen = overwrite ? undefined : await unseenByHand(ports, { fleet, edits, seenRevision }, history);
+  const history = await readHistory(context);
+  const unseen = overwrite ? undefined : await unseenByHand(context, { fleet, edits, seenRevision }, history);
   return {
     refusals: unseen === undefined ? [] : [unseen],
-    warnings: ofColleagues(history, { edits, seenRevision, user: ports.user }),
+    warnings: ofColleagues(history, { edits, seenRevision, user: context.user }),
   };
 }
 
@@ -48,9 +49,11 @@ async function readFindings(ports: Ports, plan: Plan, { overwrite }: Wish): Prom
  * Whether the edits can bypass the active rollout. An empty plan can't, because the hosts may not end up matching the
  * file.
  */
-function passes(ports: Ports, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
+function passes(context: RolloutContext, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
   if (edits.length === 0 || taken.size === 0 || edits.some(({ key }) => taken.has(key))) return false;
-  return inOneTransaction(ports.prefix, { ...newChange(ports, { edits, message: "" }), edits }) !== undefined;
+  return (
+    inOneTransaction(context.prefix, { ...newChange(context, { edits, message: "" }), edits }) !== undefined
+  );
 }
 
 /** Only a warning, because a file in git keeps its original `revision:` whoever applies it. */

@@ -10,13 +10,13 @@ import type { Io } from "../../../cli/io.ts";
 import type { ScreenIo } from "../../../cli/screen.ts";
 import type { Session } from "../../../cli/session.ts";
 import { CommandFailed, printedError, UsageError } from "../../../errors.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import { rolloutKeys } from "../storage/schema.ts";
 import type { WaitResult } from "./wait.ts";
 
 export interface Run {
   readonly session: Session;
-  readonly ports: Ports & { readonly client: StoreClient };
+  readonly context: RolloutContext & { readonly client: StoreClient };
   /** For human-readable output. With `-w json` it all goes to stderr. */
   readonly io: ScreenIo & Pick<Io, "err" | "signal">;
   /** Filled in by the verb as it runs. */
@@ -45,7 +45,7 @@ export async function fleetVerb<Flags extends { readonly prefix: string }>(
 ): Promise<void> {
   const run = await runOf(session, flags.prefix);
   await verb(run, flags).catch((error: unknown) => {
-    throw withRights(error, { ports: run.ports, rights: "read" });
+    throw withRights(error, { context: run.context, rights: "read" });
   });
 }
 
@@ -62,7 +62,7 @@ export async function changingVerb<Flags extends { readonly prefix: string }>(
   try {
     await verb(run, flags);
   } catch (thrown) {
-    const error = withRights(thrown, { ports: run.ports, rights: "read and write" });
+    const error = withRights(thrown, { context: run.context, rights: "read and write" });
     if (!(error instanceof UsageError)) print(printedError(error));
     throw error;
   }
@@ -78,7 +78,7 @@ async function runOf(session: Session, prefix: string): Promise<Run> {
   const aside = { out: (text: string | Uint8Array) => err(String(text)), err, isTerminal: false, signal };
   const io = formatName === "json" ? aside : session.io;
   const { credentials } = await session.clientOptions();
-  const ports = {
+  const context = {
     client: await session.client(),
     prefix,
     user: credentials !== undefined && "user" in credentials ? credentials.user : localUser(env),
@@ -88,13 +88,13 @@ async function runOf(session: Session, prefix: string): Promise<Run> {
     signal,
   };
   const nothing = { revision: null, id: null, why: null, error: null, plan: null, hosts: null };
-  return { session, ports, io, result: { outcome: "unchanged", ...nothing } };
+  return { session, context, io, result: { outcome: "unchanged", ...nothing } };
 }
 
 /** The server doesn't say which key was denied, and the rollout prefix is hard to guess. */
 function withRights(
   error: unknown,
-  { ports: { prefix }, rights }: { readonly ports: Ports; readonly rights: string },
+  { context: { prefix }, rights }: { readonly context: RolloutContext; readonly rights: string },
 ): unknown {
   if (!isDenied(error)) return error;
   const folders = `${prefix}/ and ${rolloutKeys(prefix).root}`;

@@ -7,7 +7,7 @@ import { readFleetKeys } from "../../fleet-keys.ts";
 import { stepName } from "../driver.ts";
 import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
 import { type Ending, readEdits, readRecords } from "../history/history.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import { readRolloutSnapshot } from "../storage/lock.ts";
 import type { Driver, RolloutState } from "../storage/schema.ts";
 
@@ -41,10 +41,10 @@ export const PHASES: Readonly<
   },
 };
 
-export async function readRolloutStatus(ports: Ports): Promise<RolloutStatus> {
-  const { state, driver } = await readRolloutSnapshot(ports);
-  const observed = state?.phase === "stepping" ? await observe(ports, state) : undefined;
-  return { state, driver, observed, last: (await readRecords(ports)).at(-1) };
+export async function readRolloutStatus(context: RolloutContext): Promise<RolloutStatus> {
+  const { state, driver } = await readRolloutSnapshot(context);
+  const observed = state?.phase === "stepping" ? await observe(context, state) : undefined;
+  return { state, driver, observed, last: (await readRecords(context)).at(-1) };
 }
 
 export function statusText({ state, driver, observed, last }: RolloutStatus, whose?: string): string {
@@ -88,10 +88,13 @@ export function statusJson({ state, driver, observed, last }: RolloutStatus): st
   return `${JSON.stringify({ rollout: rollout ?? null, last: ended ?? null })}\n`;
 }
 
-async function observe(ports: Ports, state: RolloutState): Promise<Observation> {
-  const observer = new Observer(ports, { id: state.change.id, edits: await readEdits(ports, state.change) });
+async function observe(context: RolloutContext, state: RolloutState): Promise<Observation> {
+  const observer = new Observer(context, {
+    id: state.change.id,
+    edits: await readEdits(context, state.change),
+  });
   await observer.readBaseline(state);
-  return observer.observe(state, await readFleetKeys(ports));
+  return observer.observe(state, await readFleetKeys(context));
 }
 
 function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {

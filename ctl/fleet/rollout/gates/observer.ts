@@ -1,6 +1,6 @@
 import { ignoreRefusal } from "../../../../store/client/client-error.ts";
 import { type FleetKeys, readFleetKeys } from "../../fleet-keys.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import type { Edit, RolloutState } from "../storage/schema.ts";
 import { type Failure, failedGates, failingHosts } from "./gates.ts";
 import { Lookout } from "./host-tracker.ts";
@@ -25,12 +25,15 @@ export interface Observation {
 
 /** Evaluates the gates of a rollout without driving it, so a failure shows even if the process that drove it has died. */
 export class Observer {
-  readonly #ports: Ports;
+  readonly #context: RolloutContext;
   readonly #lookout: Lookout;
   #baseRevision: number | undefined;
 
-  constructor(ports: Ports, { id, edits }: { readonly id: string; readonly edits: readonly Edit[] }) {
-    this.#ports = ports;
+  constructor(
+    context: RolloutContext,
+    { id, edits }: { readonly id: string; readonly edits: readonly Edit[] },
+  ) {
+    this.#context = context;
     this.#lookout = new Lookout(id, edits);
   }
 
@@ -38,7 +41,7 @@ export class Observer {
   async readBaseline({ reaches }: RolloutState): Promise<void> {
     const revision = reaches.at(-1)?.revision;
     if (revision === undefined || revision === this.#baseRevision) return;
-    this.#lookout.beginStep(await readFleetAt(this.#ports, revision));
+    this.#lookout.beginStep(await readFleetAt(this.#context, revision));
     this.#baseRevision = revision;
   }
 
@@ -47,7 +50,7 @@ export class Observer {
     const subjects = this.#lookout.look(fleet, { reaches, nowMs: 0 }).hosts.map((host) => {
       // An observer has not watched from the start, so it counts from the step or from the agent's start, whichever is later.
       const sinceMs = Math.max(stepAtMs, Date.parse(host.now?.startedAt ?? ""));
-      const elapsedMs = this.#ports.clock.wallMs() - sinceMs || 0;
+      const elapsedMs = this.#context.clock.wallMs() - sinceMs || 0;
       return { ...host, waitedMs: elapsedMs, ranMs: host.outcome === "applied" ? elapsedMs : 0 };
     });
     const hosts = hostsByState(subjects.filter(({ now }) => now !== undefined));
@@ -66,12 +69,12 @@ export function shownHosts({ hosts, failing }: Observation): HostsByState & Pick
 }
 
 /** Returns undefined if the revision is compacted. */
-export async function readFleetAt(ports: Ports, revision: number): Promise<FleetKeys | undefined> {
-  const range: Ports["client"]["range"] = async (key, options) => {
-    const result = await ports.client.range(key, { ...options, revision });
+export async function readFleetAt(context: RolloutContext, revision: number): Promise<FleetKeys | undefined> {
+  const range: RolloutContext["client"]["range"] = async (key, options) => {
+    const result = await context.client.range(key, { ...options, revision });
     return { ...result, header: { ...result.header, revision } };
   };
-  return readFleetKeys({ ...ports, client: { ...ports.client, range } }).catch(ignoreRefusal);
+  return readFleetKeys({ ...context, client: { ...context.client, range } }).catch(ignoreRefusal);
 }
 
 export function hostsByState(hosts: readonly Subject[]): HostsByState {

@@ -2,7 +2,7 @@
 import type { KeyValue, Operation } from "../../../../store/client/types.ts";
 import { readFolder } from "../../fleet-keys.ts";
 import { inBatches, setKey, unchanged } from "../storage/batches.ts";
-import { type Ports, timeNow } from "../storage/context.ts";
+import { type RolloutContext, timeNow } from "../storage/context.ts";
 import { whatOf } from "../storage/edits.ts";
 import {
   type Change,
@@ -39,10 +39,10 @@ export interface History {
 
 /** Creates a change, and the puts that store its edits. */
 export function newChange(
-  ports: Ports,
+  context: RolloutContext,
   { edits, message }: { readonly edits: readonly Edit[]; readonly message: string },
 ): { readonly change: Change; readonly parts: readonly Operation[] } {
-  const { prefix, user, random } = ports;
+  const { prefix, user, random } = context;
   const id = random.uint64().toString(16).padStart(16, "0");
   const json = Buffer.from(JSON.stringify(edits));
   const parts = Array.from({ length: Math.ceil(json.length / PART_BYTES) }, (_, index) => {
@@ -50,7 +50,10 @@ export function newChange(
     return setKey(key, json.subarray(index * PART_BYTES, (index + 1) * PART_BYTES));
   });
   const sizes = { parts: parts.length, bytes: json.length };
-  return { change: { id, at: timeNow(ports), user, message, what: whatOf(prefix, edits), ...sizes }, parts };
+  return {
+    change: { id, at: timeNow(context), user, message, what: whatOf(prefix, edits), ...sizes },
+    parts,
+  };
 }
 
 export function recordKey(prefix: string, id: string): string {
@@ -62,27 +65,30 @@ export function putRecord(prefix: string, record: ChangeRecord): Operation {
 }
 
 /** Undefined if the change hasn't ended or never started. */
-export async function readRecord({ client, prefix, signal }: Ports, id: string): Promise<Ending | undefined> {
+export async function readRecord(
+  { client, prefix, signal }: RolloutContext,
+  id: string,
+): Promise<Ending | undefined> {
   const [kv] = (await client.range(recordKey(prefix, id), { signal })).kvs;
   return kv && recordOf(kv);
 }
 
 /** Oldest first. */
-export async function readRecords(ports: Ports): Promise<readonly Ending[]> {
-  const { kvs } = await readFolder(ports, rolloutKeys(ports.prefix).changes);
+export async function readRecords(context: RolloutContext): Promise<readonly Ending[]> {
+  const { kvs } = await readFolder(context, rolloutKeys(context.prefix).changes);
   return kvs.map(recordOf).sort((a, b) => a.revision - b.revision);
 }
 
 /** Empty until all parts are written. */
-export async function readEdits(ports: Ports, change: Change): Promise<readonly Edit[]> {
-  return editsIn((await readFolder(ports, editsFolder(ports.prefix, change.id))).kvs, change);
+export async function readEdits(context: RolloutContext, change: Change): Promise<readonly Edit[]> {
+  return editsIn((await readFolder(context, editsFolder(context.prefix, change.id))).kvs, change);
 }
 
-export async function readHistory(ports: Ports): Promise<History> {
-  const { client, prefix, signal } = ports;
+export async function readHistory(context: RolloutContext): Promise<History> {
+  const { client, prefix, signal } = context;
   const keys = rolloutKeys(prefix);
-  const records = await readRecords(ports);
-  const { kvs } = await readFolder(ports, keys.edits);
+  const records = await readRecords(context);
+  const { kvs } = await readFolder(context, keys.edits);
   const parts = Map.groupBy(kvs, ({ key }) => key.toString("utf8").split("/").at(-2));
   return {
     changes: records.map((record) => ({ ...record, edits: editsIn(parts.get(record.id) ?? [], record) })),
@@ -91,10 +97,10 @@ export async function readHistory(ports: Ports): Promise<History> {
 }
 
 /** Drops the oldest changes that exceed the limits. */
-export async function trimHistory(ports: Ports): Promise<void> {
-  const { client, prefix, signal } = ports;
+export async function trimHistory(context: RolloutContext): Promise<void> {
+  const { client, prefix, signal } = context;
   let bytes = 0;
-  const dropped = (await readRecords(ports)).toReversed().filter((record, index) => {
+  const dropped = (await readRecords(context)).toReversed().filter((record, index) => {
     bytes += record.bytes;
     return index >= HISTORY_CHANGES_MAX || (index > 0 && bytes > HISTORY_BYTES_MAX);
   });

@@ -3,7 +3,7 @@ import { CodedError } from "../../../../base/errors.ts";
 import { someOf } from "../../../../base/text/format.ts";
 import { ignoreRefusal } from "../../../../store/client/client-error.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
-import type { Ports } from "../storage/context.ts";
+import type { RolloutContext } from "../storage/context.ts";
 import { digestOrNull } from "../storage/edits.ts";
 import type { Edit } from "../storage/schema.ts";
 import { keyWithRevision } from "../storage/staging.ts";
@@ -18,20 +18,20 @@ interface Intent {
 }
 
 /** Throws CodedError "ECHANGED" if the edits would overwrite an unseen manual change. */
-export async function refuseOverwriting(ports: Ports, intent: Intent): Promise<void> {
-  const unseen = await unseenByHand(ports, intent, await readHistory(ports));
+export async function refuseOverwriting(context: RolloutContext, intent: Intent): Promise<void> {
+  const unseen = await unseenByHand(context, intent, await readHistory(context));
   if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing is changed: ${unseen}`);
 }
 
 /** Like {@link refuseOverwriting}, but returns the message, or undefined. */
 export async function unseenByHand(
-  ports: Ports,
+  context: RolloutContext,
   given: Intent,
   history: History,
 ): Promise<string | undefined> {
   // A future revision comes from another store or from before a restore, so the author has seen nothing of this one.
   const intent = (given.seenRevision ?? 0) > given.fleet.revision ? { ...given, seenRevision: 0 } : given;
-  const { client, signal } = ports;
+  const { client, signal } = context;
   const { fleet, seenRevision: revision = 0 } = intent;
   const unseen: string[] = [];
   for (const { key, mayBeSeen } of changedByHand(intent, history)) {

@@ -3,7 +3,7 @@ import type { Random } from "../../../../base/random.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import type { ClientError } from "../../../../store/client/client-error.ts";
 import type { ClientErrorCode } from "../../../../store/client/types.ts";
-import { persist } from "../../../retry.ts";
+import { retryWhileUnavailable } from "../../../retry.ts";
 
 export type RolloutClient = Pick<
   StoreClient,
@@ -11,7 +11,7 @@ export type RolloutClient = Pick<
 >;
 
 /** All of the engine's dependencies, injected so that it can be simulated. */
-export interface Ports {
+export interface RolloutContext {
   readonly client: RolloutClient;
   /** The fleet's key prefix, without a trailing slash. */
   readonly prefix: string;
@@ -25,13 +25,13 @@ export interface Ports {
 }
 
 /** A context whose client retries while the store is unavailable. */
-export interface PatientPorts extends Ports {
+export interface RetryingContext extends RolloutContext {
   /** The number of retries so far. */
   readonly outages: () => number;
 }
 
 /** After these errors it's unknown whether a write was applied. */
-const NO_ANSWER: readonly ClientErrorCode[] = [
+const INDETERMINATE_CODES: readonly ClientErrorCode[] = [
   "Unreachable",
   "DeadlineExceeded",
   "NoLeader",
@@ -49,17 +49,17 @@ const NO_ANSWER: readonly ClientErrorCode[] = [
  * Retries calls that got no response. That's safe for the engine's writes, because each one invalidates its own
  * compare. A failed compare may therefore mean that an earlier attempt succeeded, and the caller must read to find out.
  */
-export function patiently(ports: Ports): PatientPorts {
-  const { client, clock, signal, report } = ports;
+export function withRetries(context: RolloutContext): RetryingContext {
+  const { client, clock, signal, report } = context;
   let outages = 0;
   const onRetry = (error: ClientError, attempt: number) => {
     if (attempt === 1) report(`The store does not answer, trying again: ${error.detail}`);
     outages += 1;
   };
   const retry = <Result>(call: () => Promise<Result>) =>
-    persist(call, { signal, clock, isRetryable: isUnanswered, onRetry });
+    retryWhileUnavailable(call, { signal, clock, isRetryable: isTransient, onRetry });
   return {
-    ...ports,
+    ...context,
     outages: () => outages,
     client: {
       range: (key, options) => retry(() => client.range(key, options)),
@@ -84,11 +84,11 @@ export function withTxn(client: RolloutClient, txn: RolloutClient["txn"]): Rollo
   };
 }
 
-export function isUnanswered(error: ClientError): boolean {
-  return error.retryable || NO_ANSWER.includes(error.code);
+export function isTransient(error: ClientError): boolean {
+  return error.retryable || INDETERMINATE_CODES.includes(error.code);
 }
 
 /** The wall clock in ISO 8601. */
-export function timeNow({ clock }: Pick<Ports, "clock">): string {
+export function timeNow({ clock }: Pick<RolloutContext, "clock">): string {
   return new Date(clock.wallMs()).toISOString();
 }

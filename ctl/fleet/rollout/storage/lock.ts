@@ -3,7 +3,7 @@ import { ClientError } from "../../../../store/client/client-error.ts";
 import type { KeyValue, Operation, OperationResult } from "../../../../store/client/types.ts";
 import { KeptLease } from "../../../concurrency/lease-session.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
-import { type Ports, timeNow } from "./context.ts";
+import { type RolloutContext, timeNow } from "./context.ts";
 import { type Driver, parseDriver, parseState, type RolloutState, rolloutKeys } from "./schema.ts";
 
 /** How long a dead driver's lock stays. */
@@ -31,7 +31,11 @@ export interface LockedWrite extends Partial<Writes> {
   readonly state?: RolloutState | null;
 }
 
-export async function readRolloutSnapshot({ client, prefix, signal }: Ports): Promise<RolloutSnapshot> {
+export async function readRolloutSnapshot({
+  client,
+  prefix,
+  signal,
+}: RolloutContext): Promise<RolloutSnapshot> {
   const keys = rolloutKeys(prefix);
   const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
   const { header, responses } = await client.txn({ success }, { signal });
@@ -52,7 +56,7 @@ export async function readRolloutSnapshot({ client, prefix, signal }: Ports): Pr
  * pause, and keeps a retried request from being applied twice.
  */
 export class RolloutLock implements AsyncDisposable {
-  readonly #ports: Ports;
+  readonly #context: RolloutContext;
   readonly #id: string;
   readonly #since: string;
   #seen: Pick<RolloutSnapshot, "stateRevision" | "lockRevision">;
@@ -63,17 +67,20 @@ export class RolloutLock implements AsyncDisposable {
   #writes = 0;
 
   /** The first write acquires the lock, even if `seen` shows another holder. */
-  constructor(ports: Ports, { id, seen }: { readonly id: string; readonly seen: RolloutSnapshot }) {
-    this.#ports = ports;
+  constructor(
+    context: RolloutContext,
+    { id, seen }: { readonly id: string; readonly seen: RolloutSnapshot },
+  ) {
+    this.#context = context;
     this.#id = id;
     this.#seen = seen;
-    this.#since = timeNow(ports);
+    this.#since = timeNow(context);
   }
 
   /** Reads the state, and reacquires an expired lock. Undefined if the rollout has ended or has another driver. */
   async refresh(): Promise<RolloutState | undefined> {
     for (;;) {
-      const snapshot = await readRolloutSnapshot(this.#ports);
+      const snapshot = await readRolloutSnapshot(this.#context);
       const { state, lease } = snapshot;
       if (state?.change.id !== this.#id) return undefined;
       if (lease !== undefined && !this.#leaseIds.has(lease)) return undefined;
@@ -85,7 +92,7 @@ export class RolloutLock implements AsyncDisposable {
 
   /** Returns false if a compare failed, or if a final write's response was lost. Call {@link refresh} to find out which. */
   async write({ compare = [], success = [], state }: LockedWrite): Promise<boolean> {
-    const { client, prefix, user, signal } = this.#ports;
+    const { client, prefix, user, signal } = this.#context;
     const keys = rolloutKeys(prefix);
     const { stateRevision, lockRevision } = this.#seen;
     const lease = await this.#leaseId();
@@ -132,8 +139,8 @@ export class RolloutLock implements AsyncDisposable {
 
   async #leaseId(): Promise<bigint> {
     if (this.#lease === undefined || this.#lease.lost.aborted) {
-      const { signal } = this.#ports;
-      this.#lease = await KeptLease.grant(this.#ports, { ttlSeconds: LOCK_TTL_SECONDS, signal });
+      const { signal } = this.#context;
+      this.#lease = await KeptLease.grant(this.#context, { ttlSeconds: LOCK_TTL_SECONDS, signal });
       this.#leaseIds.add(this.#lease.id);
     }
     return this.#lease.id;

@@ -10,7 +10,7 @@ import {
 } from "../../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import type { Ending } from "../../../../ctl/fleet/rollout/history/history.ts";
-import type { Ports } from "../../../../ctl/fleet/rollout/storage/context.ts";
+import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import type { Pace } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import { hold } from "../../../support/violation.ts";
 import { anySetting, type Setting, type WorldEvent } from "./fleet-events.ts";
@@ -100,7 +100,11 @@ export function undo(world: World): Terminal {
   return command(world, "undo", (ports) => undoRollout(ports, ""));
 }
 
-function command(world: World, verb: Verb, act: (ports: Ports) => Promise<Ending | undefined>): Terminal {
+function command(
+  world: World,
+  verb: Verb,
+  act: (ports: RolloutContext) => Promise<Ending | undefined>,
+): Terminal {
   const terminal = new Terminal(verb, world);
   void terminal.run(async (ports) => {
     const ending = await act(ports);

@@ -1,5 +1,5 @@
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import type { Ports } from "../../../../ctl/fleet/rollout/storage/context.ts";
+import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import { StoreLink } from "../store/store-link.ts";
 import { PREFIX } from "./oracle.ts";
@@ -47,7 +47,7 @@ export class Terminal {
   }
 
   /** `command` resolves with words for the scenario. */
-  async run(command: (ports: Ports) => Promise<string>): Promise<void> {
+  async run(command: (ports: RolloutContext) => Promise<string>): Promise<void> {
     const world = this.#world;
     const report = (line: string) => world.tell(`${this.name}: ${line}`);
     const { signal } = this.#interruption;

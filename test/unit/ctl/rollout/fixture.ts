@@ -6,7 +6,7 @@ import { readFleetKeys, readFolder } from "../../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost, listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
 import type { ChangeRequest } from "../../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
-import type { Ports, RolloutClient } from "../../../../ctl/fleet/rollout/storage/context.ts";
+import type { RolloutClient, RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import { readRolloutSnapshot } from "../../../../ctl/fleet/rollout/storage/lock.ts";
 import { type Pace, rolloutKeys } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
@@ -39,7 +39,7 @@ export class Fixture {
     this.client = client;
   }
 
-  ports(more: Partial<Ports> = {}): Ports {
+  ports(more: Partial<RolloutContext> = {}): RolloutContext {
     const { client, prefix } = this;
     const report = (line: string) => void this.lines.push(line);
     return { client, prefix, user: "ann", clock: systemClock, random: systemRandom, report, signal, ...more };
