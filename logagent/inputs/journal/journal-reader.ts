@@ -177,7 +177,7 @@ export class JournalReader {
     const wasArchived = ({ id }: JournalFile) => run.files.some((file) => file.id === id && file.isArchived);
     if (!missed.every((file) => wasArchived(file) || this.#unreached.includes(tailKeyOf(file)))) return false;
     processor.abandon(missed);
-    shipper.pass(processor.progress);
+    shipper.advanceTo(processor.progress);
     return true;
   }
 
@@ -216,7 +216,7 @@ export class JournalReader {
     } finally {
       // Ship even after an error: the position is already past these messages, and the next run starts there.
       await shipper.ship(messages);
-      if (processor.progress !== before) shipper.pass(processor.progress);
+      if (processor.progress !== before) shipper.advanceTo(processor.progress);
     }
   }
 

@@ -5,10 +5,10 @@ import type { RefusedRange } from "../file/context/refused-lines.ts";
 import type { TailTotals } from "../file/context/totals.ts";
 
 /** Adjacent settled deliveries are merged at this many pending ones, and again whenever the remainder has doubled. */
-const JOIN_AT_MIN = 1_024;
+const MERGE_AT_MIN = 1_024;
 
 /** Covers the messages that end in a delivery, and any that the rules dropped after it. */
-export interface Passed<Mark> {
+export interface Progress<Mark> {
   /** The mark of the last message. */
   readonly mark: Mark;
   /** The total size of the messages as they were read. */
@@ -21,10 +21,10 @@ interface Pending<Mark> {
   /** Monotonic milliseconds. */
   readonly readAtMs: number;
   isSettled: boolean;
-  passed: Passed<Mark> | undefined;
+  progress: Progress<Mark> | undefined;
 }
 
-interface LedgerParts<Mark> {
+interface LedgerDeps<Mark> {
   readonly sender: Pick<ShippedFile, "ip" | "partitionBy" | "path" | "entry">;
   readonly totals: TailTotals;
   readonly onAcked: (mark: Mark) => void;
@@ -33,15 +33,15 @@ interface LedgerParts<Mark> {
 
 /** Turns partial, out-of-order acks into a watermark: the last message up to which everything is acknowledged. */
 export class MessageLedger<Mark> {
-  readonly #parts: LedgerParts<Mark>;
+  readonly #deps: LedgerDeps<Mark>;
   /** Oldest first. Unsettled ones are bounded by the sink's in-flight limit, and settled ones by merging. */
   readonly #pending = new Set<Pending<Mark>>();
-  #joinAt = JOIN_AT_MIN;
+  #mergeAt = MERGE_AT_MIN;
   #newest: Pending<Mark> | undefined;
   #settled: PromiseWithResolvers<void> | undefined;
 
-  constructor(parts: LedgerParts<Mark>) {
-    this.#parts = parts;
+  constructor(deps: LedgerDeps<Mark>) {
+    this.#deps = deps;
   }
 
   get oldestReadAtMs(): number | undefined {
@@ -50,7 +50,7 @@ export class MessageLedger<Mark> {
 
   /** Registers a delivery and returns its ack target. Call before `deliver()`: acks may arrive before it resolves. */
   enter(id: string, spans: Pick<LineSpans, "from" | "to">, readAtMs: number): ShippedFile {
-    const { sender, totals, onRejected } = this.#parts;
+    const { sender, totals, onRejected } = this.#deps;
     const end = spans.to;
     const ranges = new AckedRanges(spans.from);
     const settle = (from: number, to: number) => {
@@ -71,18 +71,18 @@ export class MessageLedger<Mark> {
         settle(from, to);
       },
     };
-    const pending: Pending<Mark> = { file, readAtMs, isSettled: false, passed: undefined };
-    if (this.#pending.size >= this.#joinAt) this.#joinSettled();
+    const pending: Pending<Mark> = { file, readAtMs, isSettled: false, progress: undefined };
+    if (this.#pending.size >= this.#mergeAt) this.#mergeSettled();
     this.#pending.add(pending);
     this.#newest = pending;
     return file;
   }
 
   /** Reports the progress once all deliveries so far are settled. */
-  pass(passed: Passed<Mark>): void {
+  addProgress(progress: Progress<Mark>): void {
     const newest = this.#newest;
-    if (newest === undefined) this.#done(passed);
-    else newest.passed = joined(newest.passed, passed);
+    if (newest === undefined) this.#done(progress);
+    else newest.progress = merged(newest.progress, progress);
   }
 
   /** Removes the last delivery, which the sink did not accept, along with the progress attached to it. */
@@ -108,38 +108,38 @@ export class MessageLedger<Mark> {
   }
 
   /** Bounds memory when one partition is stalled for hours while the others make progress. */
-  #joinSettled(): void {
+  #mergeSettled(): void {
     let before: Pending<Mark> | undefined;
     for (const pending of this.#pending) {
       if (before?.isSettled && pending.isSettled) {
-        pending.passed = joined(before.passed, pending.passed);
+        pending.progress = merged(before.progress, pending.progress);
         this.#pending.delete(before);
       }
       before = pending;
     }
-    this.#joinAt = Math.max(JOIN_AT_MIN, 2 * this.#pending.size);
+    this.#mergeAt = Math.max(MERGE_AT_MIN, 2 * this.#pending.size);
   }
 
   #advance(): void {
     for (const pending of this.#pending) {
       if (!pending.isSettled) return;
       this.#pending.delete(pending);
-      if (pending.passed !== undefined) this.#done(pending.passed);
+      if (pending.progress !== undefined) this.#done(pending.progress);
     }
     this.#newest = undefined;
     this.#settled?.resolve();
     this.#settled = undefined;
   }
 
-  #done({ mark, bytes }: Passed<Mark>): void {
-    this.#parts.totals.bytesAcked += bytes;
-    this.#parts.onAcked(mark);
+  #done({ mark, bytes }: Progress<Mark>): void {
+    this.#deps.totals.bytesAcked += bytes;
+    this.#deps.onAcked(mark);
   }
 }
 
-function joined<Mark>(
-  first: Passed<Mark> | undefined,
-  next: Passed<Mark> | undefined,
-): Passed<Mark> | undefined {
+function merged<Mark>(
+  first: Progress<Mark> | undefined,
+  next: Progress<Mark> | undefined,
+): Progress<Mark> | undefined {
   return first && next ? { mark: next.mark, bytes: first.bytes + next.bytes } : (next ?? first);
 }

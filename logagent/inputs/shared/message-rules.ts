@@ -24,7 +24,7 @@ export interface MessageRecord {
 }
 
 /** The result of applying the rules to a message. */
-export interface RuledMessage {
+export interface ProcessedMessage {
   /** Empty if the rules dropped the message. */
   readonly records: readonly MessageRecord[];
   /** All parts share one key, so that they stay in order. */
@@ -41,21 +41,21 @@ export interface MessageJob {
   readonly readAt: string;
 }
 
-interface MessageRulesOptions<Read extends Message> {
-  readonly parser?: MessageParser<Read> | undefined;
+interface MessageRulesOptions<Input extends Message> {
+  readonly parser?: MessageParser<Input> | undefined;
   readonly budget?: WorkBudget;
 }
 
-const LEFT_OUT: RuledMessage = { records: [], key: undefined, truncatedBytes: 0 };
+const DROPPED: ProcessedMessage = { records: [], key: undefined, truncatedBytes: 0 };
 
 /** Turns a message into records. Filters and redaction run before it is split, so a split can't hide a secret. */
-export class MessageRules<Read extends Message> {
+export class MessageRules<Input extends Message> {
   /** False if no rule inspects the text, in which case a message costs almost no CPU. */
   readonly isCostly: boolean;
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
   readonly #texts: TextRules;
-  readonly #parser: MessageParser<Read> | undefined;
+  readonly #parser: MessageParser<Input> | undefined;
   readonly #keys: RecordKeys;
   readonly #keyOfAll: Buffer | undefined;
   readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
@@ -67,7 +67,7 @@ export class MessageRules<Read extends Message> {
   constructor(
     entry: Entry,
     origin: MessageOrigin,
-    { parser, budget = UNLIMITED }: MessageRulesOptions<Read> = {},
+    { parser, budget = UNLIMITED }: MessageRulesOptions<Input> = {},
   ) {
     this.#entry = entry;
     this.#origin = origin;
@@ -87,10 +87,10 @@ export class MessageRules<Read extends Message> {
   }
 
   /** `readAt` is ISO 8601 in UTC. */
-  apply(message: Read, readAt: string): RuledMessage {
+  apply(message: Input, readAt: string): ProcessedMessage {
     this.#budget.spend(this.#cost(message.bytes.length));
     const decoded = this.#decoded(message.bytes);
-    if (!this.#texts.isShipped(decoded)) return LEFT_OUT;
+    if (!this.#texts.isShipped(decoded)) return DROPPED;
     const { bytes, time, attributes } = this.#contentOf(message, this.#texts.redacted(decoded));
     const text = asBuffer(bytes);
     // Replacements can make a message much longer.
@@ -111,7 +111,7 @@ export class MessageRules<Read extends Message> {
   }
 
   /** Packages `apply(message, readAt)` for a worker thread. */
-  job(message: Read, readAt: string): MessageJob {
+  job(message: Input, readAt: string): MessageJob {
     const copy = { ...message, mark: undefined };
     return { kind: "message", entry: this.#entry, origin: this.#origin, message: copy, readAt };
   }
@@ -121,7 +121,7 @@ export class MessageRules<Read extends Message> {
     return this.#parser?.decoded(bytes) ?? this.#texts.decoded(bytes);
   }
 
-  #contentOf(message: Read, text: Uint8Array): MessageContent {
+  #contentOf(message: Input, text: Uint8Array): MessageContent {
     if (this.#parser !== undefined) return this.#parser.parse(message, text, this);
     return { bytes: text, time: message.time, attributes: this.#redacted(message.attributes) };
   }

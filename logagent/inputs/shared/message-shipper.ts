@@ -13,29 +13,29 @@ import { RefusedLines } from "../file/context/refused-lines.ts";
 import { newTotals, type TailTotals } from "../file/context/totals.ts";
 import { type Chunk, SMALL_CHUNK_BYTES } from "../file/shared/chunk-pool.ts";
 import { RuleScheduler } from "../file/shared/rule-scheduler.ts";
-import { MessageLedger, type Passed } from "./message-ledger.ts";
-import { MessageRules, type RuledMessage } from "./message-rules.ts";
-import { Parcel } from "./parcel.ts";
+import { MessageLedger, type Progress } from "./message-ledger.ts";
+import { MessageRules, type ProcessedMessage } from "./message-rules.ts";
+import { MessageBatch } from "./parcel.ts";
 import type { Message, MessageDeps, MessageParser } from "./types.ts";
 
 /** Backoff after an unexpected error, the same as for files. */
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 
-export interface ShipperOptions<Mark, Read extends Message<Mark>> {
+export interface ShipperOptions<Mark, Input extends Message<Mark>> {
   /** The input's name in log messages, as in "problem with the journal". */
   readonly source: string;
   /** All messages up to this mark are acknowledged, permanently rejected or dropped. Marks may be skipped. */
   readonly onAcked: (mark: Mark) => void;
   /** For inputs whose timestamp and attributes are part of the text. */
-  readonly parser?: MessageParser<Read>;
+  readonly parser?: MessageParser<Input>;
 }
 
 /** A delivery that is being assembled. */
-interface Load<Mark> {
-  parcel?: Parcel;
-  passed?: Passed<Mark>;
+interface Draft<Mark> {
+  batch?: MessageBatch;
+  progress?: Progress<Mark>;
   /** The messages that `progress` covers. Counted once the sink accepts them, so that a retry doesn't count twice. */
-  readonly ruled: RuledMessage[];
+  readonly processed: ProcessedMessage[];
   readonly readAtMs: number;
 }
 
@@ -43,7 +43,7 @@ interface Load<Mark> {
  * Ships the messages of one task: rules, rate limit, delivery, acks and stats. The task reads messages, calls `ship()`,
  * and checkpoints the marks that `onAcked` reports.
  */
-export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
+export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   readonly logger: Logger;
   /** The task adds its own problems. */
   readonly problems: Problems;
@@ -51,7 +51,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   readonly totals: TailTotals = newTotals();
   readonly #entry: Entry;
   readonly #deps: MessageDeps;
-  readonly #rules: MessageRules<Read>;
+  readonly #rules: MessageRules<Input>;
   readonly #scheduler: RuleScheduler;
   readonly #rateLimit: RateLimit | undefined;
   readonly #ledger: MessageLedger<Mark>;
@@ -64,7 +64,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   #failures = 0;
 
   /** Throws PatternError. */
-  constructor(entry: Entry, deps: MessageDeps, { source, onAcked, parser }: ShipperOptions<Mark, Read>) {
+  constructor(entry: Entry, deps: MessageDeps, { source, onAcked, parser }: ShipperOptions<Mark, Input>) {
     const { path, topic, fields, rateLimit } = entry;
     const { ip, partitionBy, clock } = deps;
     this.#entry = entry;
@@ -99,7 +99,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
    * limit and for memory. Unexpected errors are reported and retried. Not reentrant. Rejects only with the reason of
    * `signal`.
    */
-  async ship(messages: readonly Read[]): Promise<void> {
+  async ship(messages: readonly Input[]): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this;
     const slice = new Slice(clock);
@@ -112,8 +112,8 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   }
 
   /** Advances without shipping a message. `onAcked` gets the mark in order. Don't call while `ship()` runs. */
-  pass(mark: Mark): void {
-    if (!this.signal.aborted) this.#ledger.pass({ mark, bytes: 0 });
+  advanceTo(mark: Mark): void {
+    if (!this.signal.aborted) this.#ledger.addProgress({ mark, bytes: 0 });
   }
 
   /** `unreadBytes` is the input's backlog that has not been passed to `ship()` yet. */
@@ -159,7 +159,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   }
 
   /** Waits until the rate limit admits a message, and returns the end index of the admitted messages. */
-  async #allowedEnd(messages: readonly Read[], first: number): Promise<number> {
+  async #allowedEnd(messages: readonly Input[], first: number): Promise<number> {
     const { clock } = this.#deps;
     if (this.#rateLimit === undefined) return messages.length;
     let allowed = this.#rateLimit.allowance(clock.monotonicMs());
@@ -175,7 +175,7 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
   }
 
   /** After an error, returns only when the backoff has elapsed. */
-  async #tryToShip(messages: readonly Read[], slice: Slice): Promise<void> {
+  async #tryToShip(messages: readonly Input[], slice: Slice): Promise<void> {
     const { chunks, clock } = this.#deps;
     const { signal } = this;
     try {
@@ -193,65 +193,65 @@ export class MessageShipper<Mark, Read extends Message<Mark> = Message<Mark>> {
     }
   }
 
-  async #shipIn(chunk: Chunk, messages: readonly Read[], slice: Slice): Promise<void> {
+  async #shipIn(chunk: Chunk, messages: readonly Input[], slice: Slice): Promise<void> {
     const readAtMs = this.#deps.clock.wallMs();
     const readAt = new Date(readAtMs).toISOString();
-    let load: Load<Mark> = { ruled: [], readAtMs };
+    let draft: Draft<Mark> = { processed: [], readAtMs };
     for (const message of messages) {
-      let ruled: RuledMessage;
+      let processed: ProcessedMessage;
       try {
-        ruled = this.#rules.isCostly
+        processed = this.#rules.isCostly
           ? await this.#schedule(message, readAt)
           : this.#rules.apply(message, readAt);
       } catch (error) {
         // Don't hold back the earlier messages while this one is retried.
-        await this.#deliver(load);
+        await this.#deliver(draft);
         throw error;
       }
-      for (const record of ruled.records) {
-        if (!load.parcel?.takes(record.id, message.offset)) {
-          await this.#deliver(load);
-          load = { ruled: [], readAtMs };
+      for (const record of processed.records) {
+        if (!draft.batch?.accepts(record.id, message.offset)) {
+          await this.#deliver(draft);
+          draft = { processed: [], readAtMs };
         }
-        load.parcel ??= new Parcel(record.id, message.offset, chunk);
-        load.parcel.add(record, message.offset, ruled.key);
+        draft.batch ??= new MessageBatch(record.id, message.offset, chunk);
+        draft.batch.add(record, message.offset, processed.key);
       }
-      load.ruled.push(ruled);
-      load.passed = { mark: message.mark, bytes: (load.passed?.bytes ?? 0) + message.bytes.length };
+      draft.processed.push(processed);
+      draft.progress = { mark: message.mark, bytes: (draft.progress?.bytes ?? 0) + message.bytes.length };
       if (!this.#rules.isCostly && slice.isOver) await slice.giveTurn({ signal: this.signal });
     }
-    await this.#deliver(load);
+    await this.#deliver(draft);
   }
 
-  #schedule(message: Read, readAt: string): Promise<RuledMessage> {
+  #schedule(message: Input, readAt: string): Promise<ProcessedMessage> {
     const rules = this.#rules;
     const run = { inline: () => rules.apply(message, readAt), job: () => rules.job(message, readAt) };
     return this.#scheduler.run(run, this);
   }
 
-  async #deliver({ parcel, passed, ruled, readAtMs }: Load<Mark>): Promise<void> {
+  async #deliver({ batch, progress, processed, readAtMs }: Draft<Mark>): Promise<void> {
     const { sink, clock } = this.#deps;
     const { topic, headers, compression } = this.#entry;
     this.signal.throwIfAborted();
-    if (parcel !== undefined) {
-      const { spans } = parcel;
-      const file = this.#ledger.enter(parcel.id, spans, clock.monotonicMs());
-      if (passed !== undefined) this.#ledger.pass(passed);
+    if (batch !== undefined) {
+      const { spans } = batch;
+      const file = this.#ledger.enter(batch.id, spans, clock.monotonicMs());
+      if (progress !== undefined) this.#ledger.addProgress(progress);
       try {
         await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
       } catch (error) {
         this.#ledger.withdraw();
         throw error;
       }
-    } else if (passed !== undefined) this.#ledger.pass(passed);
-    if (passed === undefined) return;
-    for (const one of ruled) this.#count(one);
-    this.#next += ruled.length;
+    } else if (progress !== undefined) this.#ledger.addProgress(progress);
+    if (progress === undefined) return;
+    for (const one of processed) this.#count(one);
+    this.#next += processed.length;
     this.#failures = 0;
     this.problems.clear("shipping");
   }
 
-  #count({ records, truncatedBytes }: RuledMessage): void {
+  #count({ records, truncatedBytes }: ProcessedMessage): void {
     const { totals } = this;
     if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;

@@ -4,32 +4,32 @@ import type { Chunk } from "../file/shared/chunk-pool.ts";
 import type { MessageRecord } from "./message-rules.ts";
 
 /** A batch is full at this many value bytes. */
-const PARCEL_BYTES = 256 * 1024;
+const BATCH_BYTES = 256 * 1024;
 /** The sink charges a byte of memory for each offset that a delivery spans, so the span is limited too. */
-const OFFSETS_MAX = PARCEL_BYTES;
+const OFFSETS_MAX = BATCH_BYTES;
 const CAPACITY_MIN = 16 * 1024;
 
 /** The records of one delivery, with one ID and ascending offsets. Valid until its chunk is reused. */
-export class Parcel {
+export class MessageBatch {
   readonly id: string;
   readonly #base: number;
-  readonly #room: Pick<Chunk, "starts" | "ends">;
+  readonly #chunk: Pick<Chunk, "starts" | "ends">;
   readonly #arena: ByteArena;
   readonly #positions: number[] = [];
   readonly #keys: (Buffer | undefined)[] = [];
   readonly #parts: PartMark[] = [];
 
   /** `id` and `offset` are those of the first record. */
-  constructor(id: string, offset: number, room: Pick<Chunk, "starts" | "ends">) {
+  constructor(id: string, offset: number, chunk: Pick<Chunk, "starts" | "ends">) {
     this.id = id;
     this.#base = offset;
-    this.#room = room;
-    this.#arena = new ByteArena(CAPACITY_MIN, room.starts.buffer);
+    this.#chunk = chunk;
+    this.#arena = new ByteArena(CAPACITY_MIN, chunk.starts.buffer);
   }
 
-  takes(id: string, offset: number): boolean {
+  accepts(id: string, offset: number): boolean {
     const position = offset - this.#base;
-    const isFull = this.#positions.length === this.#room.starts.length || this.#arena.length >= PARCEL_BYTES;
+    const isFull = this.#positions.length === this.#chunk.starts.length || this.#arena.length >= BATCH_BYTES;
     return !isFull && id === this.id && position > (this.#positions.at(-1) ?? -1) && position < OFFSETS_MAX;
   }
 
@@ -38,10 +38,10 @@ export class Parcel {
     this.#positions.push(offset - this.#base);
     this.#keys.push(key);
     if (part !== undefined) this.#parts.push({ ...part, record });
-    this.#room.starts[record] = this.#arena.length;
+    this.#chunk.starts[record] = this.#arena.length;
     if (typeof value === "string") this.#arena.writeText(value);
     else this.#arena.write(value);
-    this.#room.ends[record] = this.#arena.length;
+    this.#chunk.ends[record] = this.#arena.length;
   }
 
   get spans(): LineSpans {
@@ -49,8 +49,8 @@ export class Parcel {
       bytes: this.#arena.bytes,
       base: this.#base,
       count: this.#positions.length,
-      starts: this.#room.starts,
-      ends: this.#room.ends,
+      starts: this.#chunk.starts,
+      ends: this.#chunk.ends,
       positions: Uint32Array.from(this.#positions),
       ...(this.#parts.length > 0 ? { parts: this.#parts } : {}),
       ...(this.#keys.some((key) => key !== undefined) ? { keys: this.#keys } : {}),

@@ -37,9 +37,9 @@ export type MessageContent = Pick<Message, "bytes" | "time" | "attributes">;
  * Parses a message after the text rules have run on all of it, so that changing `format` can't alter what is filtered
  * or expose a secret.
  */
-export interface MessageParser<Read extends Message> {
+export interface MessageParser<Input extends Message> {
   /** The UTF-8 that patterns match against, or undefined to use the entry's encoding. */
   decoded(bytes: Uint8Array): Uint8Array | undefined;
   /** `text` is decoded and redacted, or `message.bytes` itself if unchanged. The result is not redacted again. */
-  parse(message: Read, text: Uint8Array, wanted: { readonly usesAttributes: boolean }): MessageContent;
+  parse(message: Input, text: Uint8Array, wanted: { readonly usesAttributes: boolean }): MessageContent;
 }

@@ -115,7 +115,7 @@ export class BufferShipper {
       // Persist the loss record before the buffer skips the corrupt bytes.
       await this.#deps.checkpoints.persisted();
     }
-    this.#shipper.pass({ acked: to, frame: to });
+    this.#shipper.advanceTo({ acked: to, frame: to });
     return to;
   }
 }

@@ -15,7 +15,7 @@ function behindOneThatWaits(deliveries: number) {
   const waiting = ledger.enter("id", { from: 0, to: 1 }, 0);
   for (let mark = 1; mark <= deliveries; mark += 1) {
     const file = ledger.enter("id", { from: mark, to: mark + 1 }, 0);
-    ledger.pass({ mark, bytes: 2 });
+    ledger.addProgress({ mark, bytes: 2 });
     file.acked(mark, mark + 1, 1);
   }
   return { ledger, waiting, marks, totals };

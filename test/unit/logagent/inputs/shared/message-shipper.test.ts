@@ -60,7 +60,7 @@ test("MessageShipper tells a mark only when all before it is acknowledged", asyn
   await shipper.ship([message(1, "x"), message(2, "y")]);
   await shipper.ship([message(3, "z")]);
   await shipper.ship([message(4, "noise")]);
-  shipper.pass(9);
+  shipper.advanceTo(9);
   sink.ack(1);
   sink.ack(0, 1);
   assert.deepEqual(marks, []);
