@@ -20,9 +20,9 @@ import { Taps } from "./control/queries/taps.ts";
 import type { AgentView, Condition } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
 import { NO_CONFIG } from "./control/status/config-state.ts";
-import { HttpKeeper } from "./control/status/http-keeper.ts";
+import { RetryingStatusServer } from "./control/status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./control/status/metrics.ts";
-import { Silence } from "./control/status/silence.ts";
+import { SilenceDetector } from "./control/status/silence.ts";
 import { statusLine } from "./control/status/status-line.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
@@ -126,13 +126,13 @@ export async function runAgent(
     random,
     log,
   });
-  const silence = new Silence();
+  const silence = new SilenceDetector();
   const conditions = (): readonly Condition[] => [
     ...[member, folder, http, exactlyOnce].flatMap((part) => part?.conditions ?? []),
     ...(throttling.isActive
       ? [problem("kafka-throttled", { clientId: clientIdOf(config.sink, { variables }) })]
       : []),
-    ...silence.look({
+    ...silence.sample({
       linesAcked: supervisor.linesAcked,
       digest: view.config().applied?.digest,
       atMs: clock.monotonicMs(),
@@ -144,7 +144,7 @@ export async function runAgent(
   const http =
     config.http === "off"
       ? undefined
-      : resources.use(await HttpKeeper.open({ address: config.http, view, metrics, clock, log }));
+      : resources.use(await RetryingStatusServer.open({ address: config.http, view, metrics, clock, log }));
   void member.firstIp.then((ip = config.ip) =>
     log.info(
       { ip, version: view.version, sink: config.sink.type, endpoints: config.store.endpoints },

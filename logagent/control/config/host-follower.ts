@@ -47,7 +47,7 @@ export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "c
   readonly host: FollowedHost;
   readonly onRead: (read: HostRead, signal: AbortSignal) => Promise<void>;
   /** Called with the status interval that a console requests, or undefined if none does. */
-  readonly onWish?: ((everyMs: number | undefined) => void) | undefined;
+  readonly onStatusRequest?: ((everyMs: number | undefined) => void) | undefined;
 }
 
 /**
@@ -138,7 +138,7 @@ export class HostFollower {
     if (key === figuresKey(host.keys.prefix)) {
       // The event has the whole value, so opening a console page causes no reads.
       if (kv.modRevision > this.#revision)
-        this.#deps.onWish?.(type === "put" ? wishedEveryMs(kv) : undefined);
+        this.#deps.onStatusRequest?.(type === "put" ? wishedEveryMs(kv) : undefined);
       return false;
     }
     if (key === switchKey(host.keys.prefix)) this.#isReached ||= type === "put" && reaches(kv, host);
@@ -158,7 +158,7 @@ export class HostFollower {
             readMs: YIELD.unaskedMs,
           };
     [this.#keys, this.#revision] = [keys, revision];
-    this.#deps.onWish?.(wishedEveryMs(keys.get(figuresKey(host.keys.prefix))));
+    this.#deps.onStatusRequest?.(wishedEveryMs(keys.get(figuresKey(host.keys.prefix))));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     this.#isDenied = this.#isOwnOnly && host.hasFleet;

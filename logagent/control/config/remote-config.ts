@@ -80,7 +80,7 @@ export class RemoteConfig {
       store: deps.source,
       host: deps.host,
       onRead: (read, signal) => this.#onRead(read, signal),
-      onWish: deps.onWish,
+      onStatusRequest: deps.onStatusRequest,
       onFailure: (error) => this.#contact.failed(errorMessage(error)),
       clock,
       random: deps.random,

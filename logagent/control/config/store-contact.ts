@@ -1,6 +1,6 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { StoreAway } from "../status/config-state.ts";
+import type { StoreOutage } from "../status/config-state.ts";
 
 /** Shorter outages are not reported. An election takes a second or two, and a failover to the next member less. */
 export const STORE_AWAY_AFTER_MS = 5_000;
@@ -31,7 +31,7 @@ export class StoreContact {
   }
 
   /** Undefined if the store responds, or the outage is too short to report. */
-  get away(): StoreAway | undefined {
+  get away(): StoreOutage | undefined {
     const silence = this.#silence;
     return silence?.isTold ? { sinceMs: silence.sinceMs, reason: silence.reason } : undefined;
   }

@@ -102,7 +102,7 @@ export class Session {
   connectionChanged(state: ConnectionState): void {
     this.#isConnected = state.kind === "connected";
     this.config.connectionChanged(state);
-    if (state.kind === "connected") this.status.doubt();
+    if (state.kind === "connected") this.status.reconnected();
   }
 
   /** Revokes the lease, which deletes the session's keys. Tasks keep running. Aborting `hurry` stops the wait. */
@@ -144,7 +144,7 @@ export class Session {
         if (this.config.state.applied === undefined)
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
-      onWish: (everyMs) => this.status.wished(everyMs),
+      onStatusRequest: (everyMs) => this.status.setRequestedInterval(everyMs),
       onChange: (yieldMs) => {
         this.status.changed(yieldMs);
         if (this.config.keyState !== toldState) onChange();

@@ -19,10 +19,10 @@ import type { TaskStatus } from "../../runtime/types.ts";
 import type { LossRecord } from "../../state/checkpoints/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
-import { shownRules } from "./shown-rules.ts";
+import { publishedRules } from "./shown-rules.ts";
 
 /** Longer messages are truncated in the status. The agent's HTTP API and log have the full text. */
-const SENTENCE_CHARACTERS_MAX = 400;
+const MESSAGE_CHARACTERS_MAX = 400;
 const PROBLEMS_OF_TASK_MAX = 3;
 /** Limit of per-topic flags. One more flag counts the rest. */
 const TOPIC_FLAGS_MAX = 20;
@@ -46,14 +46,14 @@ export function buildStatus(view: AgentView): AgentStatus {
       ...(applied?.conflicts && {
         conflicts: applied.conflicts.slice(0, STATUS_CONFLICTS_MAX).map(shownConflict),
       }),
-      ...(failed && { failed: { ...failed, reason: clipped(failed.reason) } }),
+      ...(failed && { failed: { ...failed, reason: truncated(failed.reason) } }),
       ...(applied?.warnings && { warnings: shownWarnings(applied.warnings) }),
     },
     totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
     losses: newestLosses(view, tasks),
     knownFields: [...LIST_FIELDS],
-    accepts: shownRules(view.listRules()),
+    accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
     ...detailsOf(view),
   };
@@ -61,7 +61,7 @@ export function buildStatus(view: AgentView): AgentStatus {
 
 /** The messages that go with the flags. */
 export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
-  const details = view.conditions().map(({ code, message }) => [code, clipped(message)]);
+  const details = view.conditions().map(({ code, message }) => [code, truncated(message)]);
   return details.length === 0 ? {} : { details: Object.fromEntries(details) };
 }
 
@@ -98,13 +98,13 @@ function encoded(status: AgentStatus): Buffer {
 }
 
 function shownWarnings(warnings: readonly string[]): string[] {
-  if (warnings.length <= STATUS_WARNINGS_MAX) return warnings.map(clipped);
-  const shown = warnings.slice(0, STATUS_WARNINGS_MAX - 1).map(clipped);
+  if (warnings.length <= STATUS_WARNINGS_MAX) return warnings.map(truncated);
+  const shown = warnings.slice(0, STATUS_WARNINGS_MAX - 1).map(truncated);
   return [...shown, `And ${warnings.length - shown.length} slips more in the config`];
 }
 
 function shownConflict({ path, groups }: Conflict): { path: string; groups: [string, string] } {
-  return { path: clipped(path), groups: [...groups] };
+  return { path: truncated(path), groups: [...groups] };
 }
 
 /** Journal losses have no byte range. They are reported as of unknown extent, which every logctl version can show. */
@@ -126,12 +126,12 @@ function statusLoss({
   reason,
   noticedAtMs,
 }: Omit<StatusLoss, "at"> & Pick<LossRecord, "noticedAtMs">): StatusLoss {
-  return { path: clipped(path), from, to, reason, at: new Date(noticedAtMs).toISOString() };
+  return { path: truncated(path), from, to, reason, at: new Date(noticedAtMs).toISOString() };
 }
 
 function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
-  const sum = (figure: (task: TaskStatus) => number) =>
-    tasks.reduce((total, task) => total + figure(task), 0);
+  const sum = (valueOf: (task: TaskStatus) => number) =>
+    tasks.reduce((total, task) => total + valueOf(task), 0);
   return {
     tasks: tasks.length,
     files: sum((task) => task.files),
@@ -168,7 +168,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
         bytesBehind,
         oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
         ...(task.isHeldByRate && { isHeldByRate: true }),
-        ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), clipped),
+        ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), truncated),
       };
     });
 }
@@ -244,8 +244,6 @@ function topicFlags(name: string, status: TopicStatus): Flag[] {
   }
 }
 
-function clipped(sentence: string): string {
-  return sentence.length > SENTENCE_CHARACTERS_MAX
-    ? `${sentence.slice(0, SENTENCE_CHARACTERS_MAX)}…`
-    : sentence;
+function truncated(message: string): string {
+  return message.length > MESSAGE_CHARACTERS_MAX ? `${message.slice(0, MESSAGE_CHARACTERS_MAX)}…` : message;
 }

@@ -2,7 +2,7 @@ import type { ConfigFailure, StatusSource } from "../../../conf/diagnostics/agen
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 
 /** No store member responds, or none lets the agent read its config. */
-export interface StoreAway {
+export interface StoreOutage {
   /** Wall clock. */
   readonly sinceMs: number;
   /** The error of the latest attempt. */
@@ -40,7 +40,7 @@ export interface ConfigState {
   /** The error of the last write of the last good config, if it failed. */
   readonly saveFailure: string | undefined;
   /** Set during an outage. The applied config keeps running. */
-  readonly storeAway?: StoreAway;
+  readonly storeAway?: StoreOutage;
 }
 
 export const NO_CONFIG: ConfigState = {

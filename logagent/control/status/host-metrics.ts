@@ -7,9 +7,9 @@ import type { TaskStatus } from "../../runtime/types.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
-import { escaped } from "./task-metrics.ts";
+import { escapeLabel } from "./task-metrics.ts";
 
-interface Moment {
+interface Scrape {
   readonly view: AgentView;
   readonly tasks: readonly TaskStatus[];
   /** Totals of the tasks that have ended. */
@@ -22,10 +22,10 @@ interface Series {
 }
 
 /** A counter if its name ends in `_total`, otherwise a gauge. */
-interface Figure {
+interface Metric {
   readonly name: string;
   readonly help: string;
-  readonly of: (moment: Moment) => number | readonly Series[];
+  readonly of: (scrape: Scrape) => number | readonly Series[];
 }
 
 /** No group can have this name. */
@@ -33,34 +33,34 @@ const OWN_LIST = "(own)";
 const NO_LISTS = digestOfLists([]);
 
 /** Per-host sums, so that a fleet-wide query reads one series per agent instead of one per entry. */
-const SUMS: readonly Figure[] = [
+const SUMS: readonly Metric[] = [
   {
     name: "logagent_host_bytes_acked_total",
     help: "Bytes of files that are durable at the destination, of all tasks since the start",
-    of: (moment) => countsOf(moment).bytesAcked,
+    of: (scrape) => countsOf(scrape).bytesAcked,
   },
   {
     name: "logagent_host_lines_acked_total",
     help: "Lines that are durable at the destination, of all tasks since the start",
-    of: (moment) => countsOf(moment).linesAcked,
+    of: (scrape) => countsOf(scrape).linesAcked,
   },
   {
     name: "logagent_host_bytes_lost_total",
     help: "Bytes that were gone before they could be shipped, of all tasks since the start",
-    of: (moment) => countsOf(moment).bytesLost,
+    of: (scrape) => countsOf(scrape).bytesLost,
   },
   {
     name: "logagent_host_unknown_loss_records_total",
     help: "Loss records of unknown extent, of all tasks since the start; an ordinary copytruncate rotation has none",
-    of: (moment) => {
-      const { lossesUnknown, copyTruncations } = countsOf(moment);
+    of: (scrape) => {
+      const { lossesUnknown, copyTruncations } = countsOf(scrape);
       return lossesUnknown - copyTruncations;
     },
   },
   {
     name: "logagent_host_dead_letters_total",
     help: "Lines that the destination refused for good, of all tasks since the start",
-    of: (moment) => countsOf(moment).linesRejected,
+    of: (scrape) => countsOf(scrape).linesRejected,
   },
   {
     name: "logagent_host_sink_errors_total",
@@ -79,7 +79,7 @@ const SUMS: readonly Figure[] = [
   },
 ];
 
-const HEALTH: readonly Figure[] = [
+const HEALTH: readonly Metric[] = [
   {
     name: "logagent_info",
     help: "1, with the agent's identity and version",
@@ -121,7 +121,7 @@ const HEALTH: readonly Figure[] = [
   },
 ];
 
-const CONFIG: readonly Figure[] = [
+const CONFIG: readonly Metric[] = [
   {
     name: "logagent_group_member",
     help: "1 for each group of the config that runs; always for all",
@@ -148,7 +148,7 @@ const CONFIG: readonly Figure[] = [
 ];
 
 /** These have no series until an exactly-once entry has started. */
-const TRANSACTIONS: readonly Figure[] = [
+const TRANSACTIONS: readonly Metric[] = [
   {
     name: "logagent_transactions_committed_total",
     help: "Transactions of exactly-once entries that are committed",
@@ -172,9 +172,9 @@ const TRANSACTIONS: readonly Figure[] = [
 ];
 
 /** The per-host metrics, in the Prometheus text format. */
-export function hostMetricsText(moment: Moment): string {
+export function hostMetricsText(scrape: Scrape): string {
   const parts = [...SUMS, ...HEALTH, ...CONFIG, ...TRANSACTIONS].map(({ name, help, of }) => {
-    const found = of(moment);
+    const found = of(scrape);
     const lines = typeof found === "number" ? [` ${found}`] : found.map(seriesText);
     const kind = name.endsWith("_total") ? "counter" : "gauge";
     return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${lines.map((line) => `${name}${line}\n`).join("")}`;
@@ -183,10 +183,10 @@ export function hostMetricsText(moment: Moment): string {
 }
 
 function seriesText({ labels, value }: Series): string {
-  return `{${Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`)}} ${value}`;
+  return `{${Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`)}} ${value}`;
 }
 
-function countsOf({ view, tasks, ended }: Moment): TaskCounts {
+function countsOf({ view, tasks, ended }: Scrape): TaskCounts {
   return tasks.reduce(addCounts, addCounts(ended, { ...NO_COUNTS, ...view.lossesWithoutTask() }));
 }
 

@@ -12,7 +12,7 @@ const RETRY_MS = 5_000;
 type Options = Parameters<typeof startStatusServer>[0] & { readonly clock: Clock };
 
 /** Starts the HTTP server as soon as its address is free. It is only for monitoring, so shipping does not wait. */
-export class HttpKeeper {
+export class RetryingStatusServer {
   readonly #options: Options;
   #server: StatusServer | undefined;
   #failure: string | undefined;
@@ -22,10 +22,10 @@ export class HttpKeeper {
   }
 
   /** Makes the first attempt. */
-  static async open(options: Options): Promise<HttpKeeper> {
-    const keeper = new HttpKeeper(options);
-    await keeper.#listen();
-    return keeper;
+  static async open(options: Options): Promise<RetryingStatusServer> {
+    const server = new RetryingStatusServer(options);
+    await server.#listen();
+    return server;
   }
 
   get conditions(): readonly Condition[] {

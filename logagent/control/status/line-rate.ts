@@ -3,7 +3,7 @@ const SPAN_MS = 10_000;
 /** A shorter window gives no meaningful rate. */
 const SPAN_MS_MIN = 500;
 
-interface Mark {
+interface Sample {
   readonly lines: number;
   readonly atMs: number;
 }
@@ -13,11 +13,11 @@ export class LineRate {
   #count: number | undefined;
   /** Monotonic, unlike the sampled count, which drops when a task ends. */
   #lines = 0;
-  #older: Mark | undefined;
-  #newer: Mark | undefined;
+  #older: Sample | undefined;
+  #newer: Sample | undefined;
 
   /** Returns lines per second to three significant digits, or undefined if it is too early. */
-  look(count: number, atMs: number): number | undefined {
+  sample(count: number, atMs: number): number | undefined {
     this.#lines += Math.max(0, count - (this.#count ?? count));
     this.#count = count;
     const now = { lines: this.#lines, atMs };

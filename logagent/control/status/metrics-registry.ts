@@ -107,14 +107,14 @@ function addProcessMetrics(registry: Registry): void {
 
 function addGauge(
   registry: Registry,
-  figure: { readonly name: string; readonly help: string; readonly of: () => number | Promise<number> },
+  metric: { readonly name: string; readonly help: string; readonly of: () => number | Promise<number> },
 ): void {
   new Gauge({
-    name: figure.name,
-    help: figure.help,
+    name: metric.name,
+    help: metric.help,
     registers: [registry],
     async collect() {
-      this.set(await figure.of());
+      this.set(await metric.of());
     },
   });
 }

@@ -15,7 +15,7 @@ export class RivalKey {
   readonly #statusKey: string;
   readonly #clock: Clock;
   #written:
-    | { readonly key: string; readonly lease: bigint; readonly atMs: number; readonly news: string }
+    | { readonly key: string; readonly lease: bigint; readonly atMs: number; readonly summary: string }
     | undefined;
 
   constructor(options: {
@@ -29,14 +29,14 @@ export class RivalKey {
   }
 
   /** Writes the status if the key is missing or stale, or the config or flags have changed. Client errors propagate. */
-  async show(build: () => AgentStatus, options: { readonly lease: bigint; readonly signal: AbortSignal }) {
+  async publish(build: () => AgentStatus, options: { readonly lease: bigint; readonly signal: AbortSignal }) {
     const { lease, signal } = options;
     const atMs = this.#clock.monotonicMs();
     const status = build();
-    const news = JSON.stringify([status.config, status.flags, status.details]);
+    const summary = JSON.stringify([status.config, status.flags, status.details]);
     if (
       this.#written?.lease === lease &&
-      this.#written.news === news &&
+      this.#written.summary === summary &&
       atMs - this.#written.atMs < REFRESH_MS
     )
       return;
@@ -44,7 +44,7 @@ export class RivalKey {
     const key = `${this.#statusKey}/${status.instance.id}`;
     const value = encodeStatus(status);
     await this.#client.txn({ success: [{ kind: "put", key, value, lease }] }, { signal });
-    this.#written = { key, lease, atMs, news };
+    this.#written = { key, lease, atMs, summary };
   }
 
   /** Deletes the key if it was written. Client errors propagate. */

@@ -9,7 +9,7 @@ import {
 const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
 /** The rules as published in the status. Undefined if too large, because a subset would reject valid lists. */
-export function shownRules(rules: ListRules): StatusAccepts | undefined {
+export function publishedRules(rules: ListRules): StatusAccepts | undefined {
   const { allow, variables, sink = "kafka", positionsTopic } = rules;
   const shown = [...variables].map(([name, value]) => [
     name,

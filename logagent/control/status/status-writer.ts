@@ -12,12 +12,12 @@ import type { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
 import { KeyHolder } from "./key-holder.ts";
 import { LineRate } from "./line-rate.ts";
-import { notableFigures } from "./notable-figures.ts";
+import { notableStats } from "./notable-figures.ts";
 import type { PreviousLease } from "./previous-lease.ts";
 import { RivalKey } from "./rival-key.ts";
 import { claimStatusKey } from "./status-key.ts";
-import { WishedTurns } from "./wished-turns.ts";
-import { WriteBudget } from "./write-budget.ts";
+import { RequestedSchedule } from "./wished-turns.ts";
+import { TokenBucket } from "./write-budget.ts";
 
 export interface StatusWriterDeps {
   readonly client: Pick<StoreClient, "txn" | "leaseRevoke" | "leaseTimeToLive">;
@@ -33,7 +33,7 @@ export interface StatusWriterDeps {
 /** Tasks need a moment to find their files after a change, so the stats are written again after this delay. */
 const SETTLE_MS = 1_000;
 /** Minimum interval between writes of changed stats. Jitter spreads the fleet's writes. */
-const FIGURES_MS = 10_000;
+const STATS_MS = 10_000;
 const JITTER = 0.2;
 /**
  * Token buckets for stats writes; a config change refills them. In the long run, notable stats are written once a
@@ -49,12 +49,12 @@ const CONFIRM_MS = 600_000;
 /** A flapping flag causes at most one write per this interval. */
 const FLAGS_MS = 10_000;
 /** How often to poll for changes that come without a notification. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /**
  * Rollout gates watch for flags right after a config change. So for FLAGS_MS the writer polls this often, and writes
  * the first flag change immediately.
  */
-const ALERT_LOOK_MS = 1_000;
+const ALERT_POLL_MS = 1_000;
 /** Delay between attempts while another agent holds the key, or writes fail. */
 const RETRY_MS = 5_000;
 
@@ -63,11 +63,11 @@ interface Written {
   readonly config: string;
   readonly flags: string;
   /** The whole status except its timestamp. */
-  readonly figures: string;
+  readonly stats: string;
   readonly notable: string;
   readonly atMs: number;
   /** The earliest time to write changed stats. */
-  readonly figuresAtMs: number;
+  readonly statsAtMs: number;
 }
 
 /**
@@ -83,10 +83,10 @@ export class StatusWriter {
   #connections = 0;
   #previous: bigint | undefined;
   /** The lease saved on disk for the next run. */
-  #noted: bigint | undefined;
+  #savedLease: bigint | undefined;
   readonly #loop: Wakeable;
-  #heldUntilMs = 0;
-  #troubled = false;
+  #deferredUntilMs = 0;
+  #isFailing = false;
   /** When the last change will have settled. Undefined once that time has been handled. */
   #settledAtMs: number | undefined;
   /** When due stats will be written. It is aligned with other agents' writes. */
@@ -94,16 +94,16 @@ export class StatusWriter {
   #alertUntilMs = 0;
   readonly #rival: RivalKey;
   readonly #rate = new LineRate();
-  readonly #turns: WishedTurns;
+  readonly #requested: RequestedSchedule;
   readonly #budgets = {
-    notable: new WriteBudget(BUDGETS.notable),
-    routine: new WriteBudget(BUDGETS.routine),
+    notable: new TokenBucket(BUDGETS.notable),
+    routine: new TokenBucket(BUDGETS.routine),
   };
 
   constructor(deps: StatusWriterDeps) {
     this.#deps = deps;
     this.#loop = new Wakeable(deps.clock);
-    this.#turns = new WishedTurns(deps.random);
+    this.#requested = new RequestedSchedule(deps.random);
     this.#holder = new KeyHolder(deps);
     this.#rival = new RivalKey({ client: deps.client, statusKey: deps.key, clock: deps.clock });
   }
@@ -126,19 +126,19 @@ export class StatusWriter {
   /** Polls after `delayMs`, for a changed config or lease. A later call can shorten the delay, but not extend it. */
   changed(delayMs = 0): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    const isHeld = this.#heldUntilMs > nowMs;
-    this.#heldUntilMs = isHeld ? Math.min(this.#heldUntilMs, nowMs + delayMs) : nowMs + delayMs;
+    const isHeld = this.#deferredUntilMs > nowMs;
+    this.#deferredUntilMs = isHeld ? Math.min(this.#deferredUntilMs, nowMs + delayMs) : nowMs + delayMs;
     this.#loop.wake();
   }
 
   /** Sets the status interval that a console requests, or undefined if none does. */
-  wished(everyMs: number | undefined): void {
-    this.#turns.ask(everyMs, this.#deps.clock.monotonicMs());
+  setRequestedInterval(everyMs: number | undefined): void {
+    this.#requested.setInterval(everyMs, this.#deps.clock.monotonicMs());
     if (everyMs !== undefined) this.#loop.wake();
   }
 
   /** Forces a write: the store may have been restored from a backup that has our lease and an old status. */
-  doubt(): void {
+  reconnected(): void {
     this.#connections += 1;
   }
 
@@ -146,13 +146,13 @@ export class StatusWriter {
   async run(signal: AbortSignal): Promise<void> {
     this.#previous = await this.#deps.previousLease.read(this.#deps.key);
     while (!signal.aborted) {
-      let waitMs = Math.ceil(this.#heldUntilMs - this.#deps.clock.monotonicMs());
+      let waitMs = Math.ceil(this.#deferredUntilMs - this.#deps.clock.monotonicMs());
       try {
-        if (waitMs <= 0) waitMs = (await this.#writeIfDue(signal)) ? this.#untilNextLookMs() : RETRY_MS;
+        if (waitMs <= 0) waitMs = (await this.#writeIfDue(signal)) ? this.#untilNextPollMs() : RETRY_MS;
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof InvariantError) throw error;
-        this.#trouble(error);
+        this.#writeFailed(error);
         waitMs = RETRY_MS;
       }
       await this.#loop.pause(waitMs, signal);
@@ -165,62 +165,62 @@ export class StatusWriter {
 
     const lease = await this.#deps.lease.held({ signal });
     const status = build();
-    const { asOf: _, ...figures } = status;
+    const { asOf: _, ...stats } = status;
     const next = {
       lease,
       config: JSON.stringify(status.config),
       flags: JSON.stringify([status.flags, status.details, this.#connections]),
-      figures: JSON.stringify(figures),
-      notable: notableFigures(status),
+      figures: JSON.stringify(stats),
+      notable: notableStats(status),
     };
     const atMs = clock.monotonicMs();
-    const isNews = this.#isNews(next, atMs);
+    const isUrgent = this.#isUrgent(next, atMs);
     // The rate is included in every write, but never triggers one.
-    const linesPerSecond = this.#rate.look(status.totals.linesAcked, atMs);
-    const isWished = this.#turns.take(atMs);
-    if (!isNews && !this.#areFiguresDue(next, atMs) && !isWished) return true;
+    const linesPerSecond = this.#rate.sample(status.totals.linesAcked, atMs);
+    const isRequested = this.#requested.take(atMs);
+    if (!isUrgent && !this.#areStatsDue(next, atMs) && !isRequested) return true;
     if (next.config !== this.#written?.config)
       for (const budget of Object.values(this.#budgets)) budget.fill();
     if (!(await this.#write(encodeStatus({ ...status, linesPerSecond }), lease, signal))) return false;
     if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
-    if (isNews) this.#settledAtMs = atMs + SETTLE_MS;
-    const figuresAtMs = atMs + FIGURES_MS * (1 + JITTER * random.next());
+    if (isUrgent) this.#settledAtMs = atMs + SETTLE_MS;
+    const statsAtMs = atMs + STATS_MS * (1 + JITTER * random.next());
     this.#beatAtMs = undefined;
-    this.#written = { ...next, atMs, figuresAtMs };
+    this.#written = { ...next, atMs, statsAtMs };
     return true;
   }
 
-  #areFiguresDue({ figures, notable }: Pick<Written, "figures" | "notable">, atMs: number): boolean {
+  #areStatsDue({ stats, notable }: Pick<Written, "figures" | "notable">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;
     if (hasSettled) this.#settledAtMs = undefined;
-    const haveChanged = figures !== written.figures;
+    const haveChanged = stats !== written.stats;
     if (hasSettled && haveChanged) return true;
     if (this.#beatAtMs === undefined) {
       const budget = this.#budgets[notable === written.notable ? "routine" : "notable"];
       const isOld = atMs >= written.atMs + CONFIRM_MS;
-      if (!isOld && !(haveChanged && atMs >= written.figuresAtMs && budget.tryTake(atMs))) return false;
+      if (!isOld && !(haveChanged && atMs >= written.statsAtMs && budget.tryTake(atMs))) return false;
       this.#beatAtMs = atMs + untilBeatMs(this.#deps.clock);
     }
     return atMs >= this.#beatAtMs;
   }
 
   /** Clamped to 0, because a slow write may outlast the settling delay. */
-  #untilNextLookMs(): number {
+  #untilNextPollMs(): number {
     const { clock } = this.#deps;
     const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
-    const lookMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_LOOK_MS : LOOK_MS;
-    const turnMs = untilBeatMs(clock, this.#turns.dueAtMs - clock.monotonicMs());
-    return Math.max(0, Math.min(untilGridMs(clock, lookMs), this.#untilSettledMs(), beatMs, turnMs));
+    const pollMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_POLL_MS : POLL_MS;
+    const requestedMs = untilBeatMs(clock, this.#requested.dueAtMs - clock.monotonicMs());
+    return Math.max(0, Math.min(untilGridMs(clock, pollMs), this.#untilSettledMs(), beatMs, requestedMs));
   }
 
   #untilSettledMs(): number {
     return (this.#settledAtMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonicMs();
   }
 
-  #isNews(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
+  #isUrgent(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
     return next.flags !== written.flags && (atMs < this.#alertUntilMs || atMs - written.atMs >= FLAGS_MS);
@@ -228,15 +228,15 @@ export class StatusWriter {
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {
     const { client, key, previousLease, build } = this.#deps;
-    if (lease !== this.#noted) await previousLease.write(lease, key);
-    this.#noted = lease;
+    if (lease !== this.#savedLease) await previousLease.write(lease, key);
+    this.#savedLease = lease;
     const wasOurs = (other: bigint) => previousLease.wasOurs(other);
     const isHeld = this.#written?.lease === lease && !this.isKeyTaken;
     const result = await claimStatusKey(client, { key, value, lease, isHeld, wasOurs, signal });
     await this.#holder.note(result, { wasHeld: isHeld, signal });
-    this.#troubled = false;
+    this.#isFailing = false;
     if (result.kind === "written") await this.#rival.remove({ signal });
-    else await this.#rival.show(build, { lease, signal });
+    else await this.#rival.publish(build, { lease, signal });
     await this.#revokePrevious({ lease, signal });
     return result.kind === "written";
   }
@@ -257,11 +257,11 @@ export class StatusWriter {
     this.#previous = undefined;
   }
 
-  #trouble(error: unknown): void {
+  #writeFailed(error: unknown): void {
     const { lease, log } = this.#deps;
     if (errorCode(error) === "LeaseNotFound" && lease.id !== undefined) lease.reportLost(lease.id);
-    if (!this.#troubled) log.warn({ reason: errorMessage(error) }, "status not written, trying again");
-    this.#troubled = true;
+    if (!this.#isFailing) log.warn({ reason: errorMessage(error) }, "status not written, trying again");
+    this.#isFailing = true;
     // The write may have succeeded anyway, so a return to the previous config must be written too.
     this.#written = undefined;
   }

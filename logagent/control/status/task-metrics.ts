@@ -1,7 +1,7 @@
 import { isJournalStatus, type JournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
 
-interface TaskFigure<Status = TaskStatus> {
+interface TaskMetric<Status = TaskStatus> {
   readonly name: string;
   readonly help: string;
   readonly kind: "counter" | "gauge";
@@ -9,7 +9,7 @@ interface TaskFigure<Status = TaskStatus> {
 }
 
 /** One series per task, never per file: there may be millions of files over time. */
-const TASK_FIGURES: readonly TaskFigure[] = [
+const TASK_METRICS: readonly TaskMetric[] = [
   {
     name: "logagent_bytes_behind",
     help: "Size of the files minus what is acknowledged",
@@ -104,7 +104,7 @@ const TASK_FIGURES: readonly TaskFigure[] = [
 ];
 
 /** Only journal tasks have these. */
-const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
+const JOURNAL_METRICS: readonly TaskMetric<JournalStatus>[] = [
   {
     name: "logagent_journal_entries_behind",
     help: "Entries of the journal that are not read yet, whether the filters take them or not",
@@ -125,16 +125,18 @@ const JOURNAL_FIGURES: readonly TaskFigure<JournalStatus>[] = [
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
   const ofJournals = tasks.filter(isJournalStatus);
-  const text = figuresText(TASK_FIGURES, tasks);
-  return ofJournals.length === 0 ? text : `${text}\n${figuresText(JOURNAL_FIGURES, ofJournals)}`;
+  const text = metricsText(TASK_METRICS, tasks);
+  return ofJournals.length === 0 ? text : `${text}\n${metricsText(JOURNAL_METRICS, ofJournals)}`;
 }
 
-function figuresText<Status extends TaskStatus>(
-  figures: readonly TaskFigure<Status>[],
+function metricsText<Status extends TaskStatus>(
+  metrics: readonly TaskMetric<Status>[],
   tasks: readonly Status[],
 ): string {
-  const labels = tasks.map((task) => `{entry="${escaped(task.path)}",topic="${escaped(task.topic)}"}`);
-  const parts = figures.map(({ name, help, kind, of }) => {
+  const labels = tasks.map(
+    (task) => `{entry="${escapeLabel(task.path)}",topic="${escapeLabel(task.topic)}"}`,
+  );
+  const parts = metrics.map(({ name, help, kind, of }) => {
     const series = tasks.map((task, index) => `${name}${labels[index]} ${of(task)}\n`);
     return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${series.join("")}`;
   });
@@ -142,6 +144,6 @@ function figuresText<Status extends TaskStatus>(
 }
 
 /** Escapes a label value. */
-export function escaped(label: string): string {
+export function escapeLabel(label: string): string {
   return label.replaceAll("\\", "\\\\").replaceAll("\n", "\\n").replaceAll('"', '\\"');
 }

@@ -4,7 +4,7 @@ import type { Random } from "../../../base/random.ts";
  * Schedules the status writes that a console requests. Each agent picks a random phase once and keeps it, so the fleet
  * stays spread out even after a change made all agents write at once.
  */
-export class WishedTurns {
+export class RequestedSchedule {
   readonly #random: Random;
   #everyMs: number | undefined;
   #dueAtMs = Number.POSITIVE_INFINITY;
@@ -19,7 +19,7 @@ export class WishedTurns {
   }
 
   /** Undefined cancels the request. */
-  ask(everyMs: number | undefined, nowMs: number): void {
+  setInterval(everyMs: number | undefined, nowMs: number): void {
     if (everyMs === this.#everyMs) return;
     this.#everyMs = everyMs;
     this.#dueAtMs = everyMs === undefined ? Number.POSITIVE_INFINITY : nowMs + everyMs * this.#random.next();

@@ -4,7 +4,7 @@ import { after, before, suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
 import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import { readLists } from "../../../logagent/control/config/entry-checks.ts";
-import { shownRules } from "../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../logagent/control/status/shown-rules.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
   AGENT_IP,
@@ -103,7 +103,7 @@ test("checkConfig() says of each list what its agent says", () => {
     allow: config.allow,
     variables: new Map(Object.entries({ hostname: "h", ip: "w", ...variables })),
   };
-  const accepts = shownRules(rules);
+  const accepts = publishedRules(rules);
   const paths = [
     "/var/log/a",
     "/var/log/**/*.log",

@@ -76,7 +76,7 @@ async function withFollower(
     store,
     host: HOST,
     onRead: async (read) => void (read.isFirst || reads.push(read)),
-    onWish: (everyMs) => void wishes.push(everyMs),
+    onStatusRequest: (everyMs) => void wishes.push(everyMs),
     onFailure: assert.ifError,
     clock: store.clock,
     random: seededRandom(1),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { checkConfig } from "../../../../../ctl/fleet/lists/check-config.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
-import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { textsOfFile } from "../../../../../logagent/pipeline/rules/file-texts.ts";
 import { keyOfAll, recordKeys } from "../../../../../logagent/pipeline/rules/record-key.ts";
 import { alive, planOf } from "../../../ctl/plan/planned-fleet.ts";
@@ -109,7 +109,7 @@ suite("the variables of a pod", () => {
   test("pass logctl's check for this agent, and not for an older one", () => {
     const older = { allow: AGENT.allow, variables: { hostname: "a", ip: "a" } };
     for (const entry of [{ topic: "#pod" }, { key: "#pod" }, ALL]) {
-      assert.deepEqual(checkConfig(listOf(entry), shownRules(listRules(AGENT))), []);
+      assert.deepEqual(checkConfig(listOf(entry), publishedRules(listRules(AGENT))), []);
       assert.throws(() => checkConfig(listOf(entry), older), /the agent is too old to find .*pod/);
     }
     const withOwn = { ...older, variables: { ...older.variables, pod: "eu1" } };
@@ -117,7 +117,7 @@ suite("the variables of a pod", () => {
   });
 
   test("make a plan name the hosts that are too old", () => {
-    const keys = { ...alive("new", { accepts: shownRules(listRules(AGENT)) }), ...alive("older") };
+    const keys = { ...alive("new", { accepts: publishedRules(listRules(AGENT)) }), ...alive("older") };
     const file = { groups: { all: { collect: [{ path: PODS, topic: "logs-#namespace" }] } } };
     const { refusals } = planOf(v(JSON.stringify(file)), keys);
     assert.equal(refusals.length, 1);

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
 import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../../../conf/fleet/stats-request.ts";
 import { LineRate } from "../../../../../logagent/control/status/line-rate.ts";
-import { WishedTurns } from "../../../../../logagent/control/status/wished-turns.ts";
+import { RequestedSchedule } from "../../../../../logagent/control/status/wished-turns.ts";
 
 test("LineRate.look() tells the recent rate, forgets a burst, and is not misled by a task that ends", () => {
   const rate = new LineRate();
   const counts = [0, 500, 1_000, 1_000, 1_000, 200, 200, 700];
   assert.deepEqual(
-    counts.map((count, look) => rate.look(count, look * 5_000)),
+    counts.map((count, look) => rate.sample(count, look * 5_000)),
     [undefined, 100, 100, 66.7, 0, 0, 0, 33.3],
   );
 });
@@ -18,8 +18,8 @@ test("WishedTurns spread 10,000 agents, which then write 20 statuses a second", 
   const [random, everyMs] = [seededRandom(1), figuresEveryMs(10_000)];
   const writes = Array.from({ length: (2 * everyMs) / 1000 }, () => 0);
   for (let agent = 0; agent < 10_000; agent += 1) {
-    const turns = new WishedTurns(random);
-    turns.ask(everyMs, 0);
+    const turns = new RequestedSchedule(random);
+    turns.setInterval(everyMs, 0);
     for (let atMs = turns.dueAtMs; atMs < 2 * everyMs; atMs = turns.dueAtMs) {
       assert.ok(turns.take(atMs) && !turns.take(atMs));
       writes[Math.floor(atMs / 1000)]! += 1;

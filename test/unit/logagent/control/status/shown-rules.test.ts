@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { agentStatusSchema, STATUS_BYTES_MAX } from "../../../../../conf/diagnostics/agent-status.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
-import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { APPLIED, agentView } from "./task-status.ts";
 
 suite("shownRules()", () => {
@@ -11,7 +11,7 @@ suite("shownRules()", () => {
       ["ip", "web1"],
       ["env", "x".repeat(100)],
     ]);
-    assert.deepEqual(shownRules({ allow: ["/var/log/**"], variables }), {
+    assert.deepEqual(publishedRules({ allow: ["/var/log/**"], variables }), {
       allow: ["/var/log/**"],
       variables: { ip: "web1", env: "x".repeat(100) },
     });
@@ -23,7 +23,7 @@ suite("shownRules()", () => {
       ["db_password", "hunter2"],
       ["API_TOKEN", "hunter2"],
     ]);
-    assert.deepEqual(shownRules({ allow: [], variables })?.variables, {
+    assert.deepEqual(publishedRules({ allow: [], variables })?.variables, {
       long: null,
       db_password: null,
       API_TOKEN: null,
@@ -32,8 +32,8 @@ suite("shownRules()", () => {
 
   test("tells nothing when all of it takes more than 4 KiB", () => {
     const allowOf = (bytes: number) => ["x".repeat(bytes - '{"allow":[""],"variables":{}}'.length)];
-    assert.notEqual(shownRules({ allow: allowOf(4096), variables: new Map() }), undefined);
-    assert.equal(shownRules({ allow: allowOf(4097), variables: new Map() }), undefined);
+    assert.notEqual(publishedRules({ allow: allowOf(4096), variables: new Map() }), undefined);
+    assert.equal(publishedRules({ allow: allowOf(4097), variables: new Map() }), undefined);
   });
 });
 

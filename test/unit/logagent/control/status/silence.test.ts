@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Silence } from "../../../../../logagent/control/status/silence.ts";
+import { SilenceDetector } from "../../../../../logagent/control/status/silence.ts";
 
 /** Seconds from the start. */
 interface Life {
@@ -10,13 +10,13 @@ interface Life {
 
 /** Looks every 5 s for three hours. Returns the seconds at which the flag comes or goes. */
 function turnsOf({ ships, changes }: Life): number[] {
-  const silence = new Silence();
+  const silence = new SilenceDetector();
   const turns: number[] = [];
   let linesAcked = 0;
   for (let second = 0; second <= 10_800; second += 5) {
     if (ships(second)) linesAcked += 1;
     const digest = String(changes.filter((at) => at <= second).length);
-    if (silence.look({ linesAcked, digest, atMs: second * 1_000 }).length !== turns.length % 2)
+    if (silence.sample({ linesAcked, digest, atMs: second * 1_000 }).length !== turns.length % 2)
       turns.push(second);
   }
   return turns;

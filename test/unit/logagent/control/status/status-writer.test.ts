@@ -179,11 +179,11 @@ suite("StatusWriter", () => {
   test("writes as often as a console asks, with its rate of lines, and is calm again afterwards", () =>
     withWriter(async ({ store, clock, writer }) => {
       await clock.advance(MINUTE_MS);
-      writer.wished(10_000);
+      writer.setRequestedInterval(10_000);
       await clock.advance(5 * MINUTE_MS + 500);
       assert.ok(store.puts >= 30 && store.puts <= 32, `${store.puts} puts`);
       assert.equal(store.status().linesPerSecond, 0);
-      writer.wished(undefined);
+      writer.setRequestedInterval(undefined);
       store.puts = 0;
       await clock.advance(9 * MINUTE_MS);
       assert.equal(store.puts, 0);

@@ -6,7 +6,7 @@ import { checkConfig, checkKnownFields } from "../../../../../ctl/fleet/lists/ch
 import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { judgeTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
-import { shownRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { explained } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 
 const listOf = (entry: object) =>
@@ -21,7 +21,7 @@ suite("The field delivery", () => {
 
   test("is refused by logctl for an agent whose sink has no transactions", () => {
     const acceptsOf = (type: string) =>
-      shownRules(listRules(agentConfigSchema.parse({ sink: { type } }), { ip: "a" }));
+      publishedRules(listRules(agentConfigSchema.parse({ sink: { type } }), { ip: "a" }));
     assert.deepEqual(checkConfig(OF_FILES, acceptsOf("kafka")), []);
     for (const type of ["kafkajs", "stdout"])
       assert.throws(
@@ -51,10 +51,10 @@ test("An entry of either mode is refused if its topic holds positions", () => {
         () => readLists({ lists: [{ group: undefined, value }], refusal: undefined }, config, { ip: "a" }),
         reason,
       );
-      assert.throws(() => checkConfig(value, shownRules(listRules(config, { ip: "a" }))), reason);
+      assert.throws(() => checkConfig(value, publishedRules(listRules(config, { ip: "a" }))), reason);
     }
   }
-  assert.deepEqual(checkConfig(OF_FILES, shownRules(listRules(named, { ip: "a" }))), []);
+  assert.deepEqual(checkConfig(OF_FILES, publishedRules(listRules(named, { ip: "a" }))), []);
 });
 
 test("explained() names the timeout of a fenced producer before another agent", () => {
