@@ -6,7 +6,7 @@ import { fleetHosts } from "../fleet/hosts.ts";
 import { planJson } from "../fleet/plan/plan-json.ts";
 import { planText } from "../fleet/plan/plan-text.ts";
 import { readPlan } from "../fleet/plan/read-plan.ts";
-import { cleanUpAbandonedRollout, makeChange, waitIfAsked } from "../fleet/rollout/cli/make-change.ts";
+import { cleanUpAbandonedRollout, makeChange, waitIfRequested } from "../fleet/rollout/cli/make-change.ts";
 import {
   addFileOptions,
   addMessageOption,
@@ -18,7 +18,7 @@ import {
   paceOf,
   type WaitFlags,
 } from "../fleet/rollout/cli/options.ts";
-import { foresee } from "../fleet/rollout/cli/preflight.ts";
+import { preflight } from "../fleet/rollout/cli/preflight.ts";
 import { changingVerb, type Run } from "../fleet/rollout/cli/run.ts";
 
 interface Flags extends FileFlags, WaitFlags, PaceFlags {
@@ -57,7 +57,7 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const {
     refusals: [obstacle],
     warnings,
-  } = await foresee(context, read, flags);
+  } = await preflight(context, read, flags);
   const plan = { ...read, warnings: [...read.warnings, ...warnings] };
   const { fleet, changes, seenRevision } = plan;
   if (session.formatName === "json") run.result.plan = planJson(plan);
@@ -71,5 +71,5 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const { revision } = changes.length > 0 ? await makeChange(run, request) : fleet;
   const written = pace === undefined ? { before: fleet, revision } : undefined;
   const hosts = changes.length === 0 ? fleetHosts(fleet) : plan.affected;
-  await waitIfAsked(run, flags, { ips: hosts.map(({ ip }) => ip), written });
+  await waitIfRequested(run, flags, { ips: hosts.map(({ ip }) => ip), written });
 }

@@ -8,7 +8,7 @@ import { planText } from "../fleet/plan/plan-text.ts";
 import { askHosts } from "../fleet/plan/query-hosts.ts";
 import { readPlan } from "../fleet/plan/read-plan.ts";
 import { addFileOptions, type FileFlags } from "../fleet/rollout/cli/options.ts";
-import { foresee } from "../fleet/rollout/cli/preflight.ts";
+import { preflight } from "../fleet/rollout/cli/preflight.ts";
 import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 
 interface Options extends FileFlags {
@@ -47,7 +47,7 @@ async function showPlan({ session, context }: Run, options: Options): Promise<vo
   const { file, prune, ask = DEFAULT_SAMPLE, askTimeout = ASK_TIMEOUT_DEFAULT_MS } = options;
   // Use the shared input, because a password may precede the file on stdin.
   const read = await readPlan({ ...context, file, prune, io: { input: session.input } });
-  const { refusals, warnings } = await foresee(context, read, options);
+  const { refusals, warnings } = await preflight(context, read, options);
   const plan = {
     ...read,
     refusals: [...read.refusals, ...refusals],

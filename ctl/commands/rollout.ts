@@ -6,12 +6,12 @@ import { CommandFailed, UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import {
   cleanUpAbandonedRollout,
-  endingLine,
   expectApplied,
   makeChange,
-  noteEnding,
-  waitIfAsked,
-  writing,
+  outcomeLine,
+  recordOutcome,
+  trackWrites,
+  waitIfRequested,
 } from "../fleet/rollout/cli/make-change.ts";
 import {
   addMessageOption,
@@ -22,7 +22,7 @@ import {
   paceOf,
   type WaitFlags,
 } from "../fleet/rollout/cli/options.ts";
-import { expectKnown, expectRolloutOf, rolloutOf, runningWords } from "../fleet/rollout/cli/owners.ts";
+import { expectKnown, expectRolloutOf, rolloutOf, runningText } from "../fleet/rollout/cli/owners.ts";
 import { changingVerb, fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 import { readRolloutStatus, statusJson, statusText } from "../fleet/rollout/cli/status.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../fleet/rollout/engine.ts";
@@ -34,8 +34,8 @@ import {
   historyJson,
   historyText,
 } from "../fleet/rollout/history/history-text.ts";
-import { momentsOf, type Owner, ownerName, timelineOf } from "../fleet/rollout/history/timeline.ts";
-import { refuseUnusable, wayBack } from "../fleet/rollout/history/undo.ts";
+import { type Owner, ownerName, timelineFor, timelineOf } from "../fleet/rollout/history/timeline.ts";
+import { planUndo, refuseUnusable } from "../fleet/rollout/history/undo.ts";
 import type { RolloutContext } from "../fleet/rollout/storage/context.ts";
 import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
 
@@ -89,8 +89,8 @@ export function addRollout(program: Command, session: Session): void {
 async function status({ session, context }: Run, { owner }: Flags): Promise<void> {
   const found = await readRolloutStatus(context);
   if (owner !== undefined && (await rolloutOf(context, owner)) === undefined) {
-    const { moments } = await readMoments(context, owner);
-    const last = moments.findLast((moment) => moment.outcome !== "by hand");
+    const { moments: items } = await readTimeline(context, owner);
+    const last = items.findLast((item) => item.outcome !== "by hand");
     const own = { state: undefined, steerer: undefined, observed: undefined, last };
     return session.io.out(
       session.formatName === "json" ? statusJson(own) : statusText(own, ownerName(owner)),
@@ -101,7 +101,7 @@ async function status({ session, context }: Run, { owner }: Flags): Promise<void
 
 async function pause(run: Run, { owner }: Flags): Promise<void> {
   await expectRolloutOf(run.context, owner);
-  const { change } = await writing(run, pauseRollout);
+  const { change } = await trackWrites(run, pauseRollout);
   Object.assign(run.result, { outcome: "paused", id: change.id });
   run.context.report(
     `Rollout ${change.id} is paused. The hosts that it has reached keep the new lists; logctl rollout resume goes on`,
@@ -111,8 +111,8 @@ async function pause(run: Run, { owner }: Flags): Promise<void> {
 async function resume(run: Run, flags: Flags): Promise<void> {
   checkWaitFlags(flags);
   await expectRolloutOf(run.context, flags.owner);
-  const ending = await writing(run, resumeRollout);
-  if (ending !== undefined) return waitIfAsked(run, flags, { ending: expectApplied(run, ending) });
+  const finished = await trackWrites(run, resumeRollout);
+  if (finished !== undefined) return waitIfRequested(run, flags, { finished: expectApplied(run, finished) });
   run.result.outcome = "resumed";
   run.context.report("The pause is over, and the terminal that steers the rollout goes on");
   if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal steers");
@@ -133,10 +133,10 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   const running = await rolloutOf(context, owner);
   if (running !== undefined) {
     const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, takes it back`;
-    throw new CommandFailed(printable(`nothing is changed: ${runningWords(running, owner)}. ${next}`));
+    throw new CommandFailed(printable(`nothing is changed: ${runningText(running, owner)}. ${next}`));
   }
-  const { fleet, moments } = await readMoments(context, owner);
-  const { goal, changes } = wayBack(moments, { owner, to }, fleet);
+  const { fleet, moments: items } = await readTimeline(context, owner);
+  const { goal, changes } = planUndo(items, { owner, to }, fleet);
   if (changes.length === 0)
     return context.report(
       `Nothing to undo: ${ownerName(owner)} is the same as ${to === undefined ? goal : `at ${goal}`}`,
@@ -146,29 +146,29 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   if (!flags.force) refuseUnusable(context.prefix, changes);
   const message = `undo to ${goal}${flags.message && `: ${flags.message}`}`;
   // Manual changes are in the history that the user chose from, so they may be overwritten.
-  const ending = await makeChange(run, { fleet, changes, message, pace, overwrite: true });
-  await waitIfAsked(run, flags, { ending });
+  const finished = await makeChange(run, { fleet, changes, message, pace, overwrite: true });
+  await waitIfRequested(run, flags, { finished });
 }
 
 async function undoRunning(run: Run, flags: Flags): Promise<void> {
-  const ending = await writing(run, (context) => undoRollout(context, flags.message));
-  noteEnding(run, ending);
-  run.context.report(endingLine(ending));
-  if (ending.outcome === "applied")
+  const finished = await trackWrites(run, (context) => undoRollout(context, flags.message));
+  recordOutcome(run, finished);
+  run.context.report(outcomeLine(finished));
+  if (finished.outcome === "applied")
     throw new CommandFailed(
       "it was too late to take the rollout back. logctl rollout undo GROUP makes a new change",
     );
-  await waitIfAsked(run, flags, { ending });
+  await waitIfRequested(run, flags, { finished });
 }
 
 async function history(run: Run, { owner, to }: Flags): Promise<void> {
   const { session, context } = run;
-  await tellRunning(run, owner);
-  const all = (await readMoments(context, owner)).moments;
-  const moments =
+  await noteActiveRollout(run, owner);
+  const all = (await readTimeline(context, owner)).moments;
+  const items =
     to === undefined ? all : all.slice(0, all.findLastIndex(({ revision = Infinity }) => revision <= to) + 1);
-  if (session.formatName === "json") session.io.out(historyJson(context.prefix, moments));
-  else if (moments.length > 0) session.io.out(historyText(context.prefix, moments));
+  if (session.formatName === "json") session.io.out(historyJson(context.prefix, items));
+  else if (items.length > 0) session.io.out(historyText(context.prefix, items));
   else {
     const whose = owner ? ownerName(owner) : `${context.prefix}/`;
     context.report(`The history has no change of ${whose}${to === undefined ? "" : ` up to revision ${to}`}`);
@@ -184,11 +184,11 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
     context.report(title);
     session.io.out(differenceText(context.prefix, differences));
   };
-  await tellRunning(run, owner);
-  const { fleet, moments } = await readMoments(context, owner);
-  const tried = moments.find(({ outcome, revision }) => outcome === "taken back" && revision === to);
+  await noteActiveRollout(run, owner);
+  const { fleet, moments: items } = await readTimeline(context, owner);
+  const tried = items.find(({ outcome, revision }) => outcome === "taken back" && revision === to);
   if (tried !== undefined) return show(`Revision ${to} was taken back. It would have changed:`, tried.edits);
-  const { goal, changes } = wayBack(moments, { owner, to }, fleet);
+  const { goal, changes } = planUndo(items, { owner, to }, fleet);
   const since = changes.map(({ key, before, after }) => ({
     key,
     before: after ?? null,
@@ -198,16 +198,16 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
 }
 
 /** A rollout enters the history only when it ends. */
-async function tellRunning({ context, io }: Run, owner: Owner | undefined): Promise<void> {
+async function noteActiveRollout({ context, io }: Run, owner: Owner | undefined): Promise<void> {
   const running = await rolloutOf(context, owner);
   if (running !== undefined)
     io.err(
-      `Note: ${printable(runningWords(running, owner))}, and is not shown here: see logctl rollout status\n`,
+      `Note: ${printable(runningText(running, owner))}, and is not shown here: see logctl rollout status\n`,
     );
 }
 
 /** Reads the keys first, so a change that ends between the two reads is omitted rather than mistaken for a manual put. */
-async function readMoments(context: RolloutContext, owner: Owner | undefined) {
+async function readTimeline(context: RolloutContext, owner: Owner | undefined) {
   const fleet = await readFleetKeys(context);
   const { changes, isTrimmed } = await readHistory(context);
   const timeline = timelineOf(
@@ -215,9 +215,9 @@ async function readMoments(context: RolloutContext, owner: Owner | undefined) {
     fleet,
   );
   if (owner === undefined) return { fleet, moments: timeline };
-  const moments = momentsOf(context.prefix, timeline, owner);
-  if (moments.length === 0) expectKnown(owner, fleet);
-  return { fleet, moments };
+  const items = timelineFor(context.prefix, timeline, owner);
+  if (items.length === 0) expectKnown(owner, fleet);
+  return { fleet, moments: items };
 }
 
 function ownerOf({ group, host }: Record<"group" | "host", string | undefined>): Owner | undefined {

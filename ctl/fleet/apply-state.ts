@@ -5,13 +5,13 @@ import type { FleetKeys } from "./fleet-keys.ts";
 import { fleetHost, listsMeantFor, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";
 
 /** "away" is offline, and "late" is online but not applied yet. An object is a refusal. */
-export type HostStanding =
+export type ApplyState =
   | "applied"
   | "away"
   | "late"
   | { readonly reason: string; readonly followsNoGroups?: true };
 
-export function standingOf(ip: string, fleet: FleetKeys): HostStanding {
+export function applyStateOf(ip: string, fleet: FleetKeys): ApplyState {
   const host = fleetHost(fleet, ip);
   const { status } = host;
   if (status === undefined) return "away";

@@ -3,9 +3,9 @@ import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import type { History } from "../../../ctl/fleet/rollout/history/history.ts";
 import { factsOf } from "../../../ctl/fleet/rollout/history/history-text.ts";
 import {
-  type HandEdit,
-  momentsOf,
-  type Moment as Past,
+  type ManualEdit,
+  type TimelineItem as Past,
+  timelineFor,
   timelineOf,
 } from "../../../ctl/fleet/rollout/history/timeline.ts";
 import type { ChangeMessage, Moment, Target } from "../../protocol/change.ts";
@@ -25,7 +25,7 @@ export function historyOf(
   const { prefix } = fleet;
   const timeline = timelineOf(history, fleet);
   const owner = target && (target.kind === "group" ? { group: target.name } : { host: target.name });
-  const all = owner === undefined ? timeline : momentsOf(prefix, timeline, owner);
+  const all = owner === undefined ? timeline : timelineFor(prefix, timeline, owner);
   const moments = all.slice(-MOMENTS_MAX).map((past) => {
     const facts = factsOf(prefix, past);
     return {
@@ -47,7 +47,7 @@ function onlyTarget(prefix: string, { edits }: Past): Moment["target"] {
 
 function draftOf(past: Past, { prefix, target }: { readonly prefix: string; readonly target: Target }) {
   const key = keyOfSetting(prefix, settingOf(target));
-  const edit: HandEdit | undefined = past.edits.find((one) => one.key === key);
+  const edit: ManualEdit | undefined = past.edits.find((one) => one.key === key);
   if (edit === undefined || edit.isBeforeUnknown) return null;
   const value = (past.outcome === "taken back" ? edit.after : edit.before) ?? "[]";
   return value.length > DRAFT_CHARACTERS_MAX ? null : draftText(target, value);

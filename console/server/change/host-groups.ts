@@ -1,6 +1,6 @@
 import { pathOf } from "../../../conf/collect/raw-entry.ts";
 import { ALL, groupListKey, groupsFolder, hostKeys, settingOfKey } from "../../../conf/fleet/keys.ts";
-import { type HostStanding, standingOf } from "../../../ctl/fleet/apply-state.ts";
+import { type ApplyState, applyStateOf } from "../../../ctl/fleet/apply-state.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost, fleetHosts, listsMeantFor } from "../../../ctl/fleet/hosts.ts";
 import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
@@ -19,7 +19,7 @@ export interface Member {
   readonly ip: string;
   readonly groups: readonly string[];
   readonly hasOwnList: boolean;
-  readonly standing: HostStanding;
+  readonly standing: ApplyState;
 }
 
 /** The hosts and their groups. Only hosts whose keys changed are recomputed. */
@@ -42,7 +42,7 @@ export class Members {
 export function memberOf(ip: string, fleet: FleetKeys): Member {
   const { groups } = listsMeantFor(fleetHost(fleet, ip), fleet);
   const hasOwnList = fleet.keys.has(hostKeys(fleet.prefix, ip).list);
-  return { ip, groups, hasOwnList, standing: standingOf(ip, fleet) };
+  return { ip, groups, hasOwnList, standing: applyStateOf(ip, fleet) };
 }
 
 export function uptakeOf(members: readonly Member[]): Uptake {

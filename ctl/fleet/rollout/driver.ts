@@ -7,11 +7,17 @@ import { readSwitch } from "../../../conf/fleet/staging.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { type FleetKeys, readFleetKeys } from "../fleet-keys.ts";
 import { LiveKeys } from "../live-keys.ts";
-import { toleratedTrouble } from "./gates/gates.ts";
-import { Lookout } from "./gates/host-tracker.ts";
+import { toleratedProblems } from "./gates/gates.ts";
+import { HostTracker } from "./gates/host-tracker.ts";
 import { readFleetAt } from "./gates/observer.ts";
-import { type Move, nextMove, reachText, type Subject, type Timers } from "./gates/step-or-roll-back.ts";
-import { type Ending, putRecord, readEdits, readRecord, trimHistory } from "./history/history.ts";
+import {
+  type Action,
+  nextAction,
+  type RolloutHost,
+  reachText,
+  type Timers,
+} from "./gates/step-or-roll-back.ts";
+import { type FinishedChange, putRecord, readEdits, readRecord, trimHistory } from "./history/history.ts";
 import { inBatches, type Writes } from "./storage/batches.ts";
 import { isTransient, type RetryingContext, timeNow } from "./storage/context.ts";
 import { digestOrNull } from "./storage/edits.ts";
@@ -21,10 +27,10 @@ import {
   beginRollback,
   beginSettling,
   beginStep,
-  changedMeanwhile,
-  disturbance,
+  conflictingEdits,
+  conflictMessage,
+  interference,
   keyWithRevision,
-  overtaken,
   setSwitch,
   settlingWrites,
   sweepingWrites,
@@ -45,7 +51,7 @@ interface Drive {
 }
 
 /** Throws CodedError "EBUSY" if another process takes over. */
-export async function driveRollout(drive: Drive): Promise<Ending> {
+export async function driveRollout(drive: Drive): Promise<FinishedChange> {
   const { context, lock, id } = drive;
   for (;;) {
     for (let state = await lock.refresh(); state !== undefined; state = await lock.refresh())
@@ -92,10 +98,10 @@ async function stage({ context, lock, id, staging }: Drive, state: RolloutState)
     return rollBack(`the store refused a write: ${error.detail}`);
   }
   const { keys } = await readFleetKeys(context);
-  const changed = overtaken(edits, keys);
-  if (changed.length > 0) return rollBack(changedMeanwhile(changed, keys));
+  const changed = conflictingEdits(edits, keys);
+  if (changed.length > 0) return rollBack(conflictMessage(changed, keys));
   if (batches.length > 0) return undefined;
-  const why = disturbance(id, edits, keys);
+  const why = interference(id, edits, keys);
   if (why !== undefined) return rollBack(why);
   if (state.pace === undefined) return lock.write(beginSettling(context.prefix, state));
   return lock.write({ state: { ...state, phase: "stepping" } });
@@ -143,14 +149,17 @@ interface SteppedDrive {
 }
 
 interface Decision {
-  readonly move: Move;
-  readonly hosts: readonly Subject[];
+  readonly action: Action;
+  readonly hosts: readonly RolloutHost[];
 }
 
 /** Runs the stepping phase: observe, decide, write. Returns when the phase changes or another process takes over. */
 export async function runSteps(drive: SteppedDrive, first: RolloutState): Promise<void> {
   const { context, lock } = drive;
-  const stepper = new Stepper(drive, new Lookout(first.change.id, await readEdits(context, first.change)));
+  const stepper = new Stepper(
+    drive,
+    new HostTracker(first.change.id, await readEdits(context, first.change)),
+  );
   await using live = await LiveKeys.open(context);
   for (let state = await lock.refresh(); state?.phase === "stepping"; state = await lock.refresh())
     await stepper.tick(state, live);
@@ -158,7 +167,7 @@ export async function runSteps(drive: SteppedDrive, first: RolloutState): Promis
 
 class Stepper {
   readonly #drive: SteppedDrive;
-  readonly #lookout: Lookout;
+  readonly #tracker: HostTracker;
   #timers: Timers = {};
   #outages: number;
   /** The revision of the statuses that the tracker uses as its baseline. */
@@ -166,9 +175,9 @@ class Stepper {
   /** The last direct read. Used until the watch catches up with it. */
   #read: FleetKeys | undefined;
 
-  constructor(drive: SteppedDrive, lookout: Lookout) {
+  constructor(drive: SteppedDrive, tracker: HostTracker) {
     this.#drive = drive;
-    this.#lookout = lookout;
+    this.#tracker = tracker;
     this.#outages = drive.context.outages();
   }
 
@@ -178,7 +187,8 @@ class Stepper {
     const watched = live.current;
     const isBehind = this.#read !== undefined && watched.revision < newestIn(this.#read);
     const guess = this.#decide(state, (isBehind && this.#read) || watched);
-    if (guess.move.kind === "wait" && !isBehind) return this.#wait(state, { ...guess, move: guess.move });
+    if (guess.action.kind === "wait" && !isBehind)
+      return this.#wait(state, { ...guess, action: guess.action });
     // A watch can lag silently, so confirm with a linearizable read before writing.
     const fleet = await readFleetKeys(context);
     this.#read = fleet;
@@ -195,7 +205,7 @@ class Stepper {
       context.report(
         "The statuses from before this step are compacted: the gates count errors and deaths from now on",
       );
-    this.#lookout.beginStep(before);
+    this.#tracker.beginStep(before);
     this.#baseRevision = revision;
     this.#timers = { outageAtMs: this.#timers.outageAtMs };
     // The next evaluation must see this step's switch.
@@ -208,44 +218,47 @@ class Stepper {
     if (context.outages() !== this.#outages) {
       this.#outages = context.outages();
       this.#timers = { outageAtMs: nowMs };
-      this.#lookout.forgetWaits();
+      this.#tracker.resetWaits();
     }
-    const { hosts, disturbance } = this.#lookout.look(fleet, { reaches: state.reaches, nowMs });
-    const why = disturbance ?? switchDisturbance(state, fleet);
-    if (why !== undefined) return { move: { kind: "take back", why }, hosts };
-    return { move: nextMove({ state, pace, hosts, timers: this.#timers, nowMs }), hosts };
+    const { hosts, interference } = this.#tracker.update(fleet, { reaches: state.reaches, nowMs });
+    const why = interference ?? switchInterference(state, fleet);
+    if (why !== undefined) return { action: { kind: "take back", why }, hosts };
+    return { action: nextAction({ state, pace, hosts, timers: this.#timers, nowMs }), hosts };
   }
 
   async #wait(
     { reaches }: RolloutState,
-    { move, hosts }: { readonly move: Extract<Move, { kind: "wait" }>; readonly hosts: readonly Subject[] },
+    {
+      action,
+      hosts,
+    }: { readonly action: Extract<Action, { kind: "wait" }>; readonly hosts: readonly RolloutHost[] },
   ): Promise<void> {
     const { context, lock, pace } = this.#drive;
-    this.#timers = move.timers;
-    const note = `${stepName(pace, reaches.at(-1)?.step ?? 0)}: ${move.note}`;
+    this.#timers = action.timers;
+    const note = `${stepName(pace, reaches.at(-1)?.step ?? 0)}: ${action.note}`;
     if (await lock.note(note)) context.report(note);
     const pollMs = Math.max(POLL_MS_MIN, hosts.length * POLL_MS_PER_HOST);
-    await context.clock.sleep(Math.min(pollMs, Math.ceil(move.leftMs ?? pollMs)), context);
+    await context.clock.sleep(Math.min(pollMs, Math.ceil(action.leftMs ?? pollMs)), context);
   }
 
   async #act(
     state: RolloutState,
-    { move, hosts, fleet }: Decision & { readonly fleet: FleetKeys },
+    { action, hosts, fleet }: Decision & { readonly fleet: FleetKeys },
   ): Promise<void> {
     const { context, lock, pace } = this.#drive;
     const { prefix, report } = context;
-    if (move.kind === "wait") return this.#wait(state, { move, hosts });
-    if (move.kind === "take back") return void (await lock.write(beginRollback(prefix, state, move.why)));
-    const reach = move.kind === "step" && {
-      step: move.step,
-      percent: move.percent,
+    if (action.kind === "wait") return this.#wait(state, { action, hosts });
+    if (action.kind === "take back") return void (await lock.write(beginRollback(prefix, state, action.why)));
+    const reach = action.kind === "step" && {
+      step: action.step,
+      percent: action.percent,
       revision: fleet.revision,
     };
     const write = reach
       ? beginStep(prefix, state, { ...reach, at: timeNow(context) })
       : beginSettling(prefix, state);
     if (!(await lock.write(write))) return;
-    for (const trouble of toleratedTrouble(hosts, pace.gates)) report(`Passed over, ${trouble}`);
+    for (const problem of toleratedProblems(hosts, pace.gates)) report(`Passed over, ${problem}`);
     if (!reach) return;
     const old = hosts.flatMap(({ ip, kind }) => (kind === "at the end" ? ip : []));
     if (state.reaches.length === 0 && old.length > 0)
@@ -259,7 +272,7 @@ export function stepName({ steps }: Pace, step: number): string {
   return `Step ${step + 1} of ${steps.length} (${steps[step]}%)`;
 }
 
-function switchDisturbance(
+function switchInterference(
   { change, reaches }: RolloutState,
   { prefix, keys }: FleetKeys,
 ): string | undefined {

@@ -19,7 +19,7 @@
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { driveRollout } from "./driver.ts";
-import { type Ending, newChange, readRecord, recordKey } from "./history/history.ts";
+import { type FinishedChange, newChange, readRecord, recordKey } from "./history/history.ts";
 import { refuseOverwriting } from "./history/overwrite-check.ts";
 import { applyDirectly, ensureNotBlocked, inOneTransaction } from "./single-transaction.ts";
 import { inBatches, setKey, unchanged, unguarded } from "./storage/batches.ts";
@@ -55,7 +55,7 @@ export interface ChangeRequest {
 }
 
 /** Finishes a rollout whose driver died, unless it's stepping and so needs a decision. Undefined if there is none. */
-export async function finishAbandonedRollout(given: RolloutContext): Promise<Ending | undefined> {
+export async function finishAbandonedRollout(given: RolloutContext): Promise<FinishedChange | undefined> {
   const first = await readRolloutSnapshot(given);
   if (first.state === undefined || first.state.phase === "stepping") return undefined;
   const context = withRetries(given);
@@ -65,7 +65,7 @@ export async function finishAbandonedRollout(given: RolloutContext): Promise<End
   return takeOver(context, { seen, id: seen.state.change.id });
 }
 
-export async function applyChanges(given: RolloutContext, request: ChangeRequest): Promise<Ending> {
+export async function applyChanges(given: RolloutContext, request: ChangeRequest): Promise<FinishedChange> {
   const context = withRetries(given);
   const { prefix } = context;
   const { pace, message } = request;
@@ -86,13 +86,16 @@ export async function applyChanges(given: RolloutContext, request: ChangeRequest
 }
 
 /** Unpauses the rollout and drives it to its end. Returns undefined if its current driver is alive and continues. */
-export async function resumeRollout(given: RolloutContext, expectedId?: string): Promise<Ending | undefined> {
+export async function resumeRollout(
+  given: RolloutContext,
+  expectedId?: string,
+): Promise<FinishedChange | undefined> {
   const first = await readRolloutSnapshot(given);
   const { change, paused } = activeRollout(first, expectedId);
   const context = withRetries(given);
   if (paused !== undefined) await rewriteState(context, change.id, ({ paused: _, ...state }) => state);
   const seen = await waitForLock(context, first);
-  if (seen.state?.change.id !== change.id) return endingOf(context, change.id);
+  if (seen.state?.change.id !== change.id) return readFinished(context, change.id);
   if (seen.driver === undefined) return takeOver(context, { seen, id: change.id });
   if (paused === undefined) throw busyError(seen);
   return undefined;
@@ -114,14 +117,14 @@ export async function undoRollout(
   given: RolloutContext,
   message: string,
   expectedId?: string,
-): Promise<Ending> {
+): Promise<FinishedChange> {
   let seen = await readRolloutSnapshot(given);
   const { id } = activeRollout(seen, expectedId).change;
   const context = withRetries(given);
   const why = `undone by ${context.user}${message && `: ${message}`}`;
   for (let tries = 0; tries < TRIES_MAX; tries += 1, seen = await readRolloutSnapshot(context)) {
     const { state } = seen;
-    if (state?.change.id !== id) return endingOf(context, id);
+    if (state?.change.id !== id) return readFinished(context, id);
     if (state.phase === "settling" && seen.driver !== undefined) {
       if ((await waitForLock(context, seen)).driver === undefined) continue;
       const next = "logctl rollout undo GROUP makes a new change when it has ended";
@@ -177,7 +180,7 @@ async function waitForLock(context: RolloutContext, first: RolloutSnapshot): Pro
 async function takeOver(
   context: RetryingContext,
   place: { readonly seen: RolloutSnapshot; readonly id: string },
-): Promise<Ending> {
+): Promise<FinishedChange> {
   await using lock = new RolloutLock(context, place);
   return await driveRollout({ context, lock, id: place.id });
 }
@@ -204,7 +207,7 @@ async function rewriteState(
   }
 }
 
-async function endingOf(context: RolloutContext, id: string): Promise<Ending> {
+async function readFinished(context: RolloutContext, id: string): Promise<FinishedChange> {
   const record = await readRecord(context, id);
   if (record === undefined)
     throw new CodedError("ENOROLLOUT", `rollout ${id} is gone, and the history does not have it`);

@@ -2,12 +2,19 @@
 import { CodedError } from "../../../base/errors.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { readFleetKeys } from "../fleet-keys.ts";
-import { type Ending, putRecord, readEdits, readRecord, recordKey, trimHistory } from "./history/history.ts";
+import {
+  type FinishedChange,
+  putRecord,
+  readEdits,
+  readRecord,
+  recordKey,
+  trimHistory,
+} from "./history/history.ts";
 import { inBatches, setKey, unchanged, unguarded, type Writes } from "./storage/batches.ts";
 import type { RolloutContext } from "./storage/context.ts";
 import { busyError, type RolloutSnapshot, readRolloutSnapshot, TRIES_MAX } from "./storage/lock.ts";
 import { type Change, type Edit, rolloutKeys } from "./storage/schema.ts";
-import { changedMeanwhile, overtaken } from "./storage/staging.ts";
+import { conflictingEdits, conflictMessage } from "./storage/staging.ts";
 
 /** Builds the transaction, or returns undefined if the change doesn't fit into one. */
 export function inOneTransaction(
@@ -54,7 +61,7 @@ export async function applyDirectly(
     readonly edits: readonly Edit[];
     readonly direct: Writes;
   },
-): Promise<Ending> {
+): Promise<FinishedChange> {
   const { client, prefix, signal } = context;
   const { change, edits, direct } = facts;
   let { seen } = facts;
@@ -62,17 +69,17 @@ export async function applyDirectly(
     const compare = [unchanged(rolloutKeys(prefix).state, seen.stateRevision), ...direct.compare];
     const { succeeded, header } = await client.txn({ compare, success: direct.success }, { signal });
     const applied = { ...change, outcome: "applied" as const, revision: header.revision };
-    const ending = succeeded ? applied : await readRecord(context, change.id);
-    if (ending !== undefined) {
+    const finished = succeeded ? applied : await readRecord(context, change.id);
+    if (finished !== undefined) {
       await trimHistory(context);
-      return ending;
+      return finished;
     }
     const { keys } = await readFleetKeys(context);
-    const changed = overtaken(edits, keys);
+    const changed = conflictingEdits(edits, keys);
     if (changed.length > 0)
       throw new CodedError(
         "ECHANGED",
-        `nothing is changed: ${changedMeanwhile(changed, keys)}. Look at the plan again`,
+        `nothing is changed: ${conflictMessage(changed, keys)}. Look at the plan again`,
       );
   }
   throw busyError(seen);

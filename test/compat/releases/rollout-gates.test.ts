@@ -40,7 +40,10 @@ function statusWith(problems: readonly Problem[]) {
 }
 
 /** The codes of the problems that fail a gate when they appear on a host after the change. */
-function failingCodes(gates: typeof current, read: (found: Problem) => current.Observed["before"]): string[] {
+function failingCodes(
+  gates: typeof current,
+  read: (found: Problem) => current.ObservedHost["before"],
+): string[] {
   const host = {
     ip: "a",
     isReached: true,

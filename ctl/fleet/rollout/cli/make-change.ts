@@ -11,7 +11,7 @@ import { LiveKeys } from "../../live-keys.ts";
 import { applyChanges, type ChangeRequest, finishAbandonedRollout } from "../engine.ts";
 import { hostsChangedBy } from "../gates/change-impact.ts";
 import { bakeWarning } from "../gates/pace.ts";
-import { type Ending, readEdits } from "../history/history.ts";
+import { type FinishedChange, readEdits } from "../history/history.ts";
 import { type RolloutClient, type RolloutContext, withTxn } from "../storage/context.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
@@ -27,7 +27,7 @@ interface Written {
 }
 
 /** Runs a mutating call. If it's interrupted after a write, prints how to continue. */
-export async function writing<Value>(
+export async function trackWrites<Value>(
   { context, io, result }: Run,
   call: (context: RolloutContext) => Promise<Value>,
 ): Promise<Value> {
@@ -36,9 +36,9 @@ export async function writing<Value>(
     const count = Number(!isReadOnly(transaction));
     writes += count;
     try {
-      const answer = await context.client.txn(transaction, options);
-      if (!answer.succeeded) writes -= count;
-      return answer;
+      const response = await context.client.txn(transaction, options);
+      if (!response.succeeded) writes -= count;
+      return response;
     } catch (error) {
       if (isDenied(error)) writes -= count;
       throw error;
@@ -49,13 +49,13 @@ export async function writing<Value>(
   } catch (error) {
     if (writes > 0) result.outcome = "unknown";
     if (error instanceof ClientError || io.signal.aborted) {
-      if (writes > 0) io.err(CUT_OFF);
+      if (writes > 0) io.err(INTERRUPTED_HELP);
     } else if (error instanceof CodedError) throw new CommandFailed(printable(error.message));
     throw error;
   }
 }
 
-const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
+const INTERRUPTED_HELP = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
   logctl rollout status    shows where it stands, or how it has ended
   logctl rollout resume    goes on
   logctl rollout undo      takes it back
@@ -63,48 +63,48 @@ const CUT_OFF = `Stopped before the end. A rollout that has begun stays where it
 
 /** Call this before reading the keys for a change. */
 export async function cleanUpAbandonedRollout(context: RolloutContext): Promise<void> {
-  const ending = await finishAbandonedRollout(context);
-  if (ending !== undefined)
-    context.report(`An earlier rollout of ${ending.user} was left unfinished. ${endingLine(ending)}`);
+  const finished = await finishAbandonedRollout(context);
+  if (finished !== undefined)
+    context.report(`An earlier rollout of ${finished.user} was left unfinished. ${outcomeLine(finished)}`);
 }
 
 /** Throws CommandFailed unless the change is applied. */
-export async function makeChange(run: Run, request: ChangeRequest): Promise<Ending> {
+export async function makeChange(run: Run, request: ChangeRequest): Promise<FinishedChange> {
   const warning = request.pace && bakeWarning(request.pace.bakeMs);
   if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
-  return expectApplied(run, await writing(run, (context) => applyChanges(context, request)));
+  return expectApplied(run, await trackWrites(run, (context) => applyChanges(context, request)));
 }
 
 /** Reports the outcome. Throws CommandFailed unless the change was applied. */
-export function expectApplied(run: Run, ending: Ending): Ending {
-  noteEnding(run, ending);
-  if (ending.outcome === "taken back")
+export function expectApplied(run: Run, finished: FinishedChange): FinishedChange {
+  recordOutcome(run, finished);
+  if (finished.outcome === "taken back")
     throw new CommandFailed(
-      printable(`the change is taken back, as revision ${ending.revision}: ${ending.why}`),
+      printable(`the change is taken back, as revision ${finished.revision}: ${finished.why}`),
     );
-  run.context.report(endingLine(ending));
-  return ending;
+  run.context.report(outcomeLine(finished));
+  return finished;
 }
 
-export function noteEnding({ result }: Run, { outcome, revision, id, why }: Ending): void {
+export function recordOutcome({ result }: Run, { outcome, revision, id, why }: FinishedChange): void {
   Object.assign(result, { outcome, revision, id, why: why ?? null });
 }
 
-export function endingLine({ outcome, revision, what, why }: Ending): string {
+export function outcomeLine({ outcome, revision, what, why }: FinishedChange): string {
   return `Revision ${revision} is ${outcome}: ${what}${why === undefined ? "" : `; ${why}`}`;
 }
 
 /** Implements `--wait`, for the given hosts or those that the change affects. Sets the exit code. */
-export async function waitIfAsked(
+export async function waitIfRequested(
   { session, context, io, result }: Run,
   flags: WaitFlags,
-  whom:
+  target:
     | { readonly ips: readonly string[]; readonly written?: Written | undefined }
-    | { readonly ending: Ending },
+    | { readonly finished: FinishedChange },
 ): Promise<void> {
   if (!flags.wait) return;
-  await using live = await keysAfter(context, "ips" in whom ? whom.written : undefined);
-  const ips = "ips" in whom ? whom.ips : await hostsOf(context, { ...whom, live });
+  await using live = await keysAfter(context, "ips" in target ? target.written : undefined);
+  const ips = "ips" in target ? target.ips : await hostsOf(context, { ...target, live });
   const timeoutMs = flags.timeout ?? WAIT_TIMEOUT_DEFAULT_MS;
   result.hosts = await waitForHosts({ live, ips, timeoutMs, io, clock: context.clock });
   if (result.hosts.applied.length < ips.length) session.exitCode = 1;
@@ -130,9 +130,10 @@ async function keysAfter(context: RolloutContext, written: Written | undefined):
 
 async function hostsOf(
   context: RolloutContext,
-  { ending, live }: { readonly ending: Ending; readonly live: LiveKeys },
+  { finished, live }: { readonly finished: FinishedChange; readonly live: LiveKeys },
 ): Promise<readonly string[]> {
-  const edits = await readEdits(context, ending);
-  const other = ending.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
+  const edits = await readEdits(context, finished);
+  const other =
+    finished.outcome === "applied" ? edits.map((edit) => ({ ...edit, after: edit.before })) : edits;
   return hostsChangedBy(other, live.current);
 }

@@ -32,7 +32,7 @@ export async function expectRolloutOf(context: RolloutContext, owner: Owner | un
   );
 }
 
-export function runningWords({ id, user, what }: Change, owner: Owner | undefined): string {
+export function runningText({ id, user, what }: Change, owner: Owner | undefined): string {
   return `rollout ${id} of ${user} is changing ${owner === undefined ? what : ownerName(owner)}`;
 }
 

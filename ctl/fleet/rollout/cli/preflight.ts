@@ -5,43 +5,53 @@ import { unlessDenied } from "../../agents/read-fleet.ts";
 import type { Findings } from "../../plan/check-changes.ts";
 import type { Plan } from "../../plan/make-plan.ts";
 import { type History, newChange, readEdits, readHistory } from "../history/history.ts";
-import { unseenByHand } from "../history/overwrite-check.ts";
+import { unseenManualChanges } from "../history/overwrite-check.ts";
 import { inOneTransaction } from "../single-transaction.ts";
 import type { RolloutContext } from "../storage/context.ts";
 import { editOf } from "../storage/edits.ts";
 import { busyError, readRolloutSnapshot } from "../storage/lock.ts";
 import { type Edit, rolloutKeys } from "../storage/schema.ts";
 
-interface Wish {
+interface PreflightOptions {
   readonly overwrite: boolean;
 }
 
 /** The refusals are those of an `apply` without steps. `--force` doesn't override them. */
-export async function foresee(context: RolloutContext, plan: Plan, wish: Wish): Promise<Findings> {
-  const found = await unlessDenied(readFindings(context, plan, wish));
+export async function preflight(
+  context: RolloutContext,
+  plan: Plan,
+  options: PreflightOptions,
+): Promise<Findings> {
+  const found = await unlessDenied(readFindings(context, plan, options));
   if (found !== undefined || plan.changes.length === 0) return found ?? { refusals: [], warnings: [] };
-  const blind = `this login may not read ${rolloutKeys(context.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
-  return { refusals: [], warnings: [blind] };
+  const warning = `this login may not read ${rolloutKeys(context.prefix).root}, so the plan does not know whether apply would overwrite a put by hand`;
+  return { refusals: [], warnings: [warning] };
 }
 
-async function readFindings(context: RolloutContext, plan: Plan, { overwrite }: Wish): Promise<Findings> {
+async function readFindings(
+  context: RolloutContext,
+  plan: Plan,
+  { overwrite }: PreflightOptions,
+): Promise<Findings> {
   const { fleet, seenRevision } = plan;
   const snapshot = await readRolloutSnapshot(context);
   const { state, driver } = snapshot;
   const taken = new Set((state ? await readEdits(context, state.change) : []).map(({ key }) => key));
   const all = plan.changes.map(editOf);
   // An abandoned rollout that isn't stepping doesn't block, because `apply` finishes it first.
-  const stands = state !== undefined && (state.phase === "stepping" || driver !== undefined);
-  if (stands && !passes(context, all, taken))
+  const isActive = state !== undefined && (state.phase === "stepping" || driver !== undefined);
+  if (isActive && !canBypass(context, all, taken))
     return { refusals: [busyError(snapshot).message], warnings: [] };
   // The active rollout's values aren't in the history yet, so they would look like manual puts.
   const edits = all.filter(({ key }) => !taken.has(key));
   if (edits.length === 0) return { refusals: [], warnings: [] };
   const history = await readHistory(context);
-  const unseen = overwrite ? undefined : await unseenByHand(context, { fleet, edits, seenRevision }, history);
+  const unseen = overwrite
+    ? undefined
+    : await unseenManualChanges(context, { fleet, edits, seenRevision }, history);
   return {
     refusals: unseen === undefined ? [] : [unseen],
-    warnings: ofColleagues(history, { edits, seenRevision, user: context.user }),
+    warnings: laterChangeWarnings(history, { edits, seenRevision, user: context.user }),
   };
 }
 
@@ -49,7 +59,7 @@ async function readFindings(context: RolloutContext, plan: Plan, { overwrite }: 
  * Whether the edits can bypass the active rollout. An empty plan can't, because the hosts may not end up matching the
  * file.
  */
-function passes(context: RolloutContext, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
+function canBypass(context: RolloutContext, edits: readonly Edit[], taken: ReadonlySet<string>): boolean {
   if (edits.length === 0 || taken.size === 0 || edits.some(({ key }) => taken.has(key))) return false;
   return (
     inOneTransaction(context.prefix, { ...newChange(context, { edits, message: "" }), edits }) !== undefined
@@ -57,7 +67,7 @@ function passes(context: RolloutContext, edits: readonly Edit[], taken: Readonly
 }
 
 /** Only a warning, because a file in git keeps its original `revision:` whoever applies it. */
-function ofColleagues(
+function laterChangeWarnings(
   { changes }: History,
   {
     edits,

@@ -45,7 +45,7 @@ export async function fleetVerb<Flags extends { readonly prefix: string }>(
 ): Promise<void> {
   const run = await runOf(session, flags.prefix);
   await verb(run, flags).catch((error: unknown) => {
-    throw withRights(error, { context: run.context, rights: "read" });
+    throw withPermissionHint(error, { context: run.context, access: "read" });
   });
 }
 
@@ -62,7 +62,7 @@ export async function changingVerb<Flags extends { readonly prefix: string }>(
   try {
     await verb(run, flags);
   } catch (thrown) {
-    const error = withRights(thrown, { context: run.context, rights: "read and write" });
+    const error = withPermissionHint(thrown, { context: run.context, access: "read and write" });
     if (!(error instanceof UsageError)) print(printedError(error));
     throw error;
   }
@@ -92,14 +92,14 @@ async function runOf(session: Session, prefix: string): Promise<Run> {
 }
 
 /** The server doesn't say which key was denied, and the rollout prefix is hard to guess. */
-function withRights(
+function withPermissionHint(
   error: unknown,
-  { context: { prefix }, rights }: { readonly context: RolloutContext; readonly rights: string },
+  { context: { prefix }, access }: { readonly context: RolloutContext; readonly access: string },
 ): unknown {
   if (!isDenied(error)) return error;
   const folders = `${prefix}/ and ${rolloutKeys(prefix).root}`;
   return new CommandFailed(
-    `${printedError(error)}: this command needs a login that may ${rights} ${folders}`,
+    `${printedError(error)}: this command needs a login that may ${access} ${folders}`,
   );
 }
 

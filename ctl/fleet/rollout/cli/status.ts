@@ -6,7 +6,7 @@ import { formatSeconds } from "../../../format/go-text.ts";
 import { readFleetKeys } from "../../fleet-keys.ts";
 import { stepName } from "../driver.ts";
 import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
-import { type Ending, readEdits, readRecords } from "../history/history.ts";
+import { type FinishedChange, readEdits, readRecords } from "../history/history.ts";
 import type { RolloutContext } from "../storage/context.ts";
 import { readRolloutSnapshot } from "../storage/lock.ts";
 import type { Driver, RolloutState } from "../storage/schema.ts";
@@ -17,7 +17,7 @@ export interface RolloutStatus {
   /** Set in the stepping phase. */
   readonly observed: Observation | undefined;
   /** The most recent finished change. */
-  readonly last: Ending | undefined;
+  readonly last: FinishedChange | undefined;
 }
 
 export const PHASES: Readonly<
@@ -101,12 +101,12 @@ function changeFacts({ id, at, user, what, message }: RolloutState["change"]) {
   return { id, time: at, user, what, reason: message };
 }
 
-function changeWords({ user, at, what, message }: RolloutState["change"]): string {
+function changeText({ user, at, what, message }: RolloutState["change"]): string {
   return `by ${user} at ${at}, ${what}${message && `: ${message}`}`;
 }
 
-function lastLines(last: Ending): readonly string[] {
-  const line = `The last change is revision ${last.revision}, ${last.outcome}; ${changeWords(last)}`;
+function lastLines(last: FinishedChange): readonly string[] {
+  const line = `The last change is revision ${last.revision}, ${last.outcome}; ${changeText(last)}`;
   return last.why === undefined ? [line] : [line, `    ${last.why}`];
 }
 
@@ -117,7 +117,7 @@ function stateLines({ change, phase, pace, reaches, paused, why }: RolloutState)
       ? `${stepName(pace, reach.step)} since ${reach.at}, with a bake of ${formatSeconds(pace.bakeMs)}.`
       : undefined;
   return [
-    `Rollout ${change.id} ${changeWords(change)}`,
+    `Rollout ${change.id} ${changeText(change)}`,
     step ?? PHASES[phase].now,
     ...(why === undefined ? [] : [`    ${why}`]),
     ...(paused === undefined

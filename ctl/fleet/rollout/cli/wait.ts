@@ -5,7 +5,7 @@ import { canRedraw, Screen, type ScreenIo } from "../../../cli/screen.ts";
 import { formatDuration, formatSeconds } from "../../../format/go-text.ts";
 import { drawTable } from "../../../format/table.ts";
 import { oneLine } from "../../../format/text.ts";
-import { type HostStanding, standingOf } from "../../apply-state.ts";
+import { type ApplyState, applyStateOf } from "../../apply-state.ts";
 import { HostChanges, type LiveKeys } from "../../live-keys.ts";
 
 export interface WaitOptions {
@@ -18,7 +18,7 @@ export interface WaitOptions {
 }
 
 /** Minimum interval between progress updates. */
-const LOOK_EVERY_MS = 250;
+const PROGRESS_EVERY_MS = 250;
 
 /**
  * Waits until every host has applied or refused its current config or is offline, or until `timeoutMs`. Shows progress,
@@ -27,40 +27,40 @@ const LOOK_EVERY_MS = 250;
 export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   const { live, ips, timeoutMs, io, clock } = options;
   const startMs = clock.monotonicMs();
-  const standings = new Map<string, HostStanding>(ips.map((ip) => [ip, "late"]));
+  const states = new Map<string, ApplyState>(ips.map((ip) => [ip, "late"]));
   const late = new Set(ips);
   const view = new WaitView(io);
   using changes = new HostChanges(live, clock);
-  for (let lookAtMs = 0; ; ) {
+  for (let progressAtMs = 0; ; ) {
     io.signal.throwIfAborted();
     const fleet = live.current;
     const changed = changes.take();
-    for (const ip of changed === "all" ? standings.keys() : changed) {
-      if (!standings.has(ip)) continue;
-      const standing = standingOf(ip, fleet);
-      standings.set(ip, standing);
-      if (standing === "late") late.add(ip);
+    for (const ip of changed === "all" ? states.keys() : changed) {
+      if (!states.has(ip)) continue;
+      const state = applyStateOf(ip, fleet);
+      states.set(ip, state);
+      if (state === "late") late.add(ip);
       else late.delete(ip);
     }
     const waitedMs = clock.monotonicMs() - startMs;
     if (late.size === 0 || waitedMs >= timeoutMs) {
-      const result = resultOf(standings);
+      const result = resultOf(states);
       view.end(result, waitedMs);
       return result;
     }
-    if (waitedMs >= lookAtMs) {
-      view.progress(resultOf(standings), waitedMs);
-      lookAtMs = waitedMs + LOOK_EVERY_MS;
+    if (waitedMs >= progressAtMs) {
+      view.progress(resultOf(states), waitedMs);
+      progressAtMs = waitedMs + PROGRESS_EVERY_MS;
     }
-    await changes.pause(Math.min(lookAtMs, timeoutMs) - waitedMs, io.signal);
+    await changes.pause(Math.min(progressAtMs, timeoutMs) - waitedMs, io.signal);
   }
 }
 
-function resultOf(standings: ReadonlyMap<string, HostStanding>): WaitResult {
+function resultOf(states: ReadonlyMap<string, ApplyState>): WaitResult {
   const result: WaitResult = { applied: [], refused: [], away: [], late: [] };
-  for (const [ip, standing] of standings) {
-    if (typeof standing === "string") result[standing].push(ip);
-    else result.refused.push({ ip, ...standing });
+  for (const [ip, state] of states) {
+    if (typeof state === "string") result[state].push(ip);
+    else result.refused.push({ ip, ...state });
   }
   return result;
 }

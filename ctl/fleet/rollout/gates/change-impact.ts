@@ -24,12 +24,12 @@ export interface Effect {
 
 /** The hosts whose lists the edits change. */
 export function hostsChangedBy(edits: readonly Edit[], fleet: FleetKeys): readonly string[] {
-  const audience = new Audience({ id: "", edits, fleet });
-  return fleetHosts(fleet).flatMap((host) => (audience.effectOn(host).kind === "none" ? [] : host.ip));
+  const impact = new ChangeImpact({ id: "", edits, fleet });
+  return fleetHosts(fleet).flatMap((host) => (impact.effectOn(host).kind === "none" ? [] : host.ip));
 }
 
 /** Computes a change's effect on each host. Memoized, so it's valid only until a setting changes. */
-export class Audience {
+export class ChangeImpact {
   readonly #id: string;
   readonly #prefix: string;
   readonly #before: Snapshot;

@@ -43,7 +43,7 @@ export interface Trend {
 }
 
 /** A host as the gates see it. */
-export interface Observed {
+export interface ObservedHost {
   readonly ip: string;
   /** The rollout has reached this host, and changes its lists. */
   readonly isReached: boolean;
@@ -70,42 +70,44 @@ export interface Failure {
 
 interface Gate {
   readonly name: GateName;
-  readonly says: string;
+  readonly description: string;
   /** Describes a new problem on the host, or returns undefined. */
-  readonly trouble: (host: Observed, gates: Gates) => string | undefined;
+  readonly check: (host: ObservedHost, gates: Gates) => string | undefined;
 }
 
 const GATES: readonly Gate[] = [
-  { name: "refused", says: "refused the config", trouble: refusal },
-  { name: "dead", says: "died or restarted", trouble: death },
-  { name: "late", says: "did not apply in time", trouble: lateness },
-  { name: "lost", says: "lost bytes", trouble: loss },
-  { name: "sink", says: "cannot deliver", trouble: sinkTrouble },
-  { name: "sink", says: "stopped shipping", trouble: silence },
-  { name: "sink", says: "cannot open a source", trouble: closedSource },
-  { name: "lag", says: "fell behind", trouble: lag },
+  { name: "refused", description: "refused the config", check: refusal },
+  { name: "dead", description: "died or restarted", check: death },
+  { name: "late", description: "did not apply in time", check: lateness },
+  { name: "lost", description: "lost bytes", check: loss },
+  { name: "sink", description: "cannot deliver", check: sinkProblem },
+  { name: "sink", description: "stopped shipping", check: silence },
+  { name: "sink", description: "cannot open a source", check: inputDown },
+  { name: "lag", description: "fell behind", check: lag },
 ];
 
-export function failedGates(hosts: readonly Observed[], gates: Gates): readonly Failure[] {
-  return findings(hosts, gates).flatMap(({ excuse, ...failure }) => (excuse === undefined ? [failure] : []));
+export function failedGates(hosts: readonly ObservedHost[], gates: Gates): readonly Failure[] {
+  return findings(hosts, gates).flatMap(({ toleratedBecause, ...failure }) =>
+    toleratedBecause === undefined ? [failure] : [],
+  );
 }
 
 /** The reached hosts that cause `failures`, the result of {@link failedGates}. */
 export function failingHosts(
-  hosts: readonly Observed[],
+  hosts: readonly ObservedHost[],
   gates: Gates,
   failures: readonly Failure[],
 ): readonly string[] {
   const failed = new Set(failures.map(({ gate }) => gate));
-  const fails = (host: Observed) =>
-    GATES.some(({ name, trouble }) => failed.has(name) && trouble(host, gates) !== undefined);
+  const fails = (host: ObservedHost) =>
+    GATES.some(({ name, check }) => failed.has(name) && check(host, gates) !== undefined);
   return hosts.filter((host) => host.isReached && fails(host)).map(({ ip }) => ip);
 }
 
 /** Messages about new problems on reached hosts that don't fail a gate. */
-export function toleratedTrouble(hosts: readonly Observed[], gates: Gates): readonly string[] {
-  return findings(hosts, gates).flatMap(({ excuse, why }) =>
-    excuse === undefined ? [] : `${excuse}: ${why}`,
+export function toleratedProblems(hosts: readonly ObservedHost[], gates: Gates): readonly string[] {
+  return findings(hosts, gates).flatMap(({ toleratedBecause, why }) =>
+    toleratedBecause === undefined ? [] : `${toleratedBecause}: ${why}`,
   );
 }
 
@@ -121,25 +123,25 @@ export function trendWith(trend: Trend | undefined, status: AgentStatus): Trend 
 
 /** A problem fails its gate only if it exceeds the limit and is more than twice as common on reached hosts as on the rest. */
 function findings(
-  hosts: readonly Observed[],
+  hosts: readonly ObservedHost[],
   gates: Gates,
-): readonly (Failure & { readonly excuse?: string })[] {
+): readonly (Failure & { readonly toleratedBecause?: string })[] {
   const reached = hosts.filter(({ isReached }) => isReached);
   const others = hosts.filter(({ isReached }) => !isReached);
-  return GATES.flatMap(({ name, says, trouble }) => {
-    const troubled = reached.flatMap((host) => {
-      const detail = trouble(host, gates);
+  return GATES.flatMap(({ name, description, check }) => {
+    const affected = reached.flatMap((host) => {
+      const detail = check(host, gates);
       return detail === undefined ? [] : [{ ip: host.ip, detail }];
     });
-    const [first] = troubled;
+    const [first] = affected;
     if (first === undefined) return [];
-    const share = `${troubled.length} of ${counted(reached.length, "reached host")}`;
-    const why = `${share} ${says}: ${someOf(troubled.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
+    const share = `${affected.length} of ${counted(reached.length, "reached host")}`;
+    const why = `${share} ${description}: ${someOf(affected.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
     const failure = { gate: name, why };
-    if (troubled.length <= allowed(gates[name], reached.length))
+    if (affected.length <= allowed(gates[name], reached.length))
       return { ...failure, excuse: "within the limit" };
-    const alike = others.filter((host) => trouble(host, gates) !== undefined).length;
-    const isCommon = alike > 0 && 2 * (alike / others.length) >= troubled.length / reached.length;
+    const alike = others.filter((host) => check(host, gates) !== undefined).length;
+    const isCommon = alike > 0 && 2 * (alike / others.length) >= affected.length / reached.length;
     return isCommon ? { ...failure, excuse: "as on hosts that are not reached" } : failure;
   });
 }
@@ -148,30 +150,30 @@ function allowed(limit: HostLimit, hosts: number): number {
   return "hosts" in limit ? limit.hosts : Math.floor((limit.percent * hosts) / 100);
 }
 
-function refusal({ outcome, before, isBeforeKnown, now }: Observed): string | undefined {
+function refusal({ outcome, before, isBeforeKnown, now }: ObservedHost): string | undefined {
   const failed = now?.config.failed;
   if (outcome !== "refused" || failed === undefined) return undefined;
-  return isBeforeKnown && hasSameMistakes(before.config.failed, failed) ? undefined : failed.reason;
+  return isBeforeKnown && hasSameErrors(before.config.failed, failed) ? undefined : failed.reason;
 }
 
-function hasSameMistakes(before: ConfigFailure | undefined, now: ConfigFailure): boolean {
+function hasSameErrors(before: ConfigFailure | undefined, now: ConfigFailure): boolean {
   if (before === undefined) return false;
   return before.mistakesDigest !== undefined && now.mistakesDigest !== undefined
     ? before.mistakesDigest === now.mistakesDigest
     : legacyMistakes(before.reason) === legacyMistakes(now.reason);
 }
 
-function lateness({ outcome, waitedMs }: Observed, { applyTimeoutMs }: Gates): string | undefined {
+function lateness({ outcome, waitedMs }: ObservedHost, { applyTimeoutMs }: Gates): string | undefined {
   const isLate = outcome === "waiting" && waitedMs >= applyTimeoutMs;
   return isLate ? `no word after ${formatSeconds(applyTimeoutMs)}` : undefined;
 }
 
-function death({ before, now }: Observed): string | undefined {
+function death({ before, now }: ObservedHost): string | undefined {
   if (now === undefined) return "its status is gone";
   return isSameRun(before, now) ? undefined : `it started again at ${now.startedAt}`;
 }
 
-function loss({ before, isBeforeKnown, now }: Observed): string | undefined {
+function loss({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
   if (now === undefined) return undefined;
   const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
   const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
@@ -183,7 +185,7 @@ function loss({ before, isBeforeKnown, now }: Observed): string | undefined {
   return bytes > usual ? formatBytes(bytes) + where : undefined;
 }
 
-function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefined {
+function sinkProblem({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
   if (now === undefined) return undefined;
   const waited = isBeforeKnown ? waitingTopics(before) : [];
   const topic = waitingTopics(now).find((name) => !waited.includes(name));
@@ -196,14 +198,14 @@ function sinkTrouble({ before, isBeforeKnown, now }: Observed): string | undefin
 }
 
 /** Only reached hosts have this flag, so a sink outage is left to the gates that can compare with the other hosts. */
-function silence({ outcome, now }: Observed): string | undefined {
+function silence({ outcome, now }: ObservedHost): string | undefined {
   if (outcome !== "applied" || !now?.flags.includes(SILENT)) return undefined;
   if (waitingTopics(now).length > 0 || now.totals.oldestUnackedAgeMs >= SINK_WAIT_MS_MIN) return undefined;
   return "no line since the change; if that is meant, apply with --max-failing 100%";
 }
 
 /** Files stay on disk until an entry is fixed, but messages sent to a closed port are lost. */
-function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): string | undefined {
+function inputDown({ before, isBeforeKnown, now, ranMs = 0 }: ObservedHost): string | undefined {
   if (now === undefined || ranMs < SOURCE_WAIT_MS) return undefined;
   const closed = ({ worst }: AgentStatus) =>
     worst.flatMap((task) =>
@@ -216,7 +218,7 @@ function closedSource({ before, isBeforeKnown, now, ranMs = 0 }: Observed): stri
   return fresh && `${fresh.path}: ${fresh.problem}`;
 }
 
-function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates): string | undefined {
+function lag({ before, isBeforeKnown, now, trend }: ObservedHost, { lagMs }: Gates): string | undefined {
   if (now === undefined || (isBeforeKnown && waitingTopics(before).length > 0)) return undefined;
   const { oldestUnackedAgeMs, bytesBehind } = now.totals;
   const old = isBeforeKnown ? before.totals : { oldestUnackedAgeMs: 0, bytesBehind: 0 };
@@ -231,7 +233,11 @@ function lag({ before, isBeforeKnown, now, trend }: Observed, { lagMs }: Gates):
 /** A counter's increase, and as `usual` twice the increase at its earlier rate. Without a true baseline, `usual` is 0. */
 function riseOf(
   counter: (status: AgentStatus) => number,
-  { before, isBeforeKnown, now }: Pick<Observed, "before" | "isBeforeKnown"> & { readonly now: AgentStatus },
+  {
+    before,
+    isBeforeKnown,
+    now,
+  }: Pick<ObservedHost, "before" | "isBeforeKnown"> & { readonly now: AgentStatus },
 ): { readonly rise: number; readonly usual: number } {
   const rise = counter(now) - (isSameRun(before, now) ? counter(before) : 0);
   const beforeMs = Date.parse(before.asOf ?? before.startedAt);

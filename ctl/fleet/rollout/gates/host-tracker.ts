@@ -4,18 +4,18 @@ import type { FleetKeys } from "../../fleet-keys.ts";
 import { fleetHosts, outcomeOf } from "../../hosts.ts";
 import { STATUS_KEY } from "../../key-names.ts";
 import type { Edit, Reach } from "../storage/schema.ts";
-import { disturbance } from "../storage/staging.ts";
-import { Audience, type Effect } from "./change-impact.ts";
+import { interference } from "../storage/staging.ts";
+import { ChangeImpact, type Effect } from "./change-impact.ts";
 import { type Trend, trendWith } from "./gates.ts";
-import type { Subject } from "./step-or-roll-back.ts";
+import type { RolloutHost } from "./step-or-roll-back.ts";
 
-export interface Sight {
-  readonly hosts: readonly Subject[];
+export interface TrackedFleet {
+  readonly hosts: readonly RolloutHost[];
   /** Set if a concurrent write has invalidated the staged change. */
-  readonly disturbance: string | undefined;
+  readonly interference: string | undefined;
 }
 
-interface Memory {
+interface TrackedHost {
   readonly before: AgentStatus;
   readonly isBeforeKnown: boolean;
   /** Kept because an offline host still belongs to the groups in its agent.yaml. */
@@ -25,13 +25,13 @@ interface Memory {
 }
 
 /** Tracks each host during a rollout: the baseline, timers and trend that the gates need. Does no I/O. */
-export class Lookout {
+export class HostTracker {
   readonly #id: string;
   readonly #edits: readonly Edit[];
-  #memories = new Map<string, Memory>();
+  #hosts = new Map<string, TrackedHost>();
   readonly #trends = new Map<string, Trend>();
   #settings:
-    | { readonly mark: string; readonly audience: Audience; readonly disturbance: string | undefined }
+    | { readonly mark: string; readonly impact: ChangeImpact; readonly interference: string | undefined }
     | undefined;
 
   constructor(id: string, edits: readonly Edit[]) {
@@ -42,7 +42,7 @@ export class Lookout {
   /** Resets the baseline to `before`, the keys just before the step. It's undefined if that revision is compacted. */
   beginStep(before: FleetKeys | undefined): void {
     const hosts = before === undefined ? [] : fleetHosts(before);
-    this.#memories = new Map(
+    this.#hosts = new Map(
       hosts.flatMap(({ ip, status }) =>
         status ? [[ip, { before: status, isBeforeKnown: true, last: status }]] : [],
       ),
@@ -50,28 +50,28 @@ export class Lookout {
   }
 
   /** Called after a store outage, which must not count against any host. */
-  forgetWaits(): void {
-    for (const memory of this.#memories.values()) memory.waitingSinceMs = undefined;
+  resetWaits(): void {
+    for (const tracked of this.#hosts.values()) tracked.waitingSinceMs = undefined;
   }
 
   /** Returns the hosts that have been online at any time since the step began. */
-  look(
+  update(
     fleet: FleetKeys,
     { reaches, nowMs }: { readonly reaches: readonly Reach[]; readonly nowMs: number },
-  ): Sight {
-    const { audience, disturbance } = this.#settingsOf(fleet);
-    const living = this.#remember(fleet);
-    const hosts = [...this.#memories].map(([ip, memory]): Subject => {
-      const now = living.get(ip);
-      const effect = audience.effectOn({ ip, status: memory.last });
+  ): TrackedFleet {
+    const { impact, interference } = this.#settingsOf(fleet);
+    const online = this.#track(fleet);
+    const hosts = [...this.#hosts].map(([ip, tracked]): RolloutHost => {
+      const now = online.get(ip);
+      const effect = impact.effectOn({ ip, status: tracked.last });
       const { kind, place } = effect;
       const reach =
         kind === "entries" || kind === "text" ? reaches.find(({ percent }) => place < percent) : undefined;
       const outcome = reach && now && outcomeAfter(reach, { ip, status: now, effect, fleet });
-      memory.waitingSinceMs = outcome === "waiting" ? (memory.waitingSinceMs ?? nowMs) : undefined;
-      memory.appliedSinceMs = outcome === "applied" ? (memory.appliedSinceMs ?? nowMs) : undefined;
-      const { before, isBeforeKnown, waitingSinceMs = nowMs, appliedSinceMs = nowMs } = memory;
-      const figures = { before, isBeforeKnown, now, trend: this.#trends.get(ip) };
+      tracked.waitingSinceMs = outcome === "waiting" ? (tracked.waitingSinceMs ?? nowMs) : undefined;
+      tracked.appliedSinceMs = outcome === "applied" ? (tracked.appliedSinceMs ?? nowMs) : undefined;
+      const { before, isBeforeKnown, waitingSinceMs = nowMs, appliedSinceMs = nowMs } = tracked;
+      const stats = { before, isBeforeKnown, now, trend: this.#trends.get(ip) };
       return {
         ip,
         kind,
@@ -80,28 +80,31 @@ export class Lookout {
         outcome,
         waitedMs: nowMs - waitingSinceMs,
         ranMs: nowMs - appliedSinceMs,
-        ...figures,
+        ...stats,
       };
     });
-    return { hosts, disturbance };
+    return { hosts, interference };
   }
 
   /** Records the current statuses, and returns them by host. */
-  #remember(fleet: FleetKeys): ReadonlyMap<string, AgentStatus> {
-    const living = new Map<string, AgentStatus>();
+  #track(fleet: FleetKeys): ReadonlyMap<string, AgentStatus> {
+    const online = new Map<string, AgentStatus>();
     for (const { ip, status } of fleetHosts(fleet)) {
       if (status === undefined) continue;
-      living.set(ip, status);
-      const memory = this.#memories.get(ip) ?? { before: status, isBeforeKnown: false, last: status };
-      memory.last = status;
-      this.#memories.set(ip, memory);
+      online.set(ip, status);
+      const tracked = this.#hosts.get(ip) ?? { before: status, isBeforeKnown: false, last: status };
+      tracked.last = status;
+      this.#hosts.set(ip, tracked);
       this.#trends.set(ip, trendWith(this.#trends.get(ip), status));
     }
-    return living;
+    return online;
   }
 
   /** Cached until a setting changes: a put raises the newest revision, and a delete lowers the count. */
-  #settingsOf(fleet: FleetKeys): { readonly audience: Audience; readonly disturbance: string | undefined } {
+  #settingsOf(fleet: FleetKeys): {
+    readonly impact: ChangeImpact;
+    readonly interference: string | undefined;
+  } {
     let [count, newest] = [0, 0];
     for (const [key, { modRevision }] of fleet.keys) {
       if (key === switchKey(fleet.prefix) || key.endsWith(`/${STATUS_KEY}`)) continue;
@@ -111,8 +114,8 @@ export class Lookout {
     }
     const mark = `${count} ${newest}`;
     if (this.#settings?.mark !== mark) {
-      const audience = new Audience({ id: this.#id, edits: this.#edits, fleet });
-      this.#settings = { mark, audience, disturbance: disturbance(this.#id, this.#edits, fleet.keys) };
+      const impact = new ChangeImpact({ id: this.#id, edits: this.#edits, fleet });
+      this.#settings = { mark, impact, interference: interference(this.#id, this.#edits, fleet.keys) };
     }
     return this.#settings;
   }
@@ -127,7 +130,7 @@ function outcomeAfter(
     readonly effect: Effect;
     readonly fleet: FleetKeys;
   },
-): Subject["outcome"] {
+): RolloutHost["outcome"] {
   const { ip, effect, fleet } = host;
   const writtenAt = fleet.keys.get(`${fleet.prefix}/${ip}/${STATUS_KEY}`)?.modRevision ?? 0;
   if (writtenAt <= reach.revision) return "waiting";

@@ -3,8 +3,8 @@ import { type FleetKeys, readFleetKeys } from "../../fleet-keys.ts";
 import type { RolloutContext } from "../storage/context.ts";
 import type { Edit, RolloutState } from "../storage/schema.ts";
 import { type Failure, failedGates, failingHosts } from "./gates.ts";
-import { Lookout } from "./host-tracker.ts";
-import type { Subject } from "./step-or-roll-back.ts";
+import { HostTracker } from "./host-tracker.ts";
+import type { RolloutHost } from "./step-or-roll-back.ts";
 
 /** The online hosts whose lists change. */
 export interface HostsByState {
@@ -26,7 +26,7 @@ export interface Observation {
 /** Evaluates the gates of a rollout without driving it, so a failure shows even if the process that drove it has died. */
 export class Observer {
   readonly #context: RolloutContext;
-  readonly #lookout: Lookout;
+  readonly #tracker: HostTracker;
   #baseRevision: number | undefined;
 
   constructor(
@@ -34,29 +34,29 @@ export class Observer {
     { id, edits }: { readonly id: string; readonly edits: readonly Edit[] },
   ) {
     this.#context = context;
-    this.#lookout = new Lookout(id, edits);
+    this.#tracker = new HostTracker(id, edits);
   }
 
   /** Reads the statuses from before the current step, once per step. Call it before {@link observe}. */
   async readBaseline({ reaches }: RolloutState): Promise<void> {
     const revision = reaches.at(-1)?.revision;
     if (revision === undefined || revision === this.#baseRevision) return;
-    this.#lookout.beginStep(await readFleetAt(this.#context, revision));
+    this.#tracker.beginStep(await readFleetAt(this.#context, revision));
     this.#baseRevision = revision;
   }
 
   observe({ reaches, pace }: RolloutState, fleet: FleetKeys): Observation {
     const stepAtMs = Date.parse(reaches.at(-1)?.at ?? "");
-    const subjects = this.#lookout.look(fleet, { reaches, nowMs: 0 }).hosts.map((host) => {
+    const observed = this.#tracker.update(fleet, { reaches, nowMs: 0 }).hosts.map((host) => {
       // An observer has not watched from the start, so it counts from the step or from the agent's start, whichever is later.
       const sinceMs = Math.max(stepAtMs, Date.parse(host.now?.startedAt ?? ""));
       const elapsedMs = this.#context.clock.wallMs() - sinceMs || 0;
       return { ...host, waitedMs: elapsedMs, ranMs: host.outcome === "applied" ? elapsedMs : 0 };
     });
-    const hosts = hostsByState(subjects.filter(({ now }) => now !== undefined));
+    const hosts = hostsByState(observed.filter(({ now }) => now !== undefined));
     if (pace === undefined) return { hosts, failing: [], failures: [] };
-    const failures = failedGates(subjects, pace.gates);
-    const failing = new Set(failingHosts(subjects, pace.gates, failures)).difference(new Set(hosts.refused));
+    const failures = failedGates(observed, pace.gates);
+    const failing = new Set(failingHosts(observed, pace.gates, failures)).difference(new Set(hosts.refused));
     return { hosts, failing: [...failing], failures };
   }
 }
@@ -77,7 +77,7 @@ export async function readFleetAt(context: RolloutContext, revision: number): Pr
   return readFleetKeys({ ...context, client: { ...context.client, range } }).catch(ignoreRefusal);
 }
 
-export function hostsByState(hosts: readonly Subject[]): HostsByState {
+export function hostsByState(hosts: readonly RolloutHost[]): HostsByState {
   const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
   const ips = (...names: Parameters<typeof byState.get>[0][]) =>
     names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);

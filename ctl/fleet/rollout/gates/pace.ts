@@ -33,6 +33,6 @@ export function percentOf(text: string): number | undefined {
 /** Returns a warning if the bake time is too short for some gates. */
 export function bakeWarning(bakeMs: number): string | undefined {
   if (bakeMs >= SHORT_BAKE_MS) return undefined;
-  const blind = "may end before a dead agent, a loss or a growing lag shows";
-  return `a bake of ${formatSeconds(bakeMs)} ${blind}; ${FLEET_TTL_SECONDS_MAX}s or more sees them`;
+  const warning = "may end before a dead agent, a loss or a growing lag shows";
+  return `a bake of ${formatSeconds(bakeMs)} ${warning}; ${FLEET_TTL_SECONDS_MAX}s or more sees them`;
 }

@@ -9,7 +9,7 @@ import { diffEntries, type FieldDiff } from "../../lists/diff-entries.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { hostOf, namesIn, whatOf } from "../storage/edits.ts";
 import type { Edit } from "../storage/schema.ts";
-import type { Moment } from "./timeline.ts";
+import type { TimelineItem } from "./timeline.ts";
 
 export type Difference = Pick<Edit, "key" | "before" | "after">;
 
@@ -17,9 +17,9 @@ const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 const HEADER = ["REVISION", "TIME", "USER", "OUTCOME", "WHAT", "REASON"];
 
 /** One row per change, followed by the reason for its outcome if there is one. */
-export function historyText(prefix: string, moments: readonly Moment[]): string {
-  const rows = moments.map((moment) => {
-    const { revision, time, user, outcome, what, reason, why } = factsOf(prefix, moment);
+export function historyText(prefix: string, items: readonly TimelineItem[]): string {
+  const rows = items.map((item) => {
+    const { revision, time, user, outcome, what, reason, why } = factsOf(prefix, item);
     const cells = [
       revision ?? "-",
       time?.replace(/\.\d+/, "") ?? "-",
@@ -42,10 +42,10 @@ export function historyText(prefix: string, moments: readonly Moment[]): string 
   return line(HEADER) + body.join("");
 }
 
-export function historyJson(prefix: string, moments: readonly Moment[]): string {
-  const changes = moments.map((moment) => ({
-    ...factsOf(prefix, moment),
-    keys: moment.edits.map(({ key }) => key),
+export function historyJson(prefix: string, items: readonly TimelineItem[]): string {
+  const changes = items.map((item) => ({
+    ...factsOf(prefix, item),
+    keys: item.edits.map(({ key }) => key),
   }));
   return `${JSON.stringify(changes)}\n`;
 }
@@ -75,15 +75,15 @@ export function differenceText(prefix: string, differences: readonly Difference[
     .join("");
 }
 
-export function factsOf(prefix: string, moment: Moment) {
-  const record = moment.outcome === "by hand" ? undefined : moment;
+export function factsOf(prefix: string, item: TimelineItem) {
+  const record = item.outcome === "by hand" ? undefined : item;
   return {
-    revision: moment.revision ?? null,
+    revision: item.revision ?? null,
     id: record?.id ?? null,
     time: record?.at ?? null,
     user: record?.user ?? null,
-    outcome: moment.outcome,
-    what: record?.what ?? whatOf(prefix, moment.edits),
+    outcome: item.outcome,
+    what: record?.what ?? whatOf(prefix, item.edits),
     reason: record?.message ?? null,
     why: record?.why ?? null,
   };

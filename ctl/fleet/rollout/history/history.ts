@@ -21,11 +21,11 @@ export const MESSAGE_CHARACTERS_MAX = 500;
 const PART_BYTES = 256 * 1024;
 
 /** A change that was applied or rolled back. */
-export interface Ending extends ChangeRecord {
+export interface FinishedChange extends ChangeRecord {
   readonly revision: number;
 }
 
-export interface PastChange extends Ending {
+export interface PastChange extends FinishedChange {
   /** Empty if the driver died before writing them. */
   readonly edits: readonly Edit[];
 }
@@ -68,13 +68,13 @@ export function putRecord(prefix: string, record: ChangeRecord): Operation {
 export async function readRecord(
   { client, prefix, signal }: RolloutContext,
   id: string,
-): Promise<Ending | undefined> {
+): Promise<FinishedChange | undefined> {
   const [kv] = (await client.range(recordKey(prefix, id), { signal })).kvs;
   return kv && recordOf(kv);
 }
 
 /** Oldest first. */
-export async function readRecords(context: RolloutContext): Promise<readonly Ending[]> {
+export async function readRecords(context: RolloutContext): Promise<readonly FinishedChange[]> {
   const { kvs } = await readFolder(context, rolloutKeys(context.prefix).changes);
   return kvs.map(recordOf).sort((a, b) => a.revision - b.revision);
 }
@@ -120,7 +120,7 @@ function editsFolder(prefix: string, id: string): string {
   return `${rolloutKeys(prefix).edits}${id}/`;
 }
 
-function recordOf(kv: KeyValue): Ending {
+function recordOf(kv: KeyValue): FinishedChange {
   return { ...parseRecord(kv), revision: kv.modRevision };
 }
 

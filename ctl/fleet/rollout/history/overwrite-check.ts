@@ -19,12 +19,12 @@ interface Intent {
 
 /** Throws CodedError "ECHANGED" if the edits would overwrite an unseen manual change. */
 export async function refuseOverwriting(context: RolloutContext, intent: Intent): Promise<void> {
-  const unseen = await unseenByHand(context, intent, await readHistory(context));
+  const unseen = await unseenManualChanges(context, intent, await readHistory(context));
   if (unseen !== undefined) throw new CodedError("ECHANGED", `nothing is changed: ${unseen}`);
 }
 
 /** Like {@link refuseOverwriting}, but returns the message, or undefined. */
-export async function unseenByHand(
+export async function unseenManualChanges(
   context: RolloutContext,
   given: Intent,
   history: History,
@@ -34,18 +34,18 @@ export async function unseenByHand(
   const { client, signal } = context;
   const { fleet, seenRevision: revision = 0 } = intent;
   const unseen: string[] = [];
-  for (const { key, mayBeSeen } of changedByHand(intent, history)) {
-    const asks = mayBeSeen && unseen.length === 0;
-    const then = asks ? await client.range(key, { revision, signal }).catch(ignoreRefusal) : undefined;
+  for (const { key, mayBeSeen } of manuallyChangedKeys(intent, history)) {
+    const mustCheck = mayBeSeen && unseen.length === 0;
+    const then = mustCheck ? await client.range(key, { revision, signal }).catch(ignoreRefusal) : undefined;
     if (then?.kvs.length !== 0) unseen.push(keyWithRevision(key, fleet.keys));
   }
   if (unseen.length === 0) return undefined;
-  const take = `Take it into the file (logctl export shows it) and write "revision: ${fleet.revision}" there`;
-  return `somebody changed ${someOf(unseen)} by hand. ${take}, or go on with --overwrite`;
+  const advice = `Take it into the file (logctl export shows it) and write "revision: ${fleet.revision}" there`;
+  return `somebody changed ${someOf(unseen)} by hand. ${advice}, or go on with --overwrite`;
 }
 
 /** A deletion has no revision. With `mayBeSeen` the caller checks whether the key was already gone at `seenRevision`. */
-function changedByHand(
+function manuallyChangedKeys(
   { fleet, edits, seenRevision }: Intent,
   { changes, isTrimmed }: History,
 ): readonly { readonly key: string; readonly mayBeSeen: boolean }[] {

@@ -5,19 +5,19 @@ import { digestOrNull, editOf, groupsOf, hostOf } from "../storage/edits.ts";
 import type { Edit } from "../storage/schema.ts";
 import type { History, PastChange } from "./history.ts";
 
-export interface HandChange {
+export interface ManualChange {
   readonly outcome: "by hand";
   /** Undefined for deletions, whose revision is unknown. */
   readonly revision: number | undefined;
-  readonly edits: readonly HandEdit[];
+  readonly edits: readonly ManualEdit[];
 }
 
-export interface HandEdit extends Edit {
+export interface ManualEdit extends Edit {
   /** The key had a value that no recorded change has seen, so `before` is meaningless. */
   readonly isBeforeUnknown?: boolean;
 }
 
-export type Moment = PastChange | HandChange;
+export type TimelineItem = PastChange | ManualChange;
 
 /** The group or host whose history is requested. */
 export type Owner = { readonly group: string } | { readonly host: string };
@@ -26,24 +26,28 @@ interface Gap {
   /** The sort key: its revision, or a fraction between two revisions. */
   readonly order: number;
   readonly revision: number | undefined;
-  readonly edit: HandEdit;
+  readonly edit: ManualEdit;
 }
 
 /** Oldest first. If a key was put several times between two changes, only the last put appears. */
-export function timelineOf(history: History, fleet: FleetKeys): readonly Moment[] {
+export function timelineOf(history: History, fleet: FleetKeys): readonly TimelineItem[] {
   const gaps = Map.groupBy(gapsIn(history, fleet), ({ order }) => order);
-  const byHand = [...gaps].map(([order, same]): [number, Moment] => [
+  const byHand = [...gaps].map(([order, same]): [number, TimelineItem] => [
     order,
     { outcome: "by hand", revision: same[0]?.revision, edits: same.map(({ edit }) => edit) },
   ]);
-  const recorded = history.changes.map((change): [number, Moment] => [change.revision, change]);
-  return [...recorded, ...byHand].sort(([a], [b]) => a - b).map(([, moment]) => moment);
+  const recorded = history.changes.map((change): [number, TimelineItem] => [change.revision, change]);
+  return [...recorded, ...byHand].sort(([a], [b]) => a - b).map(([, item]) => item);
 }
 
 /** The items that affect the owner, each reduced to the owner's edits. */
-export function momentsOf(prefix: string, timeline: readonly Moment[], owner: Owner): readonly Moment[] {
+export function timelineFor(
+  prefix: string,
+  timeline: readonly TimelineItem[],
+  owner: Owner,
+): readonly TimelineItem[] {
   return timeline
-    .map((moment) => ({ ...moment, edits: moment.edits.filter((edit) => isOfOwner(prefix, edit, owner)) }))
+    .map((item) => ({ ...item, edits: item.edits.filter((edit) => isOfOwner(prefix, edit, owner)) }))
     .filter(({ edits }) => edits.length > 0);
 }
 

@@ -9,23 +9,27 @@ import type { FleetKeys } from "../../fleet-keys.ts";
 import { checkConfig } from "../../lists/check-config.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { hostOf, type KeyChange, namesIn, textOf } from "../storage/edits.ts";
-import { type HandEdit, type Moment, type Owner, ownerName } from "./timeline.ts";
+import { type ManualEdit, type Owner, ownerName, type TimelineItem } from "./timeline.ts";
 
-export interface WayBack {
+export interface UndoPlan {
   /** "revision 12", or "before revision 15". */
   readonly goal: string;
   readonly changes: readonly KeyChange[];
 }
 
-export interface Wish {
+export interface UndoRequest {
   readonly owner: Owner;
   /** A revision in the owner's history. If undefined, undoes the last change. */
   readonly to: number | undefined;
 }
 
 /** `items` is the owner's timeline. Members keep their other current groups. Throws CodedError "ENOREVISION". */
-export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: FleetKeys): WayBack {
-  const done = moments.filter(({ outcome }) => outcome !== "taken back");
+export function planUndo(
+  items: readonly TimelineItem[],
+  { owner, to }: UndoRequest,
+  fleet: FleetKeys,
+): UndoPlan {
+  const done = items.filter(({ outcome }) => outcome !== "taken back");
   const last = done.at(-1);
   if (last === undefined)
     throw new CodedError("ENOREVISION", `the history has no applied change of ${ownerName(owner)}`);
@@ -35,7 +39,7 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
     const problem = `revision ${to} is no applied change of ${ownerName(owner)}`;
     throw new CodedError("ENOREVISION", `${problem}, expected one of ${known}`);
   }
-  const undone = done.slice(at + 1).flatMap(({ edits }): readonly HandEdit[] => edits);
+  const undone = done.slice(at + 1).flatMap(({ edits }): readonly ManualEdit[] => edits);
   const unknown = undone.filter(({ isBeforeUnknown }) => isBeforeUnknown).map(({ key }) => key);
   if (unknown.length > 0) {
     const next = "logctl get KEY --rev N shows it until the store is compacted";
@@ -49,7 +53,7 @@ export function wayBack(moments: readonly Moment[], { owner, to }: Wish, fleet: 
     const before = fleet.keys.get(key);
     const now = textOf(before);
     const isMembership = "group" in owner && hostOf(fleet.prefix, { key }) !== undefined;
-    const after = isMembership ? membershipBack(owner.group, { old, now }) : old;
+    const after = isMembership ? restoredMembership(owner.group, { old, now }) : old;
     return after === now ? [] : [{ key, before, after: after ?? undefined }];
   });
   const lastName = last.revision === undefined ? "the deletion by hand" : `revision ${last.revision}`;
@@ -72,7 +76,7 @@ export function refuseUnusable(prefix: string, changes: readonly KeyChange[]): v
   }
 }
 
-function membershipBack(group: string, values: Record<"old" | "now", string | null>): string | null {
+function restoredMembership(group: string, values: Record<"old" | "now", string | null>): string | null {
   const [old, now] = [namesIn(values.old), namesIn(values.now)];
   if (old.includes(group) === now.includes(group)) return values.now;
   const names = old.includes(group)

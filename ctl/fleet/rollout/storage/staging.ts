@@ -70,20 +70,20 @@ export function sweepingWrites(fleet: FleetKeys): readonly Writes[] {
 }
 
 /** Describes a concurrent write that has invalidated the staged change, or returns undefined. */
-export function disturbance(id: string, edits: readonly Edit[], keys: Snapshot): string | undefined {
+export function interference(id: string, edits: readonly Edit[], keys: Snapshot): string | undefined {
   // Compare revisions: putting the old value again is a way to stop the rollout.
-  const changed = overtaken(edits, keys);
-  if (changed.length > 0) return changedMeanwhile(changed, keys);
+  const changed = conflictingEdits(edits, keys);
+  if (changed.length > 0) return conflictMessage(changed, keys);
   const gone = edits.map(({ key }) => stagedKey(key)).filter((key) => !isStagedBy(id, keys.get(key)?.value));
   return gone.length === 0 ? undefined : `somebody deleted or replaced ${someOf(gone)}`;
 }
 
 /** The edits whose key was written after it was read. */
-export function overtaken(edits: readonly Edit[], keys: Snapshot): readonly Edit[] {
+export function conflictingEdits(edits: readonly Edit[], keys: Snapshot): readonly Edit[] {
   return edits.filter(({ key, beforeRevision }) => (keys.get(key)?.modRevision ?? 0) !== beforeRevision);
 }
 
-export function changedMeanwhile(edits: readonly Edit[], keys: Snapshot): string {
+export function conflictMessage(edits: readonly Edit[], keys: Snapshot): string {
   const named = edits.map(({ key }) => keyWithRevision(key, keys));
   return `somebody changed ${someOf(named)} meanwhile`;
 }

@@ -9,7 +9,7 @@ import {
   undoRollout,
 } from "../../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
-import type { Ending } from "../../../../ctl/fleet/rollout/history/history.ts";
+import type { FinishedChange } from "../../../../ctl/fleet/rollout/history/history.ts";
 import type { RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
 import type { Pace } from "../../../../ctl/fleet/rollout/storage/schema.ts";
 import { hold } from "../../../support/violation.ts";
@@ -103,7 +103,7 @@ export function undo(world: World): Terminal {
 function command(
   world: World,
   verb: Verb,
-  act: (ports: RolloutContext) => Promise<Ending | undefined>,
+  act: (ports: RolloutContext) => Promise<FinishedChange | undefined>,
 ): Terminal {
   const terminal = new Terminal(verb, world);
   void terminal.run(async (ports) => {

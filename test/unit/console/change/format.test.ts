@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noteOf, withPageTimes } from "../../../../console/server/change/format.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
-import { nextMove, type Subject } from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
+import { nextAction, type RolloutHost } from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
 
 const reaches = [{ step: 0, percent: 50, revision: 1, at: "" }];
 
@@ -14,9 +14,9 @@ for (const [bakeMs, time] of [
 ] as const) {
   test(`noteOf() words the engine's own note of a bake of ${time}`, () => {
     const now = { config: {}, tasks: [] };
-    const hosts = [{ kind: "entries", outcome: "applied", now, waitedMs: 0 }] as unknown as Subject[];
+    const hosts = [{ kind: "entries", outcome: "applied", now, waitedMs: 0 }] as unknown as RolloutHost[];
     const pace = { steps: [50, 100], bakeMs, gates: DEFAULT_GATES };
-    const move = nextMove({ state: { reaches }, pace, hosts, timers: {}, nowMs: 0 });
+    const move = nextAction({ state: { reaches }, pace, hosts, timers: {}, nowMs: 0 });
     assert.equal(move.kind, "wait");
     assert.equal(noteOf({ phase: "stepping", reaches }, move.note), `watching the reached hosts for ${time}`);
   });

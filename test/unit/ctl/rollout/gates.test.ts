@@ -5,15 +5,15 @@ import {
   DEFAULT_GATES,
   failedGates,
   type Trend,
-  toleratedTrouble,
+  toleratedProblems,
   trendWith,
 } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import {
-  type Move,
-  nextMove,
-  RETURN_MS,
-  type Situation,
-  type Subject,
+  type Action,
+  nextAction,
+  RECONNECT_GRACE_MS,
+  type RolloutHost,
+  type StepInput,
 } from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
 import { statusOf } from "../fleet-keys.ts";
 
@@ -29,7 +29,7 @@ function earlier(totals: Partial<AgentStatus["totals"]>): AgentStatus {
 }
 
 /** Reached, and well. */
-function host(more: Partial<Subject> = {}): Subject {
+function host(more: Partial<RolloutHost> = {}): RolloutHost {
   const figures = { before: statusOf(), isBeforeKnown: true, now: later(), trend: undefined };
   return {
     ip: "a",
@@ -43,15 +43,15 @@ function host(more: Partial<Subject> = {}): Subject {
   };
 }
 
-function other(more: Partial<Subject> = {}): Subject {
+function other(more: Partial<RolloutHost> = {}): RolloutHost {
   return host({ ip: "b", place: 70, isReached: false, outcome: undefined, ...more });
 }
 
-function many(count: number, one: Subject): Subject[] {
+function many(count: number, one: RolloutHost): RolloutHost[] {
   return Array.from({ length: count }, (_, index) => ({ ...one, ip: `${one.ip}${index}` }));
 }
 
-function trendOf(backlogs: readonly number[]): Partial<Subject> {
+function trendOf(backlogs: readonly number[]): Partial<RolloutHost> {
   const statuses = backlogs.map((bytesBehind, index) =>
     later({ bytesBehind }, { asOf: `2026-01-02T03:06:1${index}Z` }),
   );
@@ -76,7 +76,7 @@ const NOT_LISTENING = {
 } satisfies Partial<AgentStatus>;
 const GONE = { now: undefined, outcome: undefined };
 
-const CASES: readonly (readonly [string, readonly Subject[], readonly string[]])[] = [
+const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string[]])[] = [
   ["a host that is well", [host()], []],
   [
     "an old refusal of an entry that has got another number",
@@ -194,14 +194,14 @@ test("failedGates() names the hosts, and takes limits in hosts", () => {
 });
 
 test("toleratedTrouble() tells what passes, and why", () => {
-  assert.deepEqual(toleratedTrouble([host(GONE), ...many(99, host())], DEFAULT_GATES), [
+  assert.deepEqual(toleratedProblems([host(GONE), ...many(99, host())], DEFAULT_GATES), [
     "within the limit: 1 of 100 reached hosts died or restarted: a. a: its status is gone",
   ]);
   assert.match(
-    toleratedTrouble([host(GONE), other(GONE)], DEFAULT_GATES).join(),
+    toleratedProblems([host(GONE), other(GONE)], DEFAULT_GATES).join(),
     /^as on hosts that are not reached/,
   );
-  assert.deepEqual(toleratedTrouble([host(GONE), other()], DEFAULT_GATES), []);
+  assert.deepEqual(toleratedProblems([host(GONE), other()], DEFAULT_GATES), []);
 });
 
 const BAKE_MS = 120_000;
@@ -209,15 +209,15 @@ const atStep = (step: number, percent: number) => ({ reaches: [{ step, percent, 
 
 /** Looks at these moments in a row, in the first of three steps. Returns the last move. */
 function moveAfter(
-  looks: readonly (readonly [number, readonly Subject[]])[],
-  more: Partial<Situation> = {},
-): Move | undefined {
+  looks: readonly (readonly [number, readonly RolloutHost[]])[],
+  more: Partial<StepInput> = {},
+): Action | undefined {
   const pace = { steps: [1, 50, 100], bakeMs: BAKE_MS, gates: DEFAULT_GATES };
-  let move: Move | undefined;
+  let move: Action | undefined;
   for (const [nowMs, hosts] of looks) {
     assert.equal(move?.kind ?? "wait", "wait");
     const timers = move?.kind === "wait" ? move.timers : (more.timers ?? {});
-    move = nextMove({ state: atStep(0, 1), pace, hosts, nowMs, ...more, timers });
+    move = nextAction({ state: atStep(0, 1), pace, hosts, nowMs, ...more, timers });
   }
   return move;
 }
@@ -305,11 +305,16 @@ test("nextMove() takes no fleet for dead while it may come back to a store that 
   const more = { timers: { outageAtMs: 0 } };
   const looks = [
     [0, [host(GONE)]],
-    [RETURN_MS - 1, [host(GONE)]],
+    [RECONNECT_GRACE_MS - 1, [host(GONE)]],
   ] as const;
-  assert.partialDeepStrictEqual(moveAfter([...looks, [RETURN_MS, [host()]]], more), { leftMs: BAKE_MS });
+  assert.partialDeepStrictEqual(moveAfter([...looks, [RECONNECT_GRACE_MS, [host()]]], more), {
+    leftMs: BAKE_MS,
+  });
   assert.equal(
-    moveAfter([...looks, [RETURN_MS, [host(GONE)]], [RETURN_MS + 20_000, [host(GONE)]]], more)?.kind,
+    moveAfter(
+      [...looks, [RECONNECT_GRACE_MS, [host(GONE)]], [RECONNECT_GRACE_MS + 20_000, [host(GONE)]]],
+      more,
+    )?.kind,
     "take back",
   );
 });
