@@ -21,7 +21,7 @@ export const LOGOUT_PATH = "api/logout";
 export type Login = { readonly user: string; readonly password: string } | { readonly secret: string };
 
 /** The feed that every stream carries besides its view's. Subscribing to it directly gives only this feed. */
-export const HEADER_TOPIC = "header";
+export const HEADER_FEED = "header";
 
 /** A stream that misses three heartbeats is broken, or a proxy is buffering it. */
 export const BEAT_EVERY_MS = 10_000;

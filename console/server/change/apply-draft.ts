@@ -17,39 +17,43 @@ import {
 import { digestOrNull } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { Pace } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import type { Applied, Apply } from "../../protocol/change.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext } from "../http/module.ts";
 import { inBackground, toTheEnd } from "./drive-rollout.ts";
 import { settingOf } from "./target.ts";
 import { checkDraft, reviewDraft } from "./validate-draft.ts";
 import type { Breather } from "./work-throttle.ts";
 
 /** Throws ApiError or ClientError. */
-export async function applyDraft(visit: Visit, apply: Apply, breather: Breather): Promise<Applied> {
+export async function applyDraft(
+  context: RequestContext,
+  apply: Apply,
+  breather: Breather,
+): Promise<Applied> {
   const pace = apply.pace && paceOf(apply.pace);
-  const request = await requestOf(visit, apply, breather);
+  const request = await requestOf(context, apply, breather);
   if (pace !== null) {
-    await inBackground(visit, (ports) => applyChanges(ports, { ...request, pace }));
+    await inBackground(context, (ports) => applyChanges(ports, { ...request, pace }));
     return { revision: null, warning: bakeWarning(pace.bakeMs) ?? null };
   }
-  const { outcome, revision, why } = await toTheEnd(visit, (ports) => applyChanges(ports, request));
-  if (outcome === "taken back") throw new Refusal("conflict", `The change is taken back: ${why}.`);
+  const { outcome, revision, why } = await toTheEnd(context, (ports) => applyChanges(ports, request));
+  if (outcome === "taken back") throw new ApiError("conflict", `The change is taken back: ${why}.`);
   return { revision, warning: why ?? null };
 }
 
 /** Reads the keys from the store, because the watch may lag unnoticed. */
-async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promise<ChangeRequest> {
+async function requestOf(context: RequestContext, apply: Apply, breather: Breather): Promise<ChangeRequest> {
   // Fails fast if the store is unavailable. The engine would wait, and apply the change when nobody expects it.
-  const before = await readFleetKeys(visit);
+  const before = await readFleetKeys(context);
   const fleet =
-    (await toTheEnd(visit, finishAbandonedRollout)) === undefined ? before : await readFleetKeys(visit);
+    (await toTheEnd(context, finishAbandonedRollout)) === undefined ? before : await readFleetKeys(context);
   const key = keyOfSetting(fleet.prefix, settingOf(apply.target));
   if (digestOrNull(fleet.keys.get(key)?.value) !== apply.seen)
-    throw new Refusal(
+    throw new ApiError(
       "conflict",
       "Somebody has changed this while you were editing. Look at their change first.",
     );
-  const change = await breather.run(visit, () => soundChange(apply, fleet));
+  const change = await breather.run(context, () => soundChange(apply, fleet));
   // The user has seen the current value, so overwrite it even if it was put by hand.
   return { fleet, changes: [change], message: apply.reason, overwrite: true };
 }
@@ -57,15 +61,15 @@ async function requestOf(visit: Visit, apply: Apply, breather: Breather): Promis
 function soundChange(apply: Apply, fleet: FleetKeys): Change {
   const { checked, sound } = checkDraft(apply, fleet);
   const [mistake] = (sound === undefined ? checked : reviewDraft(sound, fleet)).mistakes;
-  if (mistake !== undefined) throw new Refusal("invalid", mistake.text);
-  if (sound === undefined) throw new Refusal("invalid", "The store says the same already.");
+  if (mistake !== undefined) throw new ApiError("invalid", mistake.text);
+  if (sound === undefined) throw new ApiError("invalid", "The store says the same already.");
   return sound.change;
 }
 
 function paceOf(written: NonNullable<Apply["pace"]>): Pace {
   const steps = readSteps(written.steps);
-  if (steps === undefined) throw new Refusal("invalid", `Steps: ${EXPECTED_STEPS}.`);
+  if (steps === undefined) throw new ApiError("invalid", `Steps: ${EXPECTED_STEPS}.`);
   const bakeMs = readDuration(written.bake.trim());
-  if (bakeMs === undefined) throw new Refusal("invalid", `Watch each step for: ${EXPECTED_DURATION}.`);
+  if (bakeMs === undefined) throw new ApiError("invalid", `Watch each step for: ${EXPECTED_DURATION}.`);
   return { steps: [...steps], bakeMs, gates: DEFAULT_GATES };
 }

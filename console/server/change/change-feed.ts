@@ -6,8 +6,8 @@ import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { HostChanges } from "../../../ctl/fleet/live-keys.ts";
 import { digestOrNull, textOf } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { ChangeMessage, Target, Version } from "../../protocol/change.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { ViewParams, Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext, ViewParams } from "../http/module.ts";
 import { draftText } from "./draft.ts";
 import { portsOf } from "./drive-rollout.ts";
 import { entryFields } from "./entry-fields.ts";
@@ -23,19 +23,19 @@ const LOOK_MS_PER_HOST = 0.1;
 const SETTLE_MS = 50;
 const IDLE_MS = 60_000;
 
-export async function* changeTopic(
-  visit: Visit,
+export async function* changeFeed(
+  context: RequestContext,
   { path }: ViewParams,
   breather: Breather,
 ): AsyncIterable<ChangeMessage> {
   const target = targetIn(path);
-  const live = await visit.fleet();
+  const live = await context.fleet();
   using stack = new DisposableStack();
   const over = stack.adopt(new AbortController(), (controller) => controller.abort());
-  const { clock } = visit;
-  const signal = AbortSignal.any([visit.signal, over.signal]);
+  const { clock } = context;
+  const signal = AbortSignal.any([context.signal, over.signal]);
   const news = new Wakeable(clock);
-  const ledger = new Ledger({ ...portsOf(visit), signal }, { target, onChange: () => news.wake() });
+  const ledger = new Ledger({ ...portsOf(context), signal }, { target, onChange: () => news.wake() });
   const changes = stack.use(new HostChanges(live, clock));
   stack.use(live.listen((keys) => ledger.noteKeys(keys)));
   stack.use(live.listen(() => news.wake()));
@@ -70,7 +70,7 @@ function targetIn([kind, name]: readonly string[]): Target | undefined {
   const { data, error } = targetSchema.safeParse({ kind, name });
   if (data !== undefined) return data;
   const issue = error.issues.find(({ code }) => code === "invalid_format");
-  throw new Refusal(
+  throw new ApiError(
     "missing",
     issue ? `That is no name here: expected ${issue.message}.` : "There is no such list.",
   );

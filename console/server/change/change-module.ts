@@ -7,10 +7,10 @@ import { askHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/fleet/rollout/engine.ts";
 import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/fleet/rollout/history/history.ts";
 import type { Draft, FileMatches, Review } from "../../protocol/change.ts";
-import { Refusal } from "../http/api-error.ts";
-import { action, type Part, type Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import { action, type ConsoleModule, type RequestContext } from "../http/module.ts";
 import { applyDraft } from "./apply-draft.ts";
-import { changeTopic } from "./change-feed.ts";
+import { changeFeed } from "./change-feed.ts";
 import { inBackground, rightsOf, toTheEnd } from "./drive-rollout.ts";
 import { targetSchema } from "./target.ts";
 import { checkDraft, reviewDraft } from "./validate-draft.ts";
@@ -32,49 +32,58 @@ const questionSchema = z.object({
 const matchesSchema = z.object({ questions: z.array(questionSchema).max(QUESTION_ENTRIES_MAX) });
 const rolloutSchema = z.object({ id: z.string() });
 
-export function changePart(): Part {
+export function changeModule(): ConsoleModule {
   const [looking, checking, reviewing] = [new Breather(), new Breather(), new Breather()];
   return {
-    topics: { change: (visit, params) => changeTopic(visit, params, looking) },
+    feeds: { change: (context, params) => changeFeed(context, params, looking) },
     actions: {
       "change/rights": action(z.object({}), rightsOf),
-      "change/check": action(draftSchema, async (visit, draft) => {
-        const live = await visit.fleet();
-        return checking.run(visit, () => checkDraft(draft, live.current).checked);
+      "change/check": action(draftSchema, async (context, draft) => {
+        const live = await context.fleet();
+        return checking.run(context, () => checkDraft(draft, live.current).checked);
       }),
-      "change/review": action(draftSchema, (visit, draft) => review(visit, draft, reviewing)),
+      "change/review": action(draftSchema, (context, draft) => review(context, draft, reviewing)),
       "change/matches": action(matchesSchema, matches),
-      "change/apply": action(applySchema, (visit, apply) => applyDraft(visit, apply, reviewing)),
-      "change/pause": action(rolloutSchema, async (visit, { id }) => {
-        await toTheEnd(visit, (ports) => pauseRollout(ports, id));
+      "change/apply": action(applySchema, (context, apply) => applyDraft(context, apply, reviewing)),
+      "change/pause": action(rolloutSchema, async (context, { id }) => {
+        await toTheEnd(context, (ports) => pauseRollout(ports, id));
       }),
-      "change/resume": action(rolloutSchema, (visit, { id }) =>
-        inBackground(visit, (ports) => resumeRollout(ports, id)),
+      "change/resume": action(rolloutSchema, (context, { id }) =>
+        inBackground(context, (ports) => resumeRollout(ports, id)),
       ),
-      "change/undo": action(rolloutSchema.extend({ reason: reasonField }), async (visit, { id, reason }) => {
-        const { outcome } = await toTheEnd(visit, (ports) => undoRollout(ports, reason, id));
-        if (outcome === "applied")
-          throw new Refusal("conflict", "It was too late: the change is applied. Undo it from the history.");
-      }),
+      "change/undo": action(
+        rolloutSchema.extend({ reason: reasonField }),
+        async (context, { id, reason }) => {
+          const { outcome } = await toTheEnd(context, (ports) => undoRollout(ports, reason, id));
+          if (outcome === "applied")
+            throw new ApiError(
+              "conflict",
+              "It was too late: the change is applied. Undo it from the history.",
+            );
+        },
+      ),
     },
   };
 }
 
-async function review(visit: Visit, draft: Draft, breather: Breather): Promise<Review> {
-  const live = await visit.fleet();
-  return breather.run(visit, () => {
+async function review(context: RequestContext, draft: Draft, breather: Breather): Promise<Review> {
+  const live = await context.fleet();
+  return breather.run(context, () => {
     const { sound } = checkDraft(draft, live.current);
-    if (sound === undefined) throw new Refusal("conflict", "The draft has a mistake, or changes nothing.");
+    if (sound === undefined) throw new ApiError("conflict", "The draft has a mistake, or changes nothing.");
     const { questions, ...found } = reviewDraft(sound, live.current);
     return { ...found, questions: questions.slice(0, QUESTION_ENTRIES_MAX) };
   });
 }
 
-async function matches(visit: Visit, { questions }: z.output<typeof matchesSchema>): Promise<FileMatches> {
+async function matches(
+  context: RequestContext,
+  { questions }: z.output<typeof matchesSchema>,
+): Promise<FileMatches> {
   const subjects = questions.map((question): Subject => ({ ...question, group: undefined, hosts: 0 }));
   const hosts = new Set(subjects.flatMap(({ asked }) => asked));
   const byHost = new Map([...hosts].map((ip) => [ip, subjects.filter(({ asked }) => asked.includes(ip))]));
-  const found = await askHosts({ subjects, byHost }, { ...visit, timeoutMs: ASK_TIMEOUT_MS });
+  const found = await askHosts({ subjects, byHost }, { ...context, timeoutMs: ASK_TIMEOUT_MS });
   const entries = found.subjects.map(({ entry, answers }) => ({ path: entry.path, answers }));
   return { entries, silent: found.silent, failure: found.failure ?? null };
 }

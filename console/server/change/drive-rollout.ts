@@ -12,55 +12,63 @@ import { rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
 import type { Rights } from "../../protocol/change.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext } from "../http/module.ts";
 
 const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
 
-export function portsOf({ client, prefix, user, clock, random, log, signal }: Visit): RolloutContext {
+export function portsOf({
+  client,
+  prefix,
+  user,
+  clock,
+  random,
+  log,
+  signal,
+}: RequestContext): RolloutContext {
   const report = (line: string) => log.info({ line }, "a rollout has moved");
   return { client, prefix, user: user ?? `console@${hostname()}`, clock, random, report, signal };
 }
 
 /** Runs an engine call to completion, even if the page disconnects. Throws ApiError or ClientError. */
 export async function toTheEnd<Value>(
-  visit: Visit,
+  context: RequestContext,
   call: (ports: RolloutContext) => Promise<Value>,
 ): Promise<Value> {
-  using kept = visit.keep();
+  using kept = context.keep();
   try {
     return await call(portsOf(kept));
   } catch (error) {
-    if (CONFLICTS.includes(errorCode(error) ?? "")) throw new Refusal("conflict", errorMessage(error));
+    if (CONFLICTS.includes(errorCode(error) ?? "")) throw new ApiError("conflict", errorMessage(error));
     if (!isDenied(error)) throw error;
-    throw new Refusal("denied", rightsNeeded(visit));
+    throw new ApiError("denied", rightsNeeded(context));
   }
 }
 
 /** Probes write access to the rollout keys without writing: the store authorizes both branches of a transaction. */
-export async function rightsOf(visit: Visit): Promise<Rights> {
-  const { client, prefix, user, signal } = visit;
+export async function rightsOf(context: RequestContext): Promise<Rights> {
+  const { client, prefix, user, signal } = context;
   if (user === undefined) return { lack: null };
   const failure = [setKey(rolloutKeys(prefix).root, null)];
   const answer = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
-  return { lack: answer === undefined ? rightsNeeded(visit) : null };
+  return { lack: answer === undefined ? rightsNeeded(context) : null };
 }
 
-function rightsNeeded({ prefix }: Visit): string {
+function rightsNeeded({ prefix }: RequestContext): string {
   return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
 }
 
 /** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
 export async function inBackground(
-  visit: Visit,
+  context: RequestContext,
   call: (ports: RolloutContext) => Promise<unknown>,
 ): Promise<void> {
   const written = Promise.withResolvers<void>();
-  const ended = toTheEnd(visit, (ports) =>
+  const ended = toTheEnd(context, (ports) =>
     call({ ...ports, client: telling(ports.client, written.resolve) }),
   );
   await Promise.race([written.promise, ended]);
-  ended.catch((error) => visit.log.warn({ err: error }, "the console no longer steers a rollout"));
+  ended.catch((error) => context.log.warn({ err: error }, "the console no longer steers a rollout"));
 }
 
 function telling(client: RolloutClient, onWrite: () => void): RolloutClient {

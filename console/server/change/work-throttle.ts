@@ -1,6 +1,6 @@
 import PQueue from "p-queue";
 import type { Clock } from "../../../base/async/clock.ts";
-import { Refusal } from "../http/api-error.ts";
+import { ApiError } from "../http/api-error.ts";
 
 /** Limits each throttle's work to a quarter of the event loop's time, however many users are typing. */
 const REST_PER_WORK = 3;
@@ -20,7 +20,7 @@ export class Breather {
   /** Skips the work and rejects if the signal aborts first. Throws ApiError if the queue is full. */
   async run<Result>(waiter: Waiter, work: () => Result): Promise<Result> {
     if (this.#queue.size >= WAITING_MAX)
-      throw new Refusal("busy", "Too many pages wait for the console. Try again in a moment.");
+      throw new ApiError("busy", "Too many pages wait for the console. Try again in a moment.");
     return this.#queue.add(() => this.#afterRest(waiter, work), { signal: waiter.signal });
   }
 

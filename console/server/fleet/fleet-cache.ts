@@ -9,7 +9,7 @@ import {
   SAMPLES_MAX,
   type Sample,
 } from "../../protocol/fleet.ts";
-import type { Visit } from "../http/module.ts";
+import type { RequestContext } from "../http/module.ts";
 import { Roster } from "./host-table.ts";
 import { WishKeeper } from "./stats-requester.ts";
 
@@ -29,7 +29,7 @@ export interface FleetSight {
 export class Boards {
   readonly #boards = new Map<string | undefined, Board>();
 
-  of({ user }: Pick<Visit, "user">): Board {
+  of({ user }: Pick<RequestContext, "user">): Board {
     const board = this.#boards.get(user) ?? new Board();
     this.#boards.delete(user);
     if (this.#boards.size >= BOARDS_MAX) this.#boards.delete(this.#boards.keys().next().value);
@@ -50,7 +50,7 @@ export class Board {
   #sampleAtMs = 0;
 
   /** Throws if the watch behind `live` has failed. */
-  look(live: LiveKeys, { clock, storeAway }: Pick<Visit, "clock" | "storeAway">): FleetSight {
+  look(live: LiveKeys, { clock, storeAway }: Pick<RequestContext, "clock" | "storeAway">): FleetSight {
     const known = this.#judges.get(live);
     const judge = known ?? new JudgedAgents(live, clock);
     this.#judges.set(live, judge);

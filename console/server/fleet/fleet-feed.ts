@@ -2,7 +2,7 @@ import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { figuresKey } from "../../../conf/fleet/keys.ts";
 import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import { byText, type FleetMessage, type HostRow, worstOrder } from "../../protocol/fleet.ts";
-import type { Visit } from "../http/module.ts";
+import type { RequestContext } from "../http/module.ts";
 import { type Board, type FleetSight, LOOK_EVERY_MS } from "./fleet-cache.ts";
 
 /** More than fit on a screen. */
@@ -11,17 +11,17 @@ const FIRST_ROWS = 60;
 export const ROWS_MAX = 2_500;
 
 /** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
-export async function* fleetTopic(
-  visit: Pick<Visit, "fleet" | "storeAway" | "clock" | "signal">,
+export async function* fleetFeed(
+  context: Pick<RequestContext, "fleet" | "storeAway" | "clock" | "signal">,
   board: Board,
 ): AsyncGenerator<FleetMessage> {
-  const { clock, signal } = visit;
+  const { clock, signal } = context;
   let sent: FleetSight | undefined;
   for (; !signal.aborted; await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal })) {
-    const live = await visit.fleet();
+    const live = await context.fleet();
     // The snapshot may be cached, but this throws at once if the watch has lost its permission.
     const { prefix, keys } = live.current;
-    const sight = board.look(live, visit);
+    const sight = board.look(live, context);
     const everyMs = wishedEveryMs(keys.get(figuresKey(prefix)));
     for (const part of partsOf(sight, sent)) yield { ...part, nowMs: clock.wallMs(), everyMs };
     sent = sight;

@@ -6,7 +6,7 @@ import { switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import type { Header } from "../../protocol/api.ts";
 import { isUnexpected } from "../http/api-error.ts";
-import type { Visit } from "../http/module.ts";
+import type { RequestContext } from "../http/module.ts";
 import { lackOfRoom } from "../http/store-quota.ts";
 import { RESTART_AFTER_MS } from "../http/stream.ts";
 import { type Board, LOOK_EVERY_MS } from "./fleet-cache.ts";
@@ -21,20 +21,20 @@ const warnings = new WeakMap<Board, { readonly message: string; readonly atMs: n
 type OfFleet = Pick<Header, "hosts" | "rollout">;
 
 /** Never waits for the store, because this feed is what reports an outage. */
-export async function* headerTopic(visit: Visit, board: Board): AsyncGenerator<Header> {
-  const { user, hasSession, clock } = visit;
+export async function* headerFeed(context: RequestContext, board: Board): AsyncGenerator<Header> {
+  const { user, hasSession, clock } = context;
   const ended = new AbortController();
-  const signal = AbortSignal.any([visit.signal, ended.signal]);
+  const signal = AbortSignal.any([context.signal, ended.signal]);
   const pause = new Wakeable(clock);
   let ofFleet: OfFleet = {};
-  void followFleet({ ...visit, signal }, board, (news) => {
+  void followFleet({ ...context, signal }, board, (news) => {
     ofFleet = news;
     pause.wake();
   });
   try {
     await pause.pause(FIRST_WAIT_MS, signal);
     for (let sent: Header | undefined; !signal.aborted; await pause.pause(LOOK_EVERY_MS, signal)) {
-      const storeAway = visit.storeAway();
+      const storeAway = context.storeAway();
       const header = { hasSession, ...(user && { user }), ...(storeAway && { storeAway }), ...ofFleet };
       if (!isDeepStrictEqual(header, sent)) yield header;
       sent = header;
@@ -45,24 +45,28 @@ export async function* headerTopic(visit: Visit, board: Board): AsyncGenerator<H
 }
 
 /** Runs until the request ends. Errors aren't sent to the page, because each view's own feed reports them. */
-async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => void): Promise<void> {
-  const { clock, signal } = visit;
+async function followFleet(
+  context: RequestContext,
+  board: Board,
+  tell: (news: OfFleet) => void,
+): Promise<void> {
+  const { clock, signal } = context;
   const failed = (error: unknown) => {
-    if (!signal.aborted && isUnexpected(error)) warnOnce(visit, board, error);
+    if (!signal.aborted && isUnexpected(error)) warnOnce(context, board, error);
   };
   while (!signal.aborted) {
     try {
-      const live = await visit.fleet();
+      const live = await context.fleet();
       const fleet = live.current;
-      const { rows, counts } = board.look(live, visit);
+      const { rows, counts } = board.look(live, context);
       const rollout = readSwitch(fleet.keys.get(switchKey(fleet.prefix))?.value);
       tell({
         hosts: { all: rows.size, down: counts.down, failing: counts.failing },
         ...(rollout && { rollout: { percent: Math.ceil(rollout.percent) } }),
       });
       const hosts = rows.size - counts.down;
-      if (visit.storeAway() === undefined && lackOfRoom(visit, "figures") === undefined)
-        board.wish.keep(visit, { fleet, hosts }).catch(failed);
+      if (context.storeAway() === undefined && lackOfRoom(context, "figures") === undefined)
+        board.wish.keep(context, { fleet, hosts }).catch(failed);
       await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal });
     } catch (error) {
       failed(error);
@@ -72,7 +76,7 @@ async function followFleet(visit: Visit, board: Board, tell: (news: OfFleet) => 
   }
 }
 
-function warnOnce({ clock, log }: Visit, board: Board, error: unknown): void {
+function warnOnce({ clock, log }: RequestContext, board: Board, error: unknown): void {
   const [last, message, atMs] = [warnings.get(board), errorMessage(error), clock.monotonicMs()];
   if (last?.message === message && atMs - last.atMs < WARN_AGAIN_MS) return;
   warnings.set(board, { message, atMs });

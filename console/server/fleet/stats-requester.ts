@@ -2,7 +2,7 @@ import { figuresKey } from "../../../conf/fleet/keys.ts";
 import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import type { Visit } from "../http/module.ts";
+import type { RequestContext } from "../http/module.ts";
 
 /** The key outlives the last page by this long, so agents don't notice a reload or a change of view. */
 const LEASE_SECONDS = 15;
@@ -11,8 +11,8 @@ const DENIED_AGAIN_MS = 60_000;
 /** Every put reaches all agents. Sizing the interval for a slightly larger fleet avoids a put per new host. */
 const GROWTH = 1.1;
 
-interface Wisher extends Pick<Visit, "clock" | "signal"> {
-  readonly client: Pick<Visit["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
+interface Wisher extends Pick<RequestContext, "clock" | "signal"> {
+  readonly client: Pick<RequestContext["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
 }
 
 /** Maintains the leased key that asks agents for frequent statuses. Another console's key is reused if it fits. */
@@ -21,12 +21,12 @@ export class WishKeeper {
   #dueAtMs = 0;
 
   /** Rate-limited, so it can be called often. Store errors are swallowed, and a later call retries. */
-  async keep(visit: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
-    const { clock, signal } = visit;
+  async keep(context: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
+    const { clock, signal } = context;
     if (wish.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;
     this.#dueAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
     try {
-      await this.#renew(visit, wish);
+      await this.#renew(context, wish);
     } catch (error) {
       if (!(error instanceof ClientError) && !signal.aborted) throw error;
       if (isDenied(error)) this.#dueAtMs = clock.monotonicMs() + DENIED_AGAIN_MS;

@@ -6,8 +6,8 @@ import { readTasksAnswer, TASKS_QUESTION, type TasksAnswer } from "../../../conf
 import { isDenied } from "../../../store/client/client-error.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/types.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext } from "../http/module.ts";
 import { lackOfRoom } from "../http/store-quota.ts";
 
 const ASK_EVERY_MS = 2_000;
@@ -31,18 +31,18 @@ export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
 
 /** Queries one agent through the store, one query at a time. Disposing of it deletes its keys. */
 export class Asker implements AsyncDisposable {
-  readonly #visit: Visit;
+  readonly #context: RequestContext;
   readonly #folder: string;
   readonly #lease: LeaseKeeper;
   /** Aborts the wait for a lease. Replaced whenever the lease's state changes, so that past errors don't count. */
   #trouble = new AbortController();
   #lastKey: string | undefined;
 
-  constructor(visit: Visit, id: string) {
-    const { client, clock, random, prefix } = visit;
-    this.#visit = visit;
+  constructor(context: RequestContext, id: string) {
+    const { client, clock, random, prefix } = context;
+    this.#context = context;
     this.#folder = hostKeys(prefix, id).questions;
-    const onTrouble = (reason: string) => this.#trouble.abort(new Refusal("failed", reason));
+    const onTrouble = (reason: string) => this.#trouble.abort(new ApiError("failed", reason));
     const onState = () => {
       this.#trouble = new AbortController();
     };
@@ -54,7 +54,7 @@ export class Asker implements AsyncDisposable {
    * keeps waiting, since an agent that starts later finds the query. Throws ApiError, ClientError or the abort reason.
    */
   async *ask(question: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
-    const { client, clock } = this.#visit;
+    const { client, clock } = this.#context;
     for (let attempt = 0; ; attempt++) {
       const { key, revision } = await this.#put(question, signal);
       const over = new AbortController();
@@ -85,9 +85,9 @@ export class Asker implements AsyncDisposable {
     value: string,
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number }> {
-    const { client, random } = this.#visit;
-    const lack = lackOfRoom(this.#visit, value === TASKS_QUESTION ? "figures" : "lines");
-    if (lack !== undefined) throw new Refusal("busy", lack);
+    const { client, random } = this.#context;
+    const lack = lackOfRoom(this.#context, value === TASKS_QUESTION ? "figures" : "lines");
+    if (lack !== undefined) throw new ApiError("busy", lack);
     const lease =
       this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
     const key = this.#folder + random.uint64().toString(16);
@@ -98,7 +98,9 @@ export class Asker implements AsyncDisposable {
   }
 }
 
-async function* answersIn(watch: ReturnType<Visit["client"]["watch"]>): AsyncGenerator<Buffer, void, void> {
+async function* answersIn(
+  watch: ReturnType<RequestContext["client"]["watch"]>,
+): AsyncGenerator<Buffer, void, void> {
   for await (const item of watch) {
     for (const { type, kv } of item.kind === "events" ? item.events : []) {
       if (type === "delete") return;
@@ -108,11 +110,15 @@ async function* answersIn(watch: ReturnType<Visit["client"]["watch"]>): AsyncGen
 }
 
 /** Polls until the context's signal aborts. Never rejects. */
-export async function keepAsking(visit: Visit, id: string, tell: (asked: Asked) => void): Promise<void> {
-  const { clock, signal } = visit;
+export async function keepAsking(
+  context: RequestContext,
+  id: string,
+  tell: (asked: Asked) => void,
+): Promise<void> {
+  const { clock, signal } = context;
   while (!signal.aborted) {
     try {
-      await askUnderOneLease(visit, id, tell);
+      await askUnderOneLease(context, id, tell);
     } catch (error) {
       if (signal.aborted) return;
       tell(isDenied(error) ? { kind: "denied" } : { kind: "failed", reason: errorMessage(error) });
@@ -121,9 +127,13 @@ export async function keepAsking(visit: Visit, id: string, tell: (asked: Asked) 
   }
 }
 
-async function askUnderOneLease(visit: Visit, id: string, tell: (asked: Asked) => void): Promise<never> {
-  const { clock, signal } = visit;
-  await using asker = new Asker(visit, id);
+async function askUnderOneLease(
+  context: RequestContext,
+  id: string,
+  tell: (asked: Asked) => void,
+): Promise<never> {
+  const { clock, signal } = context;
+  await using asker = new Asker(context, id);
   let before: TasksAnswer | undefined;
   for (;;) {
     let bytes = 0;

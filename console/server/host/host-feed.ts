@@ -11,8 +11,8 @@ import { type LiveKeys, mayTouch } from "../../../ctl/fleet/live-keys.ts";
 import { readRunningLists } from "../../../ctl/fleet/running-lists.ts";
 import type { HostMessage } from "../../protocol/host.ts";
 import type { Boards } from "../fleet/fleet-cache.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { ViewParams, Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext, ViewParams } from "../http/module.ts";
 import { type Asked, keepAsking } from "./agent-query.ts";
 import { hostView } from "./host-view.ts";
 
@@ -20,14 +20,14 @@ import { hostView } from "./host-view.ts";
 const PAUSE_MS = { least: 200, most: 5_000 } as const;
 
 /** The `host/ID` feed. It polls the agent while it runs; a hidden page closes its stream, which stops the polling. */
-export async function* hostTopic(
+export async function* hostFeed(
   boards: Boards,
-  visit: Visit,
+  context: RequestContext,
   params: ViewParams,
 ): AsyncGenerator<HostMessage> {
-  const { clock, prefix, signal } = visit;
+  const { clock, prefix, signal } = context;
   const id = hostIdOf(params);
-  const live = await fleetIfAny(visit);
+  const live = await fleetIfAny(context);
   const pause = new Wakeable(clock);
   const folders = [`${prefix}/${id}/`, groupsFolder(prefix)];
   using _listener = live?.listen((keys) => {
@@ -38,15 +38,15 @@ export async function* hostTopic(
   let asking: Promise<void> | undefined;
   let wasAlive = false;
   const isDownInFleet = () =>
-    live !== undefined && boards.of(visit).look(live, visit).rows.get(id)?.isGone === true;
+    live !== undefined && boards.of(context).look(live, context).rows.get(id)?.isGone === true;
   try {
     for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
-      const read = await readHost(visit, { id, live, asked });
+      const read = await readHost(context, { id, live, asked });
       if (read.kind === "host") wasAlive = read.health !== "down";
       const message: HostMessage =
         read.kind === "unknown" && (wasAlive || isDownInFleet()) ? { kind: "gone" } : read;
       if (message.kind === "host" && message.agent !== undefined)
-        asking ??= keepAsking({ ...visit, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
+        asking ??= keepAsking({ ...context, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
           asked = news;
           pause.wake();
         });
@@ -62,11 +62,11 @@ export async function* hostTopic(
 }
 
 /** Undefined if the user may not read the fleet or FLEETS_MAX is reached. The caller then polls the host's keys. */
-async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
+async function fleetIfAny(context: RequestContext): Promise<LiveKeys | undefined> {
   try {
-    return await unlessDenied(visit.fleet());
+    return await unlessDenied(context.fleet());
   } catch (error) {
-    if (error instanceof Refusal && error.code === "busy") return undefined;
+    if (error instanceof ApiError && error.code === "busy") return undefined;
     throw error;
   }
 }
@@ -74,24 +74,24 @@ async function fleetIfAny(visit: Visit): Promise<LiveKeys | undefined> {
 /** Throws ApiError if the path could address anything but one host's keys. */
 export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
   if (id === "" || id.includes("/") || rest.length > 0)
-    throw new Refusal("invalid", "This address names no host.");
+    throw new ApiError("invalid", "This address names no host.");
   return id;
 }
 
 async function readHost(
-  visit: Visit,
+  context: RequestContext,
   { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
 ): Promise<HostMessage> {
-  const nowMs = visit.clock.wallMs();
+  const nowMs = context.clock.wallMs();
   const { fleet, reports } = live
     ? identityIn(live.current, { id, nowMs })
-    : await readIdentity({ ...visit, nowMs }, id);
+    : await readIdentity({ ...context, nowMs }, id);
   // If agents share the identity, the first is the one that holds the status key.
   const [report] = reports;
   if (report === undefined)
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
   const { status } = report;
-  const running = status && (await readRunningLists(visit, { host: { ip: id, status }, fleet }));
+  const running = status && (await readRunningLists(context, { host: { ip: id, status }, fleet }));
   return hostView(report, explain(report, { fleet, running }), asked);
 }
 

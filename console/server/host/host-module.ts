@@ -1,18 +1,18 @@
 import { TAIL_DOOR } from "../../../conf/fleet/tail-query.ts";
 import type { Boards } from "../fleet/fleet-cache.ts";
-import type { Part } from "../http/module.ts";
-import { hostTopic } from "./host-feed.ts";
-import { LinesDoor } from "./tail-endpoint.ts";
-import { tailTopic } from "./tail-feed.ts";
+import type { ConsoleModule } from "../http/module.ts";
+import { hostFeed } from "./host-feed.ts";
+import { TailEndpoint } from "./tail-endpoint.ts";
+import { tailFeed } from "./tail-feed.ts";
 
 /** The Host and Live tail views. */
-export function hostPart(boards: Boards): Part {
-  const door = new LinesDoor();
+export function hostModule(boards: Boards): ConsoleModule {
+  const door = new TailEndpoint();
   return {
-    topics: {
-      host: (visit, params) => hostTopic(boards, visit, params),
-      tail: (visit, params) => tailTopic(door, visit, params),
+    feeds: {
+      host: (context, params) => hostFeed(boards, context, params),
+      tail: (context, params) => tailFeed(door, context, params),
     },
-    doors: { [TAIL_DOOR]: (request, response) => door.serve(request, response) },
+    agentEndpoints: { [TAIL_DOOR]: (request, response) => door.serve(request, response) },
   };
 }

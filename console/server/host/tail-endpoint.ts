@@ -30,7 +30,7 @@ interface Place {
 }
 
 /** Receives live tail uploads. An agent authenticates with a secret whose hash it wrote under its own keys. */
-export class LinesDoor {
+export class TailEndpoint {
   readonly #places = new Map<string, Place>();
 
   expect(): Expected {

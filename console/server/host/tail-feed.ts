@@ -11,11 +11,11 @@ import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { statusKeyOf } from "../../../ctl/fleet/key-names.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { TailMessage, TailState } from "../../protocol/host.ts";
-import { Refusal } from "../http/api-error.ts";
-import type { ViewParams, Visit } from "../http/module.ts";
+import { ApiError } from "../http/api-error.ts";
+import type { RequestContext, ViewParams } from "../http/module.ts";
 import { Asker } from "./agent-query.ts";
 import { hostIdOf } from "./host-feed.ts";
-import type { Expected, LinesDoor } from "./tail-endpoint.ts";
+import type { Expected, TailEndpoint } from "./tail-endpoint.ts";
 
 /** A revoked permission ends a running tail within this time. */
 const CHECK_RIGHT_EVERY_MS = 2_000;
@@ -28,73 +28,73 @@ const PATH_CHARACTERS_MAX = 4_096;
 interface Look {
   readonly id: string;
   readonly path: string;
-  readonly door: LinesDoor;
+  readonly door: TailEndpoint;
 }
 
 /** The `tail/ID?path=` feed. It survives agent restarts and config changes. */
-export async function* tailTopic(
-  door: LinesDoor,
-  visit: Visit,
+export async function* tailFeed(
+  door: TailEndpoint,
+  context: RequestContext,
   params: ViewParams,
 ): AsyncGenerator<TailMessage> {
   const id = hostIdOf(params);
   const path = params.query.get("path") ?? "";
   if (path === "" || path.length > PATH_CHARACTERS_MAX)
-    throw new Refusal("invalid", "This address names no task.");
-  await checkRight(visit, id);
+    throw new ApiError("invalid", "This address names no task.");
+  await checkRight(context, id);
   const over = new AbortController();
-  const guarded = { ...visit, signal: AbortSignal.any([visit.signal, over.signal]) };
+  const guarded = { ...context, signal: AbortSignal.any([context.signal, over.signal]) };
   const guard = keepCheckingRight(guarded, id).catch((error) => over.abort(error));
   try {
     yield { state: { kind: "asking" }, items: [] };
     for (;;) {
       const refusal = yield* lookOnce(guarded, { id, path, door });
       yield { state: refusal ?? { kind: "asking" }, items: [] };
-      await visit.clock.sleep(refusal ? RETRY_MS.refused : RETRY_MS.ended, guarded);
+      await context.clock.sleep(refusal ? RETRY_MS.refused : RETRY_MS.ended, guarded);
     }
   } catch (error) {
     guarded.signal.throwIfAborted();
-    throw isDenied(error) ? noRightToAsk(hostKeys(visit.prefix, id).questions) : error;
+    throw isDenied(error) ? noRightToAsk(hostKeys(context.prefix, id).questions) : error;
   } finally {
     over.abort(new Error("nobody looks at the lines"));
     await guard;
   }
 }
 
-async function checkRight({ client, prefix, signal }: Visit, id: string): Promise<void> {
+async function checkRight({ client, prefix, signal }: RequestContext, id: string): Promise<void> {
   const read = await unlessDenied(client.get(linesRightKey(prefix, id), { signal }));
   if (read === undefined) throw noRightToLines({ prefix, id });
 }
 
 /** Rejects when the permission is revoked or the store cannot confirm it. */
-async function keepCheckingRight(visit: Visit, id: string): Promise<never> {
+async function keepCheckingRight(context: RequestContext, id: string): Promise<never> {
   for (;;) {
-    await visit.clock.sleep(CHECK_RIGHT_EVERY_MS, visit);
-    await checkRight(visit, id);
+    await context.clock.sleep(CHECK_RIGHT_EVERY_MS, context);
+    await checkRight(context, id);
   }
 }
 
 /** One query and one upload. Returns why the agent isn't sending, or undefined if the upload or the query ended. */
 async function* lookOnce(
-  visit: Visit,
+  context: RequestContext,
   { id, path, door }: Look,
 ): AsyncGenerator<TailMessage, TailState | undefined> {
-  await using asker = new Asker(visit, id);
+  await using asker = new Asker(context, id);
   using expected = door.expect();
   const over = new AbortController();
-  const signal = AbortSignal.any([visit.signal, over.signal]);
-  const answers = asker.ask(tailQuestion({ path, url: visit.advertisedUrl, id: expected.id }), signal);
+  const signal = AbortSignal.any([context.signal, over.signal]);
+  const answers = asker.ask(tailQuestion({ path, url: context.advertisedUrl, id: expected.id }), signal);
   try {
     let first = await answers.next();
     if (first.value === "silent") {
-      yield { state: silentState({ isAlive: await isAlive(visit, id) }), items: [] };
+      yield { state: silentState({ isAlive: await isAlive(context, id) }), items: [] };
       first = await answers.next();
     }
-    const refusal = admit(first, { expected, visit });
+    const refusal = admit(first, { expected, context });
     if (first.done || refusal !== undefined) return refusal;
     // The agent responds again if it cannot connect or its task is gone.
-    const last = answers.next().then((answer) => admit(answer, { expected, visit }));
-    const rows = await Promise.race([expected.call, last, lateCall(visit, signal)]);
+    const last = answers.next().then((answer) => admit(answer, { expected, context }));
+    const rows = await Promise.race([expected.call, last, lateCall(context, signal)]);
     signal.throwIfAborted();
     if (rows === undefined || "kind" in rows) return rows;
     yield { state: { kind: "live" }, items: [] };
@@ -113,18 +113,18 @@ async function* lookOnce(
 /** Authorizes the upload if the agent accepted. Otherwise returns why no lines will come. */
 function admit(
   { value }: IteratorResult<Buffer | "silent">,
-  { expected, visit }: { readonly expected: Expected; readonly visit: Visit },
+  { expected, context }: { readonly expected: Expected; readonly context: RequestContext },
 ): TailState | undefined {
   if (!Buffer.isBuffer(value)) return undefined;
   const answer = readTailAnswer(value);
   if (answer === undefined) return UNREADABLE;
-  if ("why" in answer) return refusedState(answer, visit);
+  if ("why" in answer) return refusedState(answer, context);
   expected.admit(answer.secretHash);
   return undefined;
 }
 
 /** Times out if the agent died after responding, or if a proxy buffers the whole request. */
-async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): Promise<TailState> {
+async function lateCall({ clock, advertisedUrl }: RequestContext, signal: AbortSignal): Promise<TailState> {
   await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
   return refusedState(
     {
@@ -136,7 +136,7 @@ async function lateCall({ clock, advertisedUrl }: Visit, signal: AbortSignal): P
 }
 
 /** Assumes that the agent is alive if the user may not read its status. */
-async function isAlive({ client, prefix, signal }: Visit, id: string): Promise<boolean> {
+async function isAlive({ client, prefix, signal }: RequestContext, id: string): Promise<boolean> {
   const read = await unlessDenied(client.get(statusKeyOf(hostKeys(prefix, id).list), { signal }));
   return read === undefined || read.kv !== undefined;
 }
@@ -160,7 +160,7 @@ const NEXT: ReadonlyMap<string, string> = new Map([
 
 export function refusedState(
   { why, reason }: TailRefusal,
-  { advertisedUrl }: Pick<Visit, "advertisedUrl">,
+  { advertisedUrl }: Pick<RequestContext, "advertisedUrl">,
 ): TailState {
   // No `liveTail.hosts` setting lets an agent reach another machine's loopback address.
   const isLocal = /^https?:\/\/(?:localhost\b|127\.|0\.0\.0\.0|\[::1?\])/.test(advertisedUrl);
@@ -188,15 +188,18 @@ export function silentState({ isAlive }: { readonly isAlive: boolean }): TailSta
       };
 }
 
-export function noRightToLines({ prefix, id }: { readonly prefix: string; readonly id: string }): Refusal {
+export function noRightToLines({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
   const grant = `logctl role grant-permission ROLE read ${linesRightKey(prefix, id)}`;
-  return new Refusal(
+  return new ApiError(
     "denied",
     `This login may not see the lines of ${id}. An administrator allows it with: ${grant}`,
   );
 }
 
-export function noRightToAsk(folder: string): Refusal {
+export function noRightToAsk(folder: string): ApiError {
   const grant = `logctl role grant-permission ROLE --prefix readwrite ${folder}`;
-  return new Refusal("denied", `This login may not ask the agent. An administrator allows it with: ${grant}`);
+  return new ApiError(
+    "denied",
+    `This login may not ask the agent. An administrator allows it with: ${grant}`,
+  );
 }

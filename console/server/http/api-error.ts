@@ -5,7 +5,7 @@ import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Problem, ProblemCode } from "../../protocol/api.ts";
 
 /** An expected failure of a request, a feed or an action. The message is shown to the user. */
-export class Refusal extends CodedError<ProblemCode> {
+export class ApiError extends CodedError<ProblemCode> {
   override readonly name = "Refusal";
 }
 
@@ -25,7 +25,7 @@ export const STATUS_OF: Readonly<Record<ProblemCode, number>> = {
 
 /** Converts an error to the body that the page receives. */
 export function problemOf(error: unknown): Problem {
-  if (error instanceof Refusal) return { code: error.code, message: error.message };
+  if (error instanceof ApiError) return { code: error.code, message: error.message };
   if (error instanceof ClientError) return storeProblem(error);
   if (error instanceof ZodError) {
     const issues = error.issues.map(({ path, message }) => `${path.join(".") || "the request"}: ${message}`);

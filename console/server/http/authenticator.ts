@@ -5,7 +5,7 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import { isStoreAway, Refusal } from "./api-error.ts";
+import { ApiError, isStoreAway } from "./api-error.ts";
 import { LoginBrake } from "./login-brake.ts";
 import { type Requester, requesterOf } from "./requester.ts";
 import { hasHash } from "./secrets.ts";
@@ -13,7 +13,7 @@ import { endSession, newSecret, type Session, sessionCookie } from "./sessions.t
 import { CHECK_EVERY_MS, isLoginRefused, type StoreUser } from "./store-user.ts";
 import type { Identity, Users, UsersOptions } from "./users.ts";
 
-export interface GateOptions extends UsersOptions {
+export interface AuthOptions extends UsersOptions {
   /** The common name of the console's client certificate for the store, if it has one. */
   readonly certificateName?: string | undefined;
   /** Use that certificate only to connect, and never lend its permissions to a visitor. */
@@ -23,7 +23,7 @@ export interface GateOptions extends UsersOptions {
 }
 
 /** The authenticated user of a request, held until this is disposed of. */
-export interface Admission extends Disposable {
+export interface Principal extends Disposable {
   readonly user: StoreUser;
   readonly session: Session<StoreUser> | undefined;
 }
@@ -54,16 +54,16 @@ const WORDS = {
 };
 
 /** Authenticates requests, and handles login and logout. */
-export class Gate {
+export class Authenticator {
   /** Grants the console's own credentials, or access to a store with auth disabled. Undefined without a secret link. */
   readonly secret: string | undefined;
-  readonly #options: GateOptions;
+  readonly #options: AuthOptions;
   readonly #users: Users;
   readonly #brake: LoginBrake;
   /** Caches that auth is enabled. Otherwise every anonymous request would open a new connection to the store. */
   #hasUsersUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(users: Users, options: GateOptions) {
+  constructor(users: Users, options: AuthOptions) {
     const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
     const hasLink = hasOwn ? !options.loginsOnly : options.requireSecret;
     this.secret = hasLink ? newSecret() : undefined;
@@ -73,7 +73,7 @@ export class Gate {
   }
 
   /** Throws ApiError or ClientError. */
-  async admit(request: IncomingMessage): Promise<Admission> {
+  async authenticate(request: IncomingMessage): Promise<Principal> {
     const requester = requesterOf(request);
     const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
     if (session === undefined && this.#options.clock.monotonicMs() < this.#hasUsersUntilMs)
@@ -81,7 +81,7 @@ export class Gate {
     const user = session?.user ?? this.#users.of(NOBODY);
     using held = new DisposableStack();
     held.use(user.hold());
-    if (session === undefined) await this.#admitWithoutLogin(user, requester);
+    if (session === undefined) await this.#authenticateAnonymous(user, requester);
     else {
       session.requests += 1;
       held.defer(() => {
@@ -89,7 +89,7 @@ export class Gate {
         session.seenMs = this.#options.clock.monotonicMs();
       });
       // The store may have disabled auth. The session has then ended, and the request counts as anonymous.
-      if (!(await user.stillCounts())) return await this.admit(request);
+      if (!(await user.stillCounts())) return await this.authenticate(request);
     }
     return Object.assign(held.move(), { user, session });
   }
@@ -97,9 +97,9 @@ export class Gate {
   /** Returns the Set-Cookie value. Throws ApiError or ClientError. */
   async logIn(request: IncomingMessage, body: unknown, { signal }: Abortable): Promise<string> {
     const { address, hasTls, isPrivate } = requesterOf(request);
-    if (!isPrivate) throw new Refusal("refused", WORDS.plain);
+    if (!isPrivate) throw new ApiError("refused", WORDS.plain);
     const login = loginSchema.safeParse(body).data;
-    if (login === undefined) throw new Refusal("invalid", "Give a name and a password.");
+    if (login === undefined) throw new ApiError("invalid", "Give a name and a password.");
     const attempt = { address, name: "user" in login ? login.user : "", signal };
     const identity = await this.#brake.try(attempt, async () =>
       "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
@@ -107,13 +107,13 @@ export class Gate {
     if (identity === undefined) {
       // Don't log the name: it may be a password typed into the wrong field.
       this.#options.log.warn({ address }, "a login was refused");
-      throw "user" in login ? new Refusal("login", WORDS.wrong) : new Refusal("secret", WORDS.secret);
+      throw "user" in login ? new ApiError("login", WORDS.wrong) : new ApiError("secret", WORDS.secret);
     }
     const user = this.#users.of(identity);
     using _held = user.hold();
     if (!(await user.stillCounts())) {
-      if (identity === NOBODY) throw new Refusal("login", WORDS.login);
-      throw new Refusal("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
+      if (identity === NOBODY) throw new ApiError("login", WORDS.login);
+      throw new ApiError("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
     }
     this.#options.log.info({ address, user: user.name }, "logged in");
     return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
@@ -126,9 +126,9 @@ export class Gate {
     return sessionCookie(request.headers, { id: undefined, hasTls: requesterOf(request).hasTls });
   }
 
-  async #admitWithoutLogin(nobody: StoreUser, requester: Requester): Promise<void> {
+  async #authenticateAnonymous(nobody: StoreUser, requester: Requester): Promise<void> {
     const { store, certificateName, clock } = this.#options;
-    if (store.credentials !== undefined) throw new Refusal("secret", WORDS.secret);
+    if (store.credentials !== undefined) throw new ApiError("secret", WORDS.secret);
     const hasCertificate = certificateName !== undefined;
     // No need to confirm that auth is disabled: this console has no credentials to lend, so the store decides.
     const isTrusted = requester.isLocal && !hasCertificate && this.secret === undefined;
@@ -137,8 +137,8 @@ export class Gate {
       this.#hasUsersUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
       throw loginWanted(requester);
     }
-    if (this.secret !== undefined) throw new Refusal("secret", WORDS.secret);
-    throw new Refusal("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
+    if (this.secret !== undefined) throw new ApiError("secret", WORDS.secret);
+    throw new ApiError("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
   }
 
   /** Uses a new client, because one that already has a token wouldn't send the password. */
@@ -153,7 +153,7 @@ export class Gate {
       await client.get(prefix, { serializable: true, signal });
     } catch (error) {
       if (error instanceof ClientError && error.detail === NOT_ENABLED)
-        throw new Refusal("refused", WORDS.nobodyToLogIn);
+        throw new ApiError("refused", WORDS.nobodyToLogIn);
       if (isLoginRefused(error)) return undefined;
       if (!isDenied(error)) throw error;
     }
@@ -172,8 +172,8 @@ export class Gate {
   }
 }
 
-function loginWanted({ isPrivate }: Requester): Refusal {
-  return isPrivate ? new Refusal("login", WORDS.login) : new Refusal("refused", WORDS.plain);
+function loginWanted({ isPrivate }: Requester): ApiError {
+  return isPrivate ? new ApiError("login", WORDS.login) : new ApiError("refused", WORDS.plain);
 }
 
 /** Whether auth is enabled. Rejects if the store is unavailable. */

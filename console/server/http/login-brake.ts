@@ -1,6 +1,6 @@
 import { doubledMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/async/clock.ts";
-import { Refusal } from "./api-error.ts";
+import { ApiError } from "./api-error.ts";
 
 /** Wrong tries that cost no wait: for one name from one address, for all names from one address, and for one name from anywhere. */
 export const FREE_TRIES = { name: 5, address: 30, anywhere: 20 };
@@ -82,8 +82,9 @@ export class LoginBrake {
       return { key, tries, dueMs: tries < free ? 0 : lastMs + doubledMs(tries - free, wait) };
     });
     const seconds = Math.ceil((Math.max(...counted.map(({ dueMs }) => dueMs)) - nowMs) / 1_000);
-    if (seconds > 0) throw new Refusal("busy", `There were too many wrong tries. Try again in ${seconds} s.`);
-    if (this.#atOnce >= AT_ONCE_MAX) throw new Refusal("busy", "Too many people log in at once. Try again.");
+    if (seconds > 0)
+      throw new ApiError("busy", `There were too many wrong tries. Try again in ${seconds} s.`);
+    if (this.#atOnce >= AT_ONCE_MAX) throw new ApiError("busy", "Too many people log in at once. Try again.");
     for (const { key, tries } of counted) remember(this.#counts, key, { tries: tries + 1, lastMs: nowMs });
   }
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { Refusal } from "./api-error.ts";
+import { ApiError } from "./api-error.ts";
 
 const BODY_MS_MAX = 60_000;
 
@@ -37,20 +37,20 @@ export async function readJson(
   share?: BodyShare,
 ): Promise<unknown> {
   if (!/^application\/json\s*(?:;|$)/i.test(request.headers["content-type"] ?? ""))
-    throw new Refusal("invalid", "The request must have the type application/json.");
+    throw new ApiError("invalid", "The request must have the type application/json.");
   using _deadline = setTimeout(() => request.destroy(), BODY_MS_MAX);
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Refusal("invalid", `The request has more than ${bytesMax} bytes.`);
+    if (bytes > bytesMax) throw new ApiError("invalid", `The request has more than ${bytesMax} bytes.`);
     share?.take(chunk.length);
     chunks.push(chunk);
   }
   try {
     return JSON.parse(Buffer.concat(chunks).toString("utf8"));
   } catch {
-    throw new Refusal("invalid", "The request is not JSON.");
+    throw new ApiError("invalid", "The request is not JSON.");
   }
 }
 
@@ -78,7 +78,7 @@ export class BodyBudget {
     return {
       take: (bytes) => {
         if (ownBytes + bytes > SMALL_BYTES_MAX && this.#heldBytes + bytes > BODIES_BYTES_MAX)
-          throw new Refusal("busy", "The console works on too many large requests. Try again.");
+          throw new ApiError("busy", "The console works on too many large requests. Try again.");
         ownBytes += bytes;
         this.#heldBytes += bytes;
       },

@@ -7,15 +7,15 @@ import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 
 /** The feeds, actions and endpoints that one feature of the console registers with the server. */
-export interface Part {
+export interface ConsoleModule {
   /** By view name. */
-  readonly topics?: Readonly<Record<string, Topic>>;
+  readonly feeds?: Readonly<Record<string, Feed>>;
   readonly actions?: Readonly<Record<string, Action>>;
-  readonly doors?: Readonly<Record<string, Door>>;
+  readonly agentEndpoints?: Readonly<Record<string, AgentEndpoint>>;
 }
 
 /** The context of one authenticated request. It also satisfies `FleetStore`. */
-export interface Visit {
+export interface RequestContext {
   /** Has exactly the user's permissions. */
   readonly client: StoreClient;
   /** Undefined if auth is disabled or the console doesn't know the name. */
@@ -27,7 +27,7 @@ export interface Visit {
   /** Why the store is unavailable, if it is. */
   readonly storeAway: () => string | undefined;
   /** Returns a context that outlives the request. Its signal aborts when the console stops or the user is dropped. */
-  readonly keep: () => Visit & Disposable;
+  readonly keep: () => RequestContext & Disposable;
   /** No trailing slash. */
   readonly prefix: string;
   /** The store's endpoints. */
@@ -51,17 +51,17 @@ export interface ViewParams {
  * Yields a full snapshot, then updates. The next message is pulled only when the connection can take it. A feed must
  * end when the context's signal aborts. If it throws, the page shows the error and the feed restarts after a delay.
  */
-export type Topic<Message = unknown> = (visit: Visit, params: ViewParams) => AsyncIterable<Message>;
+export type Feed<Message = unknown> = (context: RequestContext, params: ViewParams) => AsyncIterable<Message>;
 
 /** Resolves with the response body. Create one with {@link action}. */
-export type Action = (visit: Visit, body: unknown) => Promise<unknown>;
+export type Action = (context: RequestContext, body: unknown) => Promise<unknown>;
 
 /** Handles POST `/agents/NAME/…`. Agents have no session, so the endpoint must authenticate them itself. */
-export type Door = (request: IncomingMessage, response: ServerResponse) => Promise<void> | void;
+export type AgentEndpoint = (request: IncomingMessage, response: ServerResponse) => Promise<void> | void;
 
 export function action<Input, Output>(
   schema: z.ZodType<Input>,
-  run: (visit: Visit, input: Input) => Promise<Output>,
-): (visit: Visit, body: unknown) => Promise<Output> {
-  return async (visit, body) => run(visit, schema.parse(body));
+  run: (context: RequestContext, input: Input) => Promise<Output>,
+): (context: RequestContext, body: unknown) => Promise<Output> {
+  return async (context, body) => run(context, schema.parse(body));
 }

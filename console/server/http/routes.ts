@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "../../../base/log/logger.ts";
-import { ACTIONS_PATH, HEADER_TOPIC, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../../protocol/api.ts";
-import { isUnexpected, problemOf, Refusal, STATUS_OF } from "./api-error.ts";
-import type { Admission, Gate } from "./authenticator.ts";
+import { ACTIONS_PATH, HEADER_FEED, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from "../../protocol/api.ts";
+import { ApiError, isUnexpected, problemOf, STATUS_OF } from "./api-error.ts";
+import type { Authenticator, Principal } from "./authenticator.ts";
 import type { BuiltPage } from "./built-page.ts";
 import { BodyBudget, GUARDING_HEADERS, readJson, sendJson } from "./messages.ts";
-import type { Action, Door, Part, Topic, Visit } from "./module.ts";
+import type { Action, AgentEndpoint, ConsoleModule, Feed, RequestContext } from "./module.ts";
 import { type PageFile, pageFiles } from "./page-files.ts";
 import { requesterOf } from "./requester.ts";
 import type { StoreUser } from "./store-user.ts";
@@ -16,13 +16,13 @@ export const REQUESTS_MAX = { ofUser: 64, ofAll: 512 };
 /** Enough for the largest list that the store accepts, escaped inside JSON. */
 export const ACTION_BYTES_MAX = 4 * 1024 * 1024;
 const LOGIN_BYTES_MAX = 8 * 1024;
-const DOORS_PATH = "agents/";
+const AGENT_ENDPOINTS_PATH = "agents/";
 
 export interface RoutesOptions {
   readonly page: BuiltPage;
-  readonly parts: readonly Part[];
-  readonly gate: Gate;
-  readonly visitOf: (admission: Admission, gone: AbortSignal) => Visit;
+  readonly modules: readonly ConsoleModule[];
+  readonly authenticator: Authenticator;
+  readonly contextOf: (principal: Principal, gone: AbortSignal) => RequestContext;
   readonly log: Logger;
 }
 
@@ -30,25 +30,25 @@ export interface RoutesOptions {
 export class Routes {
   readonly #options: RoutesOptions;
   readonly #files: ReadonlyMap<string, PageFile>;
-  readonly #topics: ReadonlyMap<string, Topic>;
+  readonly #feeds: ReadonlyMap<string, Feed>;
   readonly #actions: ReadonlyMap<string, Action>;
-  readonly #doors: ReadonlyMap<string, Door>;
+  readonly #agentEndpoints: ReadonlyMap<string, AgentEndpoint>;
   readonly #underWay = new Map<ServerResponse, StoreUser>();
   readonly #bodies = new BodyBudget();
 
   constructor(options: RoutesOptions) {
-    const { page, parts } = options;
+    const { page, modules } = options;
     this.#options = options;
     this.#files = pageFiles(page);
-    this.#topics = new Map(parts.flatMap((part) => Object.entries(part.topics ?? {})));
-    this.#actions = new Map(parts.flatMap((part) => Object.entries(part.actions ?? {})));
-    this.#doors = new Map(parts.flatMap((part) => Object.entries(part.doors ?? {})));
+    this.#feeds = new Map(modules.flatMap((part) => Object.entries(part.feeds ?? {})));
+    this.#actions = new Map(modules.flatMap((part) => Object.entries(part.actions ?? {})));
+    this.#agentEndpoints = new Map(modules.flatMap((part) => Object.entries(part.agentEndpoints ?? {})));
   }
 
   /** Never rejects. */
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
-    response.once("close", () => gone.abort(new Refusal("failed", "The page has gone.")));
+    response.once("close", () => gone.abort(new ApiError("failed", "The page has gone.")));
     for (const [name, value] of GUARDING_HEADERS) response.setHeader(name, value);
     try {
       await this.#route(request, response, gone.signal);
@@ -67,79 +67,83 @@ export class Routes {
     const url = URL.parse(`http://console${request.url}`);
     const path = url?.pathname.slice(1) ?? "/";
     const below = (folder: string) => (path.startsWith(folder) ? path.slice(folder.length) : "");
-    const { gate, page } = this.#options;
+    const { authenticator, page } = this.#options;
     const isPost = request.method === "POST";
 
     const file = this.#files.get(path);
     if (file !== undefined && ["GET", "HEAD"].includes(request.method ?? "")) return file(request, response);
-    if (requesterOf(request).isForeign) throw new Refusal("refused", "Another site has made this request.");
-    const door = this.#doors.get(below(DOORS_PATH).split("/")[0] ?? "");
+    if (requesterOf(request).isForeign) throw new ApiError("refused", "Another site has made this request.");
+    const door = this.#agentEndpoints.get(below(AGENT_ENDPOINTS_PATH).split("/")[0] ?? "");
     if (door !== undefined && isPost) return door(request, response);
 
     if (isPost && [LOGIN_PATH, LOGOUT_PATH].includes(path)) {
       const body = await readJson(request, LOGIN_BYTES_MAX);
       response.setHeader(
         "set-cookie",
-        path === LOGIN_PATH ? await gate.logIn(request, body, { signal: gone }) : gate.logOut(request),
+        path === LOGIN_PATH
+          ? await authenticator.logIn(request, body, { signal: gone })
+          : authenticator.logOut(request),
       );
       return sendJson(response, 200, {});
     }
     const act = this.#actions.get(below(ACTIONS_PATH));
     if (act !== undefined && isPost) {
-      return this.#visit({ request, response, gone }, async (visit) => {
+      return this.#withContext({ request, response, gone }, async (context) => {
         using share = this.#bodies.share();
-        sendJson(response, 200, await act(visit, await readJson(request, ACTION_BYTES_MAX, share)));
+        sendJson(response, 200, await act(context, await readJson(request, ACTION_BYTES_MAX, share)));
       });
     }
     if (url === null || request.method !== "GET" || below(STREAM_PATH) === "")
-      throw new Refusal(
+      throw new ApiError(
         "missing",
         "The console has no such address. A proxy must take its own path off the front.",
       );
     const [view = "", ...rest] = below(STREAM_PATH).split("/").map(decoded);
     const followed = {
-      topics: this.#topicsOf(view),
+      feeds: this.#feedsOf(view),
       params: { path: rest, query: url.searchParams },
       page: page.digest,
     };
-    return this.#visit({ request, response, gone }, (visit) => serveStream(response, visit, followed));
+    return this.#withContext({ request, response, gone }, (context) =>
+      serveStream(response, context, followed),
+    );
   }
 
-  async #visit(
+  async #withContext(
     {
       request,
       response,
       gone,
     }: { readonly request: IncomingMessage; readonly response: ServerResponse; readonly gone: AbortSignal },
-    serve: (visit: Visit) => Promise<void>,
+    serve: (context: RequestContext) => Promise<void>,
   ): Promise<void> {
-    using admission = await this.#options.gate.admit(request);
-    const own = [...this.#underWay.values()].filter((user) => user === admission.user);
+    using principal = await this.#options.authenticator.authenticate(request);
+    const own = [...this.#underWay.values()].filter((user) => user === principal.user);
     if (own.length >= REQUESTS_MAX.ofUser || this.#underWay.size >= REQUESTS_MAX.ofAll)
-      throw new Refusal("busy", "Too many pages of this console are open. Close some, and try again.");
-    this.#underWay.set(response, admission.user);
+      throw new ApiError("busy", "Too many pages of this console are open. Close some, and try again.");
+    this.#underWay.set(response, principal.user);
     try {
-      await serve(this.#options.visitOf(admission, gone));
+      await serve(this.#options.contextOf(principal, gone));
     } finally {
       this.#underWay.delete(response);
     }
   }
 
-  #topicsOf(view: string): ReadonlyMap<string, Topic> {
-    const header = this.#topics.get(HEADER_TOPIC);
-    const topics = new Map(header === undefined ? [] : [[HEADER_TOPIC, header]]);
-    return topics.set(view, this.#topics.get(view) ?? noSuchView);
+  #feedsOf(view: string): ReadonlyMap<string, Feed> {
+    const header = this.#feeds.get(HEADER_FEED);
+    const feeds = new Map(header === undefined ? [] : [[HEADER_FEED, header]]);
+    return feeds.set(view, this.#feeds.get(view) ?? noSuchView);
   }
 }
 
 function noSuchView(): never {
-  throw new Refusal("missing", "The console has no such view.");
+  throw new ApiError("missing", "The console has no such view.");
 }
 
 function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    throw new Refusal("invalid", "The address has a % that stands for no character.");
+    throw new ApiError("invalid", "The address has a % that stands for no character.");
   }
 }

@@ -2,11 +2,11 @@ import { setMaxListeners } from "node:events";
 import { untilAborted } from "../../../base/async/abort.ts";
 import type { Random } from "../../../base/random.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import { Refusal } from "./api-error.ts";
-import { type Admission, Gate, type GateOptions } from "./authenticator.ts";
+import { ApiError } from "./api-error.ts";
+import { Authenticator, type AuthOptions, type Principal } from "./authenticator.ts";
 import type { BuiltPage } from "./built-page.ts";
 import { type ListenOptions, listen } from "./listeners.ts";
-import type { Part, Visit } from "./module.ts";
+import type { ConsoleModule, RequestContext } from "./module.ts";
 import { Routes } from "./routes.ts";
 import { Users } from "./users.ts";
 
@@ -14,11 +14,11 @@ import { Users } from "./users.ts";
 const FAREWELL_MS_MAX = 2_000;
 const FAREWELL_LOOK_EVERY_MS = 20;
 
-export interface ServerOptions extends GateOptions, ListenOptions {
+export interface ServerOptions extends AuthOptions, ListenOptions {
   /** The URL at which agents reach the console. Defaults to a listen address. */
   readonly advertiseUrl?: string | undefined;
   readonly page: BuiltPage;
-  readonly parts: readonly Part[];
+  readonly modules: readonly ConsoleModule[];
   readonly random: Random;
 }
 
@@ -33,10 +33,10 @@ export async function startServer(options: ServerOptions): Promise<RunningConsol
   StoreClient.create(store).close();
   const stopping = new AbortController();
   const users = new Users(options);
-  const gate = new Gate(users, options);
+  const authenticator = new Authenticator(users, options);
 
-  const visitUntil = (admission: Admission, ends: readonly AbortSignal[]): Visit => {
-    const { user, session } = admission;
+  const contextUntil = (principal: Principal, ends: readonly AbortSignal[]): RequestContext => {
+    const { user, session } = principal;
     const signal = AbortSignal.any([stopping.signal, user.signal, ...ends]);
     setMaxListeners(0, signal);
     return {
@@ -48,24 +48,24 @@ export async function startServer(options: ServerOptions): Promise<RunningConsol
       storeAway: () => user.storeAway,
       keep: () => {
         const hold = user.hold();
-        return { ...visitUntil(admission, []), [Symbol.dispose]: () => hold[Symbol.dispose]() };
+        return { ...contextUntil(principal, []), [Symbol.dispose]: () => hold[Symbol.dispose]() };
       },
       endpoints: store.endpoints,
       advertisedUrl: options.advertiseUrl ?? listeners.outerUrl,
     };
   };
-  const visitOf = (admission: Admission, gone: AbortSignal) => {
-    const { user, session } = admission;
-    return visitUntil(admission, [gone, user.rightsChanged, ...(session ? [session.ended.signal] : [])]);
+  const contextOf = (principal: Principal, gone: AbortSignal) => {
+    const { user, session } = principal;
+    return contextUntil(principal, [gone, user.rightsChanged, ...(session ? [session.ended.signal] : [])]);
   };
 
-  const routes = new Routes({ ...options, gate, visitOf });
+  const routes = new Routes({ ...options, authenticator, contextOf });
   const listeners = await listen(options, (request, response) => void routes.serve(request, response));
   const lookingAfter = users.lookAfter(stopping.signal);
   return {
-    url: `${listeners.ownUrl}/${gate.secret === undefined ? "" : `#secret=${gate.secret}`}`,
+    url: `${listeners.ownUrl}/${authenticator.secret === undefined ? "" : `#secret=${authenticator.secret}`}`,
     [Symbol.asyncDispose]: async () => {
-      stopping.abort(new Refusal("failed", "The console stops."));
+      stopping.abort(new ApiError("failed", "The console stops."));
       listeners[Symbol.dispose]();
       for (let ms = 0; users.isAnyHeld && ms < FAREWELL_MS_MAX; ms += FAREWELL_LOOK_EVERY_MS)
         await clock.sleep(FAREWELL_LOOK_EVERY_MS);

@@ -1,7 +1,7 @@
 import { hash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Clock } from "../../../base/async/clock.ts";
-import { Refusal } from "./api-error.ts";
+import { ApiError } from "./api-error.ts";
 
 /** A session with an open page is never idle. */
 export const SESSION_IDLE_MS = 12 * 3_600_000;
@@ -70,7 +70,7 @@ export class Sessions<User extends { readonly signal: AbortSignal }> {
 }
 
 export function endSession({ ended }: Session<unknown>): void {
-  ended.abort(new Refusal("login", "The login has ended."));
+  ended.abort(new ApiError("login", "The login has ended."));
 }
 
 export function newSecret(): string {

@@ -5,7 +5,7 @@
 
 import type { StoreClient } from "../../../store/client/client.ts";
 import { QUOTA_SHARE_MAX } from "../../protocol/store.ts";
-import type { Visit } from "./module.ts";
+import type { RequestContext } from "./module.ts";
 
 /** Fractions of the quota. Stats requests write constantly and stop first. A live tail writes only when it starts. */
 export const SHARE_IN_USE_MAX = { figures: 0.5, lines: QUOTA_SHARE_MAX } as const;
@@ -14,7 +14,7 @@ const ANSWER_MS_MAX = 10_000;
 /** etcd's default, for older versions that don't report their quota. */
 const USUAL_QUOTA_BYTES = 2 * 1024 ** 3;
 
-interface Measurer extends Pick<Visit, "endpoints" | "clock" | "signal"> {
+interface Measurer extends Pick<RequestContext, "endpoints" | "clock" | "signal"> {
   readonly client: Pick<StoreClient, "status">;
 }
 
@@ -27,13 +27,13 @@ interface Gauge {
 const gauges = new WeakMap<Measurer["client"], Gauge>();
 
 /** Why the console must not write for this purpose (no final period). Uses the last measurement and never waits. */
-export function lackOfRoom(visit: Measurer, purpose: keyof typeof SHARE_IN_USE_MAX): string | undefined {
-  const { client, clock } = visit;
+export function lackOfRoom(context: Measurer, purpose: keyof typeof SHARE_IN_USE_MAX): string | undefined {
+  const { client, clock } = context;
   const gauge = gauges.get(client) ?? { share: 0, dueAtMs: Number.NEGATIVE_INFINITY };
   gauges.set(client, gauge);
   if (clock.monotonicMs() >= gauge.dueAtMs) {
     gauge.dueAtMs = clock.monotonicMs() + MEASURE_EVERY_MS;
-    shareInUse(visit).then(
+    shareInUse(context).then(
       (share) => Object.assign(gauge, { share }),
       // The store is unavailable, or reports its size only to root. Keep the last measurement.
       () => undefined,

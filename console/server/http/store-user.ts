@@ -4,7 +4,7 @@ import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import { isStoreAway, Refusal } from "./api-error.ts";
+import { ApiError, isStoreAway } from "./api-error.ts";
 
 /** How long the fleet watch stays open after the user's last page closes. */
 export const LINGER_MS = 5 * 60_000;
@@ -121,7 +121,7 @@ export class StoreUser implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#ended.abort(new Refusal("login", "The login has ended."));
+    this.#ended.abort(new ApiError("login", "The login has ended."));
     this.#forgetFleet();
     this.client.close();
   }
@@ -149,7 +149,7 @@ export class StoreUser implements Disposable {
     if (isOver) return this[Symbol.dispose]();
     if (this.#rights !== undefined && text !== this.#rights.text) {
       if (!(await this.#mayRead(`${this.#options.prefix}/`, { prefix: true }))) this.#forgetFleet();
-      this.#rightsChanged.abort(new Refusal("denied", "The rights of this login have changed. Try again."));
+      this.#rightsChanged.abort(new ApiError("denied", "The rights of this login have changed. Try again."));
       this.#rightsChanged = new AbortController();
     }
     this.#rights = { text, readMs };

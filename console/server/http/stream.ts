@@ -3,33 +3,37 @@ import type { ServerResponse } from "node:http";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { BEAT_EVERY_MS, type Frame } from "../../protocol/api.ts";
 import { isUnexpected, problemOf } from "./api-error.ts";
-import type { Topic, ViewParams, Visit } from "./module.ts";
+import type { Feed, RequestContext, ViewParams } from "./module.ts";
 
 /** A page that reads nothing for this long is disconnected. It gets a new snapshot when it reconnects. */
 const STALL_MS_MAX = 30_000;
 export const RESTART_AFTER_MS = 3_000;
 
 export interface Followed {
-  readonly topics: ReadonlyMap<string, Topic>;
+  readonly feeds: ReadonlyMap<string, Feed>;
   readonly params: ViewParams;
   /** The digest of the page's build. */
   readonly page: string;
 }
 
 /** Streams the feeds until the request ends. For a slow page, it buffers at most one message per feed. */
-export async function serveStream(response: ServerResponse, visit: Visit, followed: Followed): Promise<void> {
+export async function serveStream(
+  response: ServerResponse,
+  context: RequestContext,
+  followed: Followed,
+): Promise<void> {
   response.writeHead(200, {
     "content-type": "text/event-stream",
     // A proxy that compresses or buffers would delay the events.
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
-  const send = (frame: Frame) => sendFrame(response, visit, frame);
+  const send = (frame: Frame) => sendFrame(response, context, frame);
   await send({ kind: "hello", page: followed.page });
-  const { topics, params } = followed;
+  const { feeds, params } = followed;
   await Promise.all([
-    beat(visit, send),
-    ...Array.from(topics, ([name, topic]) => follow({ name, topic, params }, visit, send)),
+    beat(context, send),
+    ...Array.from(feeds, ([name, feed]) => follow({ name, feed, params }, context, send)),
   ]);
   // Data that a stalled page hasn't read would keep the connection open forever.
   if (response.writableLength > 0) response.destroy();
@@ -39,14 +43,14 @@ export async function serveStream(response: ServerResponse, visit: Visit, follow
 type Send = (frame: Frame) => Promise<void>;
 
 async function follow(
-  { name, topic, params }: { readonly name: string; readonly topic: Topic; readonly params: ViewParams },
-  visit: Visit,
+  { name, feed, params }: { readonly name: string; readonly feed: Feed; readonly params: ViewParams },
+  context: RequestContext,
   send: Send,
 ): Promise<void> {
-  const { clock, log, signal } = visit;
+  const { clock, log, signal } = context;
   for (let told = ""; !signal.aborted; await sleepUnlessAborted(clock, RESTART_AFTER_MS, { signal })) {
     try {
-      for await (const message of topic(visit, params)) {
+      for await (const message of feed(context, params)) {
         await send({ kind: "message", topic: name, message });
         if (signal.aborted) return;
       }
@@ -62,7 +66,7 @@ async function follow(
   }
 }
 
-async function beat({ clock, signal }: Visit, send: Send): Promise<void> {
+async function beat({ clock, signal }: RequestContext, send: Send): Promise<void> {
   while (!signal.aborted) {
     await sleepUnlessAborted(clock, BEAT_EVERY_MS, { signal });
     await send({ kind: "beat" });
@@ -70,7 +74,11 @@ async function beat({ clock, signal }: Visit, send: Send): Promise<void> {
 }
 
 /** Resolves when the connection can take more data or the request has ended. */
-async function sendFrame(response: ServerResponse, { clock, signal }: Visit, frame: Frame): Promise<void> {
+async function sendFrame(
+  response: ServerResponse,
+  { clock, signal }: RequestContext,
+  frame: Frame,
+): Promise<void> {
   if (signal.aborted || response.write(`data: ${JSON.stringify(frame)}\n\n`)) return;
   const done = new AbortController();
   const waiting = { signal: AbortSignal.any([signal, done.signal]) };

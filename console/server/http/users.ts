@@ -3,7 +3,7 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import type { StoreClientOptions } from "../../../store/client/client.ts";
-import { isUnexpected, Refusal } from "./api-error.ts";
+import { ApiError, isUnexpected } from "./api-error.ts";
 import { Sessions } from "./sessions.ts";
 import { CHECK_EVERY_MS, LINGER_MS, StoreUser } from "./store-user.ts";
 
@@ -48,7 +48,7 @@ export class Users implements Disposable {
     if (known !== undefined && !known.signal.aborted) return known;
     this.#sweep();
     if (this.#users.size >= USERS_MAX)
-      throw new Refusal("busy", `This console serves ${USERS_MAX} users, and has no room for another one.`);
+      throw new ApiError("busy", `This console serves ${USERS_MAX} users, and has no room for another one.`);
     const {
       store: { credentials: _own, ...store },
       prefix,
@@ -73,7 +73,7 @@ export class Users implements Disposable {
       !user.followsFleet && [...this.#users.values()].filter((one) => one.followsFleet).length >= FLEETS_MAX;
     for (const other of this.#users.values()) if (isFull()) other.forgetIdleFleet(0);
     if (isFull())
-      throw new Refusal(
+      throw new ApiError(
         "busy",
         `${FLEETS_MAX} users look at this console. Wait for one to leave, or start another console.`,
       );

@@ -3,7 +3,7 @@ import { isDenied } from "../../../store/client/client-error.ts";
 import type { Alarm, MemberInfo } from "../../../store/client/types.ts";
 import type { StoreMessage } from "../../protocol/store.ts";
 import { isStoreAway } from "../http/api-error.ts";
-import type { Part, Visit } from "../http/module.ts";
+import type { ConsoleModule, RequestContext } from "../http/module.ts";
 import { ShownCertificates } from "./certificate-cache.ts";
 import { judgeStore, type MemberFacts } from "./store-health.ts";
 
@@ -12,23 +12,23 @@ const ASK_EVERY_MS = 2_000;
 const ANSWER_MS_MAX = 3_000;
 
 /** The Store view. */
-export function storePart(): Part {
-  return { topics: { store: storeTopic } };
+export function storeModule(): ConsoleModule {
+  return { feeds: { store: storeFeed } };
 }
 
 /** Keeps running with the last known members while the store is unavailable, which is when the view matters most. */
-async function* storeTopic(visit: Visit): AsyncGenerator<StoreMessage> {
-  const { client, clock, endpoints, signal } = visit;
+async function* storeFeed(context: RequestContext): AsyncGenerator<StoreMessage> {
+  const { client, clock, endpoints, signal } = context;
   const shown = new ShownCertificates(clock);
   let known: readonly MemberInfo[] = [];
   let alarms: readonly Alarm[] = [];
   for (; !signal.aborted; await sleepUnlessAborted(clock, ASK_EVERY_MS, { signal })) {
-    if (known.length === 0) known = await firstMembers(visit);
+    if (known.length === 0) known = await firstMembers(context);
     const soon = { signal: inTime(signal) };
     const urls = new Set([...endpoints, ...known.flatMap((one) => [...one.clientUrls, ...one.peerUrls])]);
     const secure = [...urls].filter(hasTls);
     const [members, listed, raised, certificates] = await Promise.all([
-      askMembers({ ...visit, ...soon }, known),
+      askMembers({ ...context, ...soon }, known),
       client.memberList({ linearizable: false, ...soon }).catch(() => undefined),
       client.alarms(soon).catch(() => undefined),
       shown.at(secure, soon.signal),
@@ -46,10 +46,10 @@ async function* storeTopic(visit: Visit): AsyncGenerator<StoreMessage> {
 }
 
 /** Empty if the store is unavailable. Throws other errors, such as a denied permission. */
-async function firstMembers(visit: Visit): Promise<readonly MemberInfo[]> {
-  const signal = inTime(visit.signal);
+async function firstMembers(context: RequestContext): Promise<readonly MemberInfo[]> {
+  const signal = inTime(context.signal);
   try {
-    return (await visit.client.memberList({ linearizable: false, signal })).members;
+    return (await context.client.memberList({ linearizable: false, signal })).members;
   } catch (error) {
     if (signal.aborted || isStoreAway(error)) return [];
     throw error;
@@ -62,7 +62,7 @@ function inTime(signal: AbortSignal): AbortSignal {
 
 /** Also polls the console's own endpoints, since advertised URLs may be unreachable. Responses carry the member ID. */
 async function askMembers(
-  { client, endpoints, signal }: Visit,
+  { client, endpoints, signal }: RequestContext,
   members: readonly MemberInfo[],
 ): Promise<MemberFacts[]> {
   // If the configured endpoints use TLS, never send the credentials to a plaintext URL.

@@ -5,7 +5,7 @@ import { type ChangeMessage, TARGET_KINDS } from "../../protocol/change.ts";
 import { Title } from "../components/basic.tsx";
 import { Pending, ProblemNotice } from "../components/problem.tsx";
 import type { ViewProps } from "../shell/app.tsx";
-import { useHeader, useTopic } from "../shell/hooks.ts";
+import { useFeed, useHeader } from "../shell/hooks.ts";
 import { addressOf } from "../shell/route.ts";
 import { Editor } from "./editor.tsx";
 import { titleOf } from "./links.tsx";
@@ -13,7 +13,7 @@ import { Overview } from "./overview.tsx";
 
 export function ChangeView({ route }: ViewProps) {
   const address = addressOf(["change", ...route.path]);
-  const { state, problem } = useTopic<ChangeMessage>(address, (before, parts) => ({ ...before, ...parts }));
+  const { state, problem } = useFeed<ChangeMessage>(address, (before, parts) => ({ ...before, ...parts }));
   const header = useHeader();
   const kind = TARGET_KINDS.find((one) => one === route.path[0]);
   const target = kind && { kind, name: route.path[1] ?? "" };

@@ -5,7 +5,7 @@ import { Empty, Loading, Title } from "../components/basic.tsx";
 import { countedText, durationText } from "../components/format.ts";
 import { Pending, ProblemNotice } from "../components/problem.tsx";
 import type { ViewProps } from "../shell/app.tsx";
-import { useAction, useNow, useTopic } from "../shell/hooks.ts";
+import { useAction, useFeed, useNow } from "../shell/hooks.ts";
 import { go, hrefOf } from "../shell/route.ts";
 import { FilterBar, totalOf } from "./filter-bar.tsx";
 import { type Filters, type FleetState, groupsOf, selectHosts, withMessage } from "./fleet-state.ts";
@@ -13,7 +13,7 @@ import { HostList } from "./host-list.tsx";
 import { Trends } from "./trends.tsx";
 
 export function FleetView({ route: { query } }: ViewProps) {
-  const { state: fleet, problem } = useTopic<FleetState, FleetMessage>("fleet", (state, message) =>
+  const { state: fleet, problem } = useFeed<FleetState, FleetMessage>("fleet", (state, message) =>
     withMessage(state, message, Date.now()),
   );
   const filters = useMemo(() => {

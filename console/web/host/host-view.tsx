@@ -6,7 +6,7 @@ import { bytesText, countText, dateText, durationText, rateText, sentence } from
 import { Pending, ProblemNotice } from "../components/problem.tsx";
 import { HEALTH_LOOKS } from "../fleet/health-styles.ts";
 import type { ViewProps } from "../shell/app.tsx";
-import { useTopic } from "../shell/hooks.ts";
+import { useFeed } from "../shell/hooks.ts";
 import { addressOf, hrefOf } from "../shell/route.ts";
 import { editorHref, groupsEditorHref, listText } from "./links.ts";
 import { Tasks, TONES } from "./tasks.tsx";
@@ -16,7 +16,7 @@ const NO_FIGURE = "–";
 /** Shows one host: problems with advice, stats, tasks and losses. */
 export function Host({ route }: ViewProps) {
   const id = route.path[0] ?? "";
-  const { state: host, problem } = useTopic<HostMessage>(addressOf(["host", ...route.path]));
+  const { state: host, problem } = useFeed<HostMessage>(addressOf(["host", ...route.path]));
   if (host?.kind === "gone") return <Gone id={id} />;
   if (host?.kind !== "host")
     return (

@@ -6,7 +6,7 @@ import { Badge, Empty, Notice, Title } from "../components/basic.tsx";
 import { countedText, countText } from "../components/format.ts";
 import { ProblemNotice } from "../components/problem.tsx";
 import type { ViewProps } from "../shell/app.tsx";
-import { useTopic } from "../shell/hooks.ts";
+import { useFeed } from "../shell/hooks.ts";
 import { addressOf, go, hrefOf } from "../shell/route.ts";
 import { tailHref } from "./links.ts";
 import { Lines } from "./tail-lines.tsx";
@@ -84,7 +84,7 @@ function TailOfTask({ id, path, search }: Place) {
 /** Keeps the rows when the stream breaks, but clears them when permission is revoked. */
 function useTail(address: string) {
   const all = useRef(NO_ROWS);
-  const { state, problem } = useTopic<TailState, TailMessage>(address, (_, { state: next, items }) => {
+  const { state, problem } = useFeed<TailState, TailMessage>(address, (_, { state: next, items }) => {
     all.current = next.kind === "live" ? withItems(all.current, items) : withGap(all.current);
     return next;
   });

@@ -19,7 +19,7 @@ const NOTHING = { state: undefined, problem: undefined } as const;
  * Subscribes to the feed at `address` (see `addressOf()`). A page has one subscription at a time. Whenever the feed
  * starts, its first message is a full snapshot and `reduce` gets no state. Without `reduce`, each message is the state.
  */
-export function useTopic<State, Message = State>(
+export function useFeed<State, Message = State>(
   address: string,
   reduce?: (state: State | undefined, message: Message) => State,
 ): Followed<State> {

@@ -1,7 +1,7 @@
 /** The page's single event stream. It carries the header and the current view's feed. */
 
 import type { Header } from "../../protocol/api.ts";
-import { BEAT_EVERY_MS, type Frame, HEADER_TOPIC, type Problem, STREAM_PATH } from "../../protocol/api.ts";
+import { BEAT_EVERY_MS, type Frame, HEADER_FEED, type Problem, STREAM_PATH } from "../../protocol/api.ts";
 import { Cell } from "./cell.ts";
 import { FrameReader } from "./frames.ts";
 import { problemIn } from "./post.ts";
@@ -89,7 +89,7 @@ async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
   let timer = watch();
   try {
     const signal = AbortSignal.any([stop, silent.signal]);
-    const response = await fetch(STREAM_PATH + (follower?.address ?? HEADER_TOPIC), { signal });
+    const response = await fetch(STREAM_PATH + (follower?.address ?? HEADER_FEED), { signal });
     if (!response.ok || response.body === null) return await problemIn(response);
     const chunks = response.body.pipeThrough(new TextDecoderStream()).getReader();
     const [frames, take] = [new FrameReader(), frameTaker()];
@@ -114,12 +114,12 @@ function frameTaker(): (frame: Frame) => void {
       build ??= frame.page;
       isOutdated.set(frame.page !== build);
       link.set(OPEN);
-    } else if (frame.kind === "message" && frame.topic === HEADER_TOPIC) {
+    } else if (frame.kind === "message" && frame.topic === HEADER_FEED) {
       header.set(frame.message as Header);
     } else if (frame.kind === "message") {
       follower?.onMessage(frame.message, isWhole);
       isWhole = false;
-    } else if (frame.kind === "problem" && frame.topic !== HEADER_TOPIC) {
+    } else if (frame.kind === "problem" && frame.topic !== HEADER_FEED) {
       follower?.onProblem(frame.problem);
       isWhole = true;
     }

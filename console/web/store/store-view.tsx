@@ -11,7 +11,7 @@ import {
 import { Badge, Card, Figure, Figures, Meter, Notice, Title, type Tone } from "../components/basic.tsx";
 import { bytesText, countedText, countText, dateText, durationText } from "../components/format.ts";
 import { Pending } from "../components/problem.tsx";
-import { useTopic } from "../shell/hooks.ts";
+import { useFeed } from "../shell/hooks.ts";
 
 const ROLES: Readonly<Record<MemberRow["role"], readonly [string, Tone]>> = {
   leader: ["Leader", "good"],
@@ -24,7 +24,7 @@ const ROLES: Readonly<Record<MemberRow["role"], readonly [string, Tone]>> = {
 const CERTIFICATE_TONES = { valid: "good", due: "warn", expired: "bad" } as const;
 
 export function StoreView() {
-  const { state: store, problem } = useTopic<StoreMessage>("store");
+  const { state: store, problem } = useFeed<StoreMessage>("store");
   if (store === undefined)
     return (
       <>

@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
 import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
 import { Asker } from "../../../console/server/host/agent-query.ts";
-import type { Visit } from "../../../console/server/http/module.ts";
+import type { RequestContext } from "../../../console/server/http/module.ts";
 import { lackOfRoom, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
@@ -21,7 +21,7 @@ const call = { signal: new AbortController().signal };
 function harness() {
   const [client, clock] = [openClient(store.endpoint), new ManualClock()];
   const world = { clock, random: systemRandom, prefix: "/logagent", endpoints: [store.endpoint] };
-  const visit = { ...world, ...call, client } as Partial<Visit> as Visit;
+  const context = { ...world, ...call, client } as Partial<RequestContext> as RequestContext;
   const questions = async (id: string) =>
     (await client.range(`/logagent/${id}/questions/`, { ...call, prefix: true })).kvs;
   /** Plays the agent. */
@@ -30,13 +30,13 @@ function harness() {
       const { key } = (await questions(id))[0] ?? assert.fail("nothing is asked");
       await client.txn({ success: [{ kind: "put", key, value: "an answer", ignoreLease: true }] }, call);
     }, PATIENT);
-  return { client, clock, visit, questions, answer, [Symbol.dispose]: () => client.close() };
+  return { client, clock, context, questions, answer, [Symbol.dispose]: () => client.close() };
 }
 
 test("Asker.ask() asks again when an answer was lost, and keeps one question in the store", async () => {
   using world = harness();
-  const { clock, visit, questions, answer } = world;
-  await using asker = new Asker(visit, "a");
+  const { clock, context, questions, answer } = world;
+  await using asker = new Asker(context, "a");
   const heard: string[] = [];
   const listening = (async () => {
     for await (const value of asker.ask(TASKS_QUESTION, call.signal))
@@ -58,7 +58,7 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
   mock,
 }) => {
   using world = harness();
-  const { client, clock, visit, answer } = world;
+  const { client, clock, context, answer } = world;
   const [grant, mayGrant] = [client.leaseGrant.bind(client), Promise.withResolvers<void>()];
   const grants = mock.method(client, "leaseGrant").mock;
   grants.mockImplementationOnce((...given) => mayGrant.promise.then(() => grant(...given)), 1);
@@ -66,7 +66,7 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
   renewals.mockImplementationOnce(() =>
     Promise.reject(new ClientError("Rejected", "no leader", { detail: "no leader", retryable: true })),
   );
-  await using asker = new Asker(visit, "c");
+  await using asker = new Asker(context, "c");
   await eventually(() => {
     clock.advance(5_000);
     assert.equal(grants.callCount(), 2);
@@ -80,14 +80,14 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
 
 test("Asker.ask() asks for no figures while half of the store's quota is in use, and a live tail still begins", async () => {
   using world = harness();
-  const { client, clock, visit, questions, answer } = world;
+  const { client, clock, context, questions, answer } = world;
   const hasRoom = (expected: boolean) =>
     eventually(() => {
       clock.advance(MEASURE_EVERY_MS);
-      assert.equal(lackOfRoom(visit, "figures") === undefined, expected);
+      assert.equal(lackOfRoom(context, "figures") === undefined, expected);
     }, PATIENT);
   const firstAnswer = async (question: string) => {
-    await using asker = new Asker(visit, "b");
+    await using asker = new Asker(context, "b");
     for await (const value of asker.ask(question, call.signal)) return String(value);
     return undefined;
   };

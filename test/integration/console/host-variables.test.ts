@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
 import { Boards } from "../../../console/server/fleet/fleet-cache.ts";
 import { hostRow } from "../../../console/server/fleet/host-table.ts";
-import { hostPart } from "../../../console/server/host/host-module.ts";
+import { hostModule } from "../../../console/server/host/host-module.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
 import { openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { freePort } from "../../support/process.ts";
@@ -27,8 +27,8 @@ test("a host goes by its machineName, and an entry with variables is one row who
   ];
   await client.put(`${PREFIX}/web/collect_config`, JSON.stringify(list), call);
 
-  const { topics = {}, doors = {} } = hostPart(new Boards());
-  using door = await serve((request, response) => void doors.lines?.(request, response));
+  const { topics = {}, agentEndpoints = {} } = hostModule(new Boards());
+  using door = await serve((request, response) => void agentEndpoints.lines?.(request, response));
   const as = { client, advertisedUrl: door.url };
   await using host = new Viewer<HostView>(topics.host ?? assert.fail(), as, "web");
   const paths = [

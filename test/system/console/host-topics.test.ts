@@ -7,10 +7,10 @@ import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { linesRightKey } from "../../../conf/fleet/tail-query.ts";
 import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
 import { Boards } from "../../../console/server/fleet/fleet-cache.ts";
-import { fleetPart } from "../../../console/server/fleet/fleet-module.ts";
-import { hostPart } from "../../../console/server/host/host-module.ts";
-import { Refusal } from "../../../console/server/http/api-error.ts";
-import type { Topic } from "../../../console/server/http/module.ts";
+import { fleetModule } from "../../../console/server/fleet/fleet-module.ts";
+import { hostModule } from "../../../console/server/host/host-module.ts";
+import { ApiError } from "../../../console/server/http/api-error.ts";
+import type { Feed } from "../../../console/server/http/module.ts";
 import { agentRights } from "../../../ctl/fleet/enroll.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
@@ -101,8 +101,8 @@ await put("old/collect_config", [{ path: slow, topic: "slow" }]);
 await put("old/status", statusOf({ ip: "old" }));
 
 const boards = new Boards();
-const { topics = {}, doors = {} } = hostPart(boards);
-const door = stack.use(await serve((request, response) => void doors.lines?.(request, response)));
+const { topics = {}, agentEndpoints = {} } = hostModule(boards);
+const door = stack.use(await serve((request, response) => void agentEndpoints.lines?.(request, response)));
 const as = (client = root, advertisedUrl = door.url) => ({ client, advertisedUrl });
 const host = (id: string, who = as()) => new Viewer<HostView>(topics.host ?? assert.fail(), who, id);
 const tail = (id: string, task: string, who = as()) =>
@@ -172,7 +172,7 @@ suite("hostTopic()", { concurrency: true }, () => {
 
   test("says at once that a host is gone which Fleet remembers as down", async () => {
     await put("short/status", statusOf({ ip: "short", instance: { id: "b2", host: "short", pid: 7 } }));
-    await using fleet = new Viewer(fleetPart(boards).topics?.fleet ?? assert.fail(), as(), "");
+    await using fleet = new Viewer(fleetModule(boards).topics?.fleet ?? assert.fail(), as(), "");
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"short"/));
     await root.delete(`${PREFIX}/short/status`, call);
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"id":"short"[^}]*"isGone":true/));
@@ -181,8 +181,8 @@ suite("hostTopic()", { concurrency: true }, () => {
   });
 
   test("shows a host when the console has no room for one more fleet", async () => {
-    const fleet = () => Promise.reject(new Refusal("busy", "Too many users look at this console."));
-    const crowded: Topic = (visit, params) => (topics.host ?? assert.fail())({ ...visit, fleet }, params);
+    const fleet = () => Promise.reject(new ApiError("busy", "Too many users look at this console."));
+    const crowded: Feed = (context, params) => (topics.host ?? assert.fail())({ ...context, fleet }, params);
     await using viewer = new Viewer<HostView>(crowded, as(), "web");
     await viewer.until(({ figures }) => assert.equal(figures, "live"));
     assert.doesNotMatch(JSON.stringify(viewer.messages), /clean stop|"rotated"/);

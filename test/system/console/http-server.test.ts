@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { BODIES_BYTES_MAX } from "../../../console/server/http/messages.ts";
-import type { Part, Visit } from "../../../console/server/http/module.ts";
+import type { ConsoleModule, RequestContext } from "../../../console/server/http/module.ts";
 import { ACTION_BYTES_MAX, REQUESTS_MAX } from "../../../console/server/http/routes.ts";
 import { LINGER_MS } from "../../../console/server/http/store-user.ts";
 import { StoreClient } from "../../../store/client/client.ts";
@@ -74,7 +74,7 @@ suite("a console before a store without users", () => {
       using _end = { [Symbol.dispose]: () => Object.assign(topic, { hasEnded: true }) };
       for (; ; topic.given += 1) yield "x".repeat(2 ** 20);
     }
-    await using served = await serve(store.endpoint, { parts: [{ topics: { flood } }] });
+    await using served = await serve(store.endpoint, { modules: [{ feeds: { flood } }] });
     const response = await new Caller(served.url).send("api/stream/flood");
     assert.equal(response.headers["x-accel-buffering"], "no");
     await served.inTime(() => assert.ok(topic.hasEnded));
@@ -88,7 +88,7 @@ suite("a console before a store without users", () => {
       if (++starts === 1) throw new Error("not yet");
       yield "whole";
     }
-    await using served = await serve(store.endpoint, { parts: [{ topics: { shaky } }] });
+    await using served = await serve(store.endpoint, { modules: [{ feeds: { shaky } }] });
     using stream = await new Caller(served.url).follow("shaky");
     await served.inTime(() =>
       assert.match(JSON.stringify(stream.frames), /"hello".*"not yet".*"whole".*"beat"/),
@@ -96,16 +96,16 @@ suite("a console before a store without users", () => {
   });
 
   test("shares one fleet, which goes when nobody has kept or used it for a while", async () => {
-    const kept: (Visit & Disposable)[] = [];
-    const part: Part = { actions: { keep: async (visit) => kept.push(visit.keep()) } };
-    await using served = await serve(store.endpoint, { parts: [part] });
+    const kept: (RequestContext & Disposable)[] = [];
+    const part: ConsoleModule = { actions: { keep: async (context) => kept.push(context.keep()) } };
+    await using served = await serve(store.endpoint, { modules: [part] });
     for (const _ of [1, 2]) await new Caller(served.url).post("actions/keep", {});
-    const [fleet, other] = await Promise.all(kept.map((visit) => visit.fleet()));
+    const [fleet, other] = await Promise.all(kept.map((context) => context.fleet()));
     assert.equal(fleet, other);
     served.clock.advance(2 * LINGER_MS);
     await kept[0]?.client.put("k", "", kept[0]);
     assert.equal(fleet?.hasEnded, false);
-    for (const visit of kept) visit[Symbol.dispose]();
+    for (const context of kept) context[Symbol.dispose]();
     served.clock.advance(LINGER_MS);
     await served.inTime(() => assert.ok(fleet?.hasEnded));
   });
@@ -127,7 +127,7 @@ suite("a console before a store without users", () => {
       begun.count += 1;
       return done.promise;
     };
-    await using served = await serve(store.endpoint, { parts: [{ actions: { wait } }] });
+    await using served = await serve(store.endpoint, { modules: [{ actions: { wait } }] });
     const caller = new Caller(served.url);
     const post = (bytes: number) => caller.post("actions/wait", "{}".padEnd(bytes));
     const large = Array.from({ length: BODIES_BYTES_MAX / ACTION_BYTES_MAX }, () => post(ACTION_BYTES_MAX));

@@ -3,8 +3,8 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { pino } from "pino";
 import { type Board, LOOK_EVERY_MS } from "../../../../console/server/fleet/fleet-cache.ts";
-import { headerTopic, WARN_AGAIN_MS } from "../../../../console/server/fleet/header-feed.ts";
-import type { Visit } from "../../../../console/server/http/module.ts";
+import { headerFeed, WARN_AGAIN_MS } from "../../../../console/server/fleet/header-feed.ts";
+import type { RequestContext } from "../../../../console/server/http/module.ts";
 import { MEASURE_EVERY_MS } from "../../../../console/server/http/store-quota.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
@@ -12,17 +12,17 @@ import { SettlingClock } from "../../../support/settling-clock.ts";
 function twoPages(failure?: Error) {
   const [clock, closing] = [new SettlingClock(), new AbortController()];
   const world = { percentInUse: 0, wishes: 0, logged: [] as string[] };
-  const visit = {
+  const context = {
     ...{ clock, signal: closing.signal, endpoints: ["member"], storeAway: () => undefined },
     log: pino({}, { write: (line) => world.logged.push(line) }),
     client: { status: async () => ({ dbSizeInUse: world.percentInUse, dbSizeQuota: 100 }) },
     fleet: async () => (failure ? Promise.reject(failure) : { current: { prefix: "/p", keys: new Map() } }),
-  } as unknown as Visit;
+  } as unknown as RequestContext;
   const board = {
     look: () => ({ rows: new Map([["a", {}]]), counts: { down: 0, failing: 0 } }),
     wish: { keep: async () => world.wishes++ },
   } as unknown as Board;
-  const pages = [1, 2].map(() => Readable.from(headerTopic(visit, board)).toArray());
+  const pages = [1, 2].map(() => Readable.from(headerFeed(context, board)).toArray());
   const close = async () => {
     closing.abort(new Error("the pages have gone"));
     await Promise.all(pages);

@@ -29,9 +29,9 @@ function fixture({ mayWrite = true } = {}) {
   };
   /** Two pages look, and five seconds pass. */
   const look = async (keeper: WishKeeper, hosts: number) => {
-    const visit = { client, clock, signal: new AbortController().signal };
+    const context = { client, clock, signal: new AbortController().signal };
     const wish = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
-    await Promise.all([keeper.keep(visit, wish), keeper.keep(visit, wish)]);
+    await Promise.all([keeper.keep(context, wish), keeper.keep(context, wish)]);
     await clock.advance(5_000);
   };
   return { keys, calls, look };

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { pino } from "pino";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import type { Topic, Visit } from "../../../../console/server/http/module.ts";
+import type { Feed, RequestContext } from "../../../../console/server/http/module.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { PATIENT } from "../../../e2e/console/harness/harness.ts";
@@ -29,8 +29,8 @@ export class Viewer<Message> implements AsyncDisposable {
   readonly #ended: Promise<void>;
   #fleet: Promise<LiveKeys> | undefined;
 
-  constructor(topic: Topic, as: Pick<Visit, "client" | "advertisedUrl">, id: string, query = {}) {
-    const messages = topic(this.#visit(as), { path: [id], query: new URLSearchParams(query) });
+  constructor(feed: Feed, as: Pick<RequestContext, "client" | "advertisedUrl">, id: string, query = {}) {
+    const messages = feed(this.#context(as), { path: [id], query: new URLSearchParams(query) });
     this.#ended = this.#pull(messages as AsyncIterable<Message>);
   }
 
@@ -52,12 +52,18 @@ export class Viewer<Message> implements AsyncDisposable {
     await this.#ended;
   }
 
-  #visit({ client, advertisedUrl }: { readonly client: StoreClient; readonly advertisedUrl: string }): Visit {
+  #context({
+    client,
+    advertisedUrl,
+  }: {
+    readonly client: StoreClient;
+    readonly advertisedUrl: string;
+  }): RequestContext {
     const store = { client, prefix: PREFIX, signal: this.#closing.signal };
     const fleet = () => (this.#fleet ??= LiveKeys.open(store));
     const world = { clock: systemClock, random: systemRandom, log: pino({ level: "silent" }) };
-    const storeAway: Visit["storeAway"] = () => undefined;
-    return { ...store, ...world, advertisedUrl, fleet, storeAway } as Visit;
+    const storeAway: RequestContext["storeAway"] = () => undefined;
+    return { ...store, ...world, advertisedUrl, fleet, storeAway } as RequestContext;
   }
 
   async #pull(messages: AsyncIterable<Message>): Promise<void> {

@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { TAIL_ROW_BYTES_MAX } from "../../../../conf/fleet/tail-query.ts";
-import { LinesDoor } from "../../../../console/server/host/tail-endpoint.ts";
+import { TailEndpoint } from "../../../../console/server/host/tail-endpoint.ts";
 import { serve } from "./fixture.ts";
 
 async function harness() {
-  const door = new LinesDoor();
+  const door = new TailEndpoint();
   const server = await serve((request, response) => void door.serve(request, response));
   const expected = door.expect();
   const admit = () => expected.admit(createHash("sha256").update("right").digest("hex"));

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { pino } from "pino";
 import { z } from "zod";
 import { type ConsoleOptions, startConsole } from "../../../../console/server/console.ts";
-import { action, type Part } from "../../../../console/server/http/module.ts";
+import { action, type ConsoleModule } from "../../../../console/server/http/module.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 import { PATIENT } from "./caller.ts";
@@ -10,17 +10,17 @@ import { PATIENT } from "./caller.ts";
 const PAGE = { digest: "abc", sources: [], files: { "index.html": "<!doctype html>", "page.js": "1;" } };
 
 /** Shows who has come, and what the store lets that person see and do. */
-const PART: Part = {
-  topics: {
+const MODULE: ConsoleModule = {
+  feeds: {
     async *keys({ fleet, user, signal }, { path, query }) {
       yield { user, path, query: query.toString(), keys: [...(await fleet()).current.keys.keys()] };
       await once(signal, "abort");
     },
   },
   actions: {
-    put: action(z.strictObject({ key: z.string() }), async (visit, { key }) => {
-      await visit.client.put(key, "", visit);
-      return { user: visit.user };
+    put: action(z.strictObject({ key: z.string() }), async (context, { key }) => {
+      await context.client.put(key, "", context);
+      return { user: context.user };
     }),
   },
 };
@@ -30,13 +30,19 @@ export async function serve(
   endpoint: string,
   {
     store,
-    parts = [],
+    modules = [],
     ...more
   }: Partial<Omit<ConsoleOptions, "store">> & { readonly store?: Partial<ConsoleOptions["store"]> } = {},
 ) {
   const clock = new ManualClock();
   const running = await startConsole({
-    ...{ clock, prefix: "/logagent", page: PAGE, parts: [PART, ...parts], log: pino({ level: "silent" }) },
+    ...{
+      clock,
+      prefix: "/logagent",
+      page: PAGE,
+      modules: [MODULE, ...modules],
+      log: pino({ level: "silent" }),
+    },
     listen: [{ host: "127.0.0.1", port: 0, isSecure: false }],
     store: { endpoints: [endpoint], ...store },
     ...more,

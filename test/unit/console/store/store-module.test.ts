@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { StoreMessage } from "../../../../console/protocol/store.ts";
-import type { Visit } from "../../../../console/server/http/module.ts";
-import { storePart } from "../../../../console/server/store/store-module.ts";
+import type { RequestContext } from "../../../../console/server/http/module.ts";
+import { storeModule } from "../../../../console/server/store/store-module.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 
 const ENDPOINT = "http://127.0.0.1:2379";
@@ -11,14 +11,14 @@ const AWAY = new ClientError("Unreachable", "away", { detail: "", retryable: tru
 /** The client names the members, and reaches none of them. */
 function open(memberList: () => Promise<unknown>): () => Promise<StoreMessage> {
   const away = () => Promise.reject(AWAY);
-  const visit = {
+  const context = {
     client: { memberList, status: away, alarms: away },
     clock: { monotonicMs: () => 0, wallMs: () => 0, sleep: async () => undefined },
     endpoints: [ENDPOINT],
     signal: new AbortController().signal,
-  } as unknown as Visit;
-  const messages = storePart()
-    .topics?.store?.(visit, { path: [], query: new URLSearchParams() })
+  } as unknown as RequestContext;
+  const messages = storeModule()
+    .feeds?.store?.(context, { path: [], query: new URLSearchParams() })
     [Symbol.asyncIterator]();
   return async () => (await messages?.next())?.value;
 }
