@@ -68,7 +68,7 @@ async function start(host: Host, log: Logger): Promise<void> {
     log,
   };
   const sender = { ip: host.ip, partitionBy: host.ip };
-  const session: Session = new Session(sender, deps, { onChange: nothing, onDoubt: nothing });
+  const session: Session = new Session(sender, deps, { onChange: nothing, onResync: nothing });
   void session.run();
   await ready.promise;
 }

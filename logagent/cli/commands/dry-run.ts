@@ -7,7 +7,7 @@ import type { Variables } from "../../../conf/collect/variables.ts";
 import { prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
 import { readLists, variablesOf } from "../../control/config/entry-checks.ts";
-import { keptLists, lastGoodFile } from "../../control/config/last-good.ts";
+import { lastGoodFile, savedLists } from "../../control/config/last-good.ts";
 import { identityFile } from "../../control/identity/kept-identity.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
@@ -74,7 +74,7 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
   if (lastGood === undefined) return undefined;
   const ip =
     (config.ip === "auto" ? (await identityFile({ disk, dataDir }).read())?.ip : undefined) ?? config.ip;
-  const lists = keptLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
+  const lists = savedLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
   const { entries, merged } = readLists({ lists, refusal: undefined }, config, { ip, isLastGood: true });
   const folder = dataPath(dataDir, "checkpoints");
   const deps = await dryDeps({

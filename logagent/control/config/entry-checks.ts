@@ -9,11 +9,11 @@ import { POD_STAND_INS } from "../../../conf/collect/pod-variables.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
 
-type Asking = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
+type CheckConfig = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
 };
 
-interface Reader {
+interface CheckOptions {
   /** The agent's identity, if it is resolved yet. */
   readonly ip?: string;
   /** Validate leniently: a last good config must keep running after an upgrade. */
@@ -26,29 +26,29 @@ export function readLists(
     lists,
     refusal,
   }: { readonly lists: readonly Pick<ListSource, "group" | "value">[] } & Pick<HostLists, "refusal">,
-  config: Asking,
-  reader: Reader & { readonly ip: string },
+  config: CheckConfig,
+  options: CheckOptions & { readonly ip: string },
 ): MergedConfig {
   if (refusal !== undefined) throw new CodedError("EBADCONFIG", refusal);
-  const variables = variablesOf(config, reader.ip);
-  const parsed = parseLists(lists, { checks: entryChecks(config, reader), isStored: true, variables });
-  return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, reader).entry) };
+  const variables = variablesOf(config, options.ip);
+  const parsed = parseLists(lists, { checks: entryChecks(config, options), isStored: true, variables });
+  return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, options).entry) };
 }
 
 /** The checks that an agent with this config applies beyond the schema. See {@link listChecks}. */
-export function entryChecks(config: Asking, reader: Reader = {}): readonly EntryCheck[] {
-  return listChecks(listRules(config, reader), reader);
+export function entryChecks(config: CheckConfig, options: CheckOptions = {}): readonly EntryCheck[] {
+  return listChecks(listRules(config, options), options);
 }
 
 /** The parts of the agent config that lists are validated against. */
-export function listRules(config: Asking, { ip }: Pick<Reader, "ip"> = {}): ListRules {
+export function listRules(config: CheckConfig, { ip }: Pick<CheckOptions, "ip"> = {}): ListRules {
   const { allow, sink } = config;
   const positionsTopic = sink?.transactions?.positionsTopic;
   return { allow, variables: variablesOf(config, ip), sink: sink?.type, positionsTopic };
 }
 
 /** The variables that entries may use, by lowercase name. */
-export function variablesOf(config: Omit<Asking, "allow">, ip?: string): Variables {
+export function variablesOf(config: Omit<CheckConfig, "allow">, ip?: string): Variables {
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
   const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
   const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));

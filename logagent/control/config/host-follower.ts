@@ -14,14 +14,14 @@ import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue, WatchEvent, WatchedRange } from "../../../store/client/types.ts";
-import { KeyFollower, type KeyFollowerDeps, type News } from "./key-follower.ts";
+import { KeyFollower, type KeyFollowerDeps, type ReadTrigger } from "./key-follower.ts";
 
 /**
  * A change to a group key makes all its hosts read at once, so the read latency indicates how many they are. Non-urgent
  * work is delayed by `minFactor` to `maxFactor` times that latency, so that the store serves all reads before the first
  * status write. A host that skips the read assumes `assumedReadMs`.
  */
-const YIELD = { least: 2, most: 4, readMsMax: 750, unaskedMs: 500 } as const;
+const DEFER = { minFactor: 2, maxFactor: 4, readMsMax: 750, assumedReadMs: 500 } as const;
 
 export interface FollowedHost extends Host {
   /** False if `store.key` does not fit the fleet key layout. The host then follows only its own list. */
@@ -37,7 +37,7 @@ export interface HostRead {
   /** The first read on this watch stream. The store may have been replaced since the previous one. */
   readonly isFirst: boolean;
   /** How long to delay non-urgent follow-up work. 0 if no other host reads for the same reason. */
-  readonly yieldMs: number;
+  readonly deferMs: number;
   /** Whether the read included this key, so that its absence is meaningful. */
   covers(key: string): boolean;
 }
@@ -76,7 +76,7 @@ export class HostFollower {
     this.#follower = new KeyFollower({
       store: deps.store,
       ranges: () => this.#nextRanges(),
-      read: (signal, news) => this.#read(signal, news),
+      read: (signal, trigger) => this.#read(signal, trigger),
       matters: (event) => this.#matters(event),
       onFailure: (error) => this.#failed(error),
       clock: deps.clock,
@@ -98,8 +98,8 @@ export class HostFollower {
     return this.#follower.isDirect && !this.#isDenied;
   }
 
-  startOver(): void {
-    this.#follower.startOver();
+  resync(): void {
+    this.#follower.resync();
   }
 
   /** Returns false if these are not the groups that were read, and starts another read with their keys. */
@@ -108,7 +108,7 @@ export class HostFollower {
     if (groups.length === this.#groups.length && groups.every((name) => this.#groups.includes(name)))
       return true;
     this.#groups = groups;
-    this.startOver();
+    this.resync();
     return false;
   }
 
@@ -147,7 +147,7 @@ export class HostFollower {
     return this.#hasStaged && this.#isReached;
   }
 
-  async #read(signal: AbortSignal, { ranges, events, complete }: News): Promise<number> {
+  async #read(signal: AbortSignal, { ranges, events, complete }: ReadTrigger): Promise<number> {
     const { host, onRead } = this.#deps;
     const { revision, keys, readMs } =
       complete === undefined
@@ -155,7 +155,7 @@ export class HostFollower {
         : {
             revision: complete.revision,
             keys: withEvents(this.#keys, complete.events),
-            readMs: YIELD.unaskedMs,
+            readMs: DEFER.assumedReadMs,
           };
     [this.#keys, this.#revision] = [keys, revision];
     this.#deps.onStatusRequest?.(wishedEveryMs(keys.get(figuresKey(host.keys.prefix))));
@@ -166,7 +166,7 @@ export class HostFollower {
     const covers = (key: string) =>
       ranges.some((range) => range.key === (key.startsWith(common) ? common : key));
     const read = { revision, keys, deleted: deletedKeys(events, revision), covers };
-    await onRead({ ...read, yieldMs: this.#yieldMs(events, readMs), isFirst: events.length === 0 }, signal);
+    await onRead({ ...read, deferMs: this.#deferMs(events, readMs), isFirst: events.length === 0 }, signal);
     return revision;
   }
 
@@ -180,11 +180,14 @@ export class HostFollower {
     return { revision: header.revision, keys, readMs: clock.monotonicMs() - startedAtMs };
   }
 
-  #yieldMs(events: readonly WatchEvent[], readMs: number): number {
+  #deferMs(events: readonly WatchEvent[], readMs: number): number {
     const { host, random } = this.#deps;
     const shared = groupsFolder(host.keys.prefix);
     if (!events.some(({ kv }) => kv.key.toString("utf8").startsWith(shared))) return 0;
-    return Math.min(readMs, YIELD.readMsMax) * (YIELD.least + (YIELD.most - YIELD.least) * random.next());
+    return (
+      Math.min(readMs, DEFER.readMsMax) *
+      (DEFER.minFactor + (DEFER.maxFactor - DEFER.minFactor) * random.next())
+    );
   }
 
   /** A role created before groups existed may read only the host's own key. Fall back to that. */
@@ -194,7 +197,7 @@ export class HostFollower {
       return;
     }
     this.#isOwnNext = true;
-    this.startOver();
+    this.resync();
   }
 }
 

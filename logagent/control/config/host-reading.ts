@@ -1,10 +1,10 @@
 import { type Host, type HostLists, hostLists, type Source } from "../../../conf/fleet/host-lists.ts";
 import type { KeyState } from "../status/config-state.ts";
 import type { HostRead } from "./host-follower.ts";
-import { type KeptSource, withKept } from "./last-good.ts";
+import { type SavedSource, withSaved } from "./last-good.ts";
 
 /** A host's lists, resolved from one read of the store. */
-export interface Reading {
+export interface ResolvedLists {
   readonly lists: HostLists;
   /** The values that came from the store. */
   readonly stored: readonly Source[];
@@ -16,14 +16,14 @@ export interface Reading {
 }
 
 /** The last good config fills in for keys that the store has `lost`, and for those that the read did not cover. */
-export function readingOf(
+export function resolveLists(
   host: Host,
-  { read, kept, lost }: { readonly read: HostRead } & Record<"kept" | "lost", readonly KeptSource[]>,
-): Reading {
-  const standIns = [...lost, ...kept.filter(({ key }) => !read.covers(key))];
-  const lists = hostLists(host, withKept(read.keys, standIns));
+  { read, saved, lost }: { readonly read: HostRead } & Record<"kept" | "lost", readonly SavedSource[]>,
+): ResolvedLists {
+  const fallbacks = [...lost, ...saved.filter(({ key }) => !read.covers(key))];
+  const lists = hostLists(host, withSaved(read.keys, fallbacks));
   const sources = [lists.membership ?? [], lists.lists].flat();
-  const stored = sources.filter(({ key }) => !standIns.some((one) => one.key === key));
+  const stored = sources.filter(({ key }) => !fallbacks.some((one) => one.key === key));
   const missed = lost.map(({ key }) => key).filter((key) => sources.some((one) => one.key === key));
   const isOwn = (key: string) => key === host.keys.list || key === host.keys.groups;
   const ofMissing = missed.some(isOwn) ? "lost" : "none";
@@ -31,7 +31,7 @@ export function readingOf(
     lists,
     stored,
     missed,
-    isAllLost: missed.length > 0 && missed.length === kept.length && stored.length === 0,
+    isAllLost: missed.length > 0 && missed.length === saved.length && stored.length === 0,
     keyState: stored.some(({ key }) => isOwn(key)) ? "present" : ofMissing,
   };
 }

@@ -9,7 +9,7 @@ import type { WatchEvent, WatchedRange } from "../../../store/client/types.ts";
 const RETRY = { baseMs: 250, maxMs: 10_000 } as const;
 
 /** What triggered a read. */
-export interface News {
+export interface ReadTrigger {
   readonly ranges: readonly WatchedRange[];
   /** Empty for the first read on a stream. */
   readonly events: readonly WatchEvent[];
@@ -22,7 +22,7 @@ export interface KeyFollowerDeps {
   /** Called for each new stream. */
   readonly ranges: () => readonly [WatchedRange, ...WatchedRange[]];
   /** Reads the keys, and returns the store's revision at that read. */
-  readonly read: (signal: AbortSignal, news: News) => Promise<number>;
+  readonly read: (signal: AbortSignal, trigger: ReadTrigger) => Promise<number>;
   /** Whether an event needs a read. By default all do. */
   readonly matters?: (event: WatchEvent) => boolean;
   /** The follower retries afterwards. */
@@ -56,7 +56,7 @@ export class KeyFollower {
   }
 
   /** Reopens the stream and reads again. A proxy may keep a stream open while the store behind it is replaced. */
-  startOver(): void {
+  resync(): void {
     this.#stream.abort(new Error("the keys are read again"));
   }
 
@@ -87,7 +87,7 @@ export class KeyFollower {
     const [first, ...besides] = ranges;
     let readRevision = 0;
     // Report a deletion even if a read already saw its effect: it proves that the store once had the key.
-    const isNews = (event: WatchEvent) =>
+    const needsRead = (event: WatchEvent) =>
       (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
     /** The newest event of each key since the last read. */
     const unread = new Map<string, WatchEvent>();
@@ -96,7 +96,7 @@ export class KeyFollower {
       const events = item.kind === "events" ? item.events : [];
       for (const event of events)
         if (event.kv.modRevision > readRevision) unread.set(event.kv.key.toString("latin1"), event);
-      if (item.kind === "created" || events.some(isNews)) {
+      if (item.kind === "created" || events.some(needsRead)) {
         const isComplete = item.kind === "events" && item.isComplete && item.revision > readRevision;
         const complete = isComplete && {
           complete: { revision: item.revision, events: [...unread.values()] },

@@ -6,7 +6,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
 import type { CallOptions, KeyValue } from "../../../store/client/types.ts";
 import type { HostRead } from "./host-follower.ts";
-import type { KeptSource } from "./last-good.ts";
+import type { SavedSource } from "./last-good.ts";
 
 type Store = Pick<StoreClient, "get" | "txn">;
 
@@ -22,7 +22,7 @@ const ONLY_STAGED = "staged";
  */
 export async function markSeen(
   store: Store,
-  source: Pick<KeptSource, "key" | "isStaged">,
+  source: Pick<SavedSource, "key" | "isStaged">,
   options: CallOptions,
 ): Promise<void> {
   const marker = seenKey(source.key);
@@ -32,7 +32,7 @@ export async function markSeen(
   await store.txn(
     {
       compare: [
-        { key: placeOfValue(source), target: "create", result: ">", operand: 0 },
+        { key: valueKey(source), target: "create", result: ">", operand: 0 },
         // All hosts of a new group race to write this marker.
         { key: marker, target: "mod", result: "=", operand: kv?.modRevision ?? 0 },
       ],
@@ -50,16 +50,16 @@ export async function lostKeys(
   store: Store,
   {
     host,
-    kept,
+    saved,
     read,
-  }: { readonly host: Host; readonly kept: readonly KeptSource[]; readonly read: HostRead },
+  }: { readonly host: Host; readonly saved: readonly SavedSource[]; readonly read: HostRead },
   options: CallOptions,
-): Promise<readonly KeptSource[]> {
-  const lost: KeptSource[] = [];
+): Promise<readonly SavedSource[]> {
+  const lost: SavedSource[] = [];
   const now = { snapshot: read.keys, rollout: rolloutAt(host, read.keys) };
-  for (const source of kept) {
+  for (const source of saved) {
     const isKnown =
-      [source.key, placeOfValue(source)].some((key) => read.keys.has(key) || read.deleted.has(key)) ||
+      [source.key, valueKey(source)].some((key) => read.keys.has(key) || read.deleted.has(key)) ||
       sourceOf(source.key, now) !== undefined;
     if (isKnown || !read.covers(source.key) || /^\s*\[\s*\]\s*$/.test(source.value)) continue;
     if (!(await wasDeleted(store, source, { ...options, revision: read.revision }))) lost.push(source);
@@ -76,13 +76,13 @@ export async function lostKeys(
 /** Reads the marker at the revision of the keys: since then another host may have set it, or the store been replaced. */
 async function wasDeleted(
   store: Store,
-  source: KeptSource,
+  source: SavedSource,
   options: CallOptions & { readonly revision: number },
 ): Promise<boolean> {
   const { key, revision, value, isStaged } = source;
   if (isProof((await store.get(seenKey(key), options).catch(ignoreDenial))?.kv, source)) return true;
   // No marker: an older agent wrote none, or this one lacks permission. Look for the value in the key's history.
-  const past = (await store.get(placeOfValue(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
+  const past = (await store.get(valueKey(source), { ...options, revision }).catch(ignoreRefusal))?.kv;
   if (past?.modRevision !== revision) return false;
   return (isStaged ? readStaged(past.value)?.value : past.value.toString("utf8")) === value;
 }
@@ -91,11 +91,11 @@ function ignoreDenial(error: unknown): undefined {
   if (!isDenied(error)) throw error;
 }
 
-function isProof(marker: KeyValue | undefined, { isStaged }: Pick<KeptSource, "isStaged">): boolean {
+function isProof(marker: KeyValue | undefined, { isStaged }: Pick<SavedSource, "isStaged">): boolean {
   return marker !== undefined && (isStaged || marker.value.toString("utf8") !== ONLY_STAGED);
 }
 
 /** The key that holds the value: the plain one or the staged one. */
-export function placeOfValue({ key, isStaged }: Pick<KeptSource, "key" | "isStaged">): string {
+export function valueKey({ key, isStaged }: Pick<SavedSource, "key" | "isStaged">): string {
   return isStaged ? stagedKey(key) : key;
 }

@@ -64,19 +64,19 @@ export class LastGoodWriter {
   async #write(content: LastGood): Promise<boolean> {
     const { file, logger } = this.#options;
     const { revision } = content;
-    const isRepeated = this.#failure !== undefined;
+    const isRetry = this.#failure !== undefined;
     try {
       await file.write(content);
     } catch (error) {
       const reason = errorMessage(error);
-      if (!isRepeated) {
+      if (!isRetry) {
         const what = "last good config not written; a restart while the store is away would run an older one";
         logger.error({ revision, reason }, what);
       }
       this.#fail(reason);
       return false;
     }
-    if (isRepeated) logger.info({ revision }, "last good config is written again");
+    if (isRetry) logger.info({ revision }, "last good config is written again");
     this.#fail(undefined);
     return true;
   }

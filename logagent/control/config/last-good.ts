@@ -37,7 +37,7 @@ const contentSchema = configSchema.extend({
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
 /** The saved value of one key. */
-export type KeptSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;
+export type SavedSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;
 
 /** The file that lets an agent start while the store is down. */
 export function lastGoodFile(disk: Disk, path: string): VersionedFile<LastGood> {
@@ -65,7 +65,7 @@ export function lastGoodOf(
   { lists, membership }: Pick<HostLists, "lists" | "membership">,
   merged: MergedList,
 ): LastGood {
-  const sources = [...[membership ?? []].flat().map(keptSource), ...lists.map(keptList)];
+  const sources = [...[membership ?? []].flat().map(savedSource), ...lists.map(savedList)];
   const [first] = sources;
   if (first === undefined) return { key, revision, value: "[]" };
   const entries = merged.entries.map(({ written }) => written).filter(isAboutFiles);
@@ -81,23 +81,23 @@ export function withFallback(
   next: LastGood,
   before: { readonly lastGood: LastGood | undefined; readonly refusedDigest: string | undefined },
 ): LastGood {
-  if (!keptSources(next).some(({ isStaged }) => isStaged)) return next;
+  if (!savedSources(next).some(({ isStaged }) => isStaged)) return next;
   const { lastGood = { key: next.key, revision: 0, value: "[]" }, refusedDigest } = before;
   const fallback = lastGood.fallback ?? (refusedDigest && { refusedDigest, config: lastGood });
   return fallback ? { ...next, fallback } : next;
 }
 
-export function keptSources({ key, revision, value, sources }: LastGood): readonly KeptSource[] {
+export function savedSources({ key, revision, value, sources }: LastGood): readonly SavedSource[] {
   if (sources === undefined) return [{ key, revision, value, isStaged: false }];
   return sources.map(({ wholeValue, ...source }) => ({ ...source, value: wholeValue ?? source.value }));
 }
 
 /** The saved lists, in merge order. */
-export function keptLists(
+export function savedLists(
   lastGood: LastGood,
   prefix: string,
 ): readonly Pick<ListSource, "group" | "value">[] {
-  return keptSources(lastGood).flatMap(({ key, value }) => {
+  return savedSources(lastGood).flatMap(({ key, value }) => {
     const setting = key === lastGood.key ? undefined : settingOfKey(prefix, key);
     if (setting?.kind === "host groups") return [];
     return { group: setting?.kind === "group list" ? setting.group : undefined, value: Buffer.from(value) };
@@ -105,20 +105,20 @@ export function keptLists(
 }
 
 /** The store's keys, with saved values filling in for missing ones. */
-export function withKept(snapshot: Snapshot, kept: readonly KeptSource[]): Snapshot {
+export function withSaved(snapshot: Snapshot, saved: readonly SavedSource[]): Snapshot {
   const values = new Map(
-    kept.map(({ key, revision, value }) => [key, { value: Buffer.from(value), modRevision: revision }]),
+    saved.map(({ key, revision, value }) => [key, { value: Buffer.from(value), modRevision: revision }]),
   );
   return { get: (key) => snapshot.get(key) ?? values.get(key) };
 }
 
-function keptSource({ key, revision, value, isStaged }: Source): KeptSource {
+function savedSource({ key, revision, value, isStaged }: Source): SavedSource {
   return { key, revision, value: Buffer.from(value).toString("utf8"), isStaged };
 }
 
-function keptList(list: ListSource): z.output<typeof sourceSchema> {
-  const kept = keptSource(list);
+function savedList(list: ListSource): z.output<typeof sourceSchema> {
+  const saved = savedSource(list);
   const entries = readEntries(list.value);
-  if (entries.every(isAboutFiles)) return kept;
-  return { ...kept, value: JSON.stringify(entries.filter(isAboutFiles)), wholeValue: kept.value };
+  if (entries.every(isAboutFiles)) return saved;
+  return { ...saved, value: JSON.stringify(entries.filter(isAboutFiles)), wholeValue: saved.value };
 }

@@ -16,19 +16,19 @@ import type { ConfigState, KeyState } from "../status/config-state.ts";
 import { NO_CONFIG } from "../status/config-state.ts";
 import { appliedConfig } from "./applied-config.ts";
 import { type FollowedHost, HostFollower, type HostFollowerDeps, type HostRead } from "./host-follower.ts";
-import { readingOf } from "./host-reading.ts";
-import { lostKeys, markSeen, placeOfValue } from "./key-history.ts";
+import { resolveLists } from "./host-reading.ts";
+import { lostKeys, markSeen, valueKey } from "./key-history.ts";
 import {
-  type KeptSource,
-  keptSources,
   type LastGood,
   lastGoodOf,
   readLastGood,
+  type SavedSource,
+  savedSources,
   withFallback,
-  withKept,
+  withSaved,
 } from "./last-good.ts";
 import { LastGoodWriter } from "./last-good-writer.ts";
-import { StoreContact } from "./store-contact.ts";
+import { StoreAvailability } from "./store-contact.ts";
 
 export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onWish"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
@@ -39,7 +39,7 @@ export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onWish"> {
   /** Receives the complete, validated list. Must not throw. */
   readonly apply: (entries: readonly Entry[], revision: number) => void;
   /** Called after every change of {@link RemoteConfig.state}, with {@link HostRead.deferMs} if a read caused it. */
-  readonly onChange: (yieldMs?: number) => void;
+  readonly onChange: (deferMs?: number) => void;
   /** Called with each read, for consumers of the host's other keys. */
   readonly onRead?: (read: HostRead) => void;
   readonly clock: Clock;
@@ -63,17 +63,17 @@ export class RemoteConfig {
   #keyState: KeyState = "unknown";
   /** Keys whose marker has been handled on the current stream. */
   readonly #marked = new Set<string>();
-  #storeAnswered = false;
+  #hasStoreResponded = false;
   /** Cached. The file is read once, and may lag behind afterwards. */
   #lastGood: Promise<LastGood | undefined> | undefined;
   readonly #follower: HostFollower;
   readonly #lastGoodWriter: LastGoodWriter;
-  readonly #contact: StoreContact;
+  readonly #availability: StoreAvailability;
 
   constructor(deps: RemoteConfigDeps) {
     this.#deps = deps;
     const { lastGood: file, clock, log: logger, onChange } = deps;
-    this.#contact = new StoreContact({ clock, log: logger, onChange });
+    this.#availability = new StoreAvailability({ clock, log: logger, onChange });
     const onFailure = () => this.#change({ ...this.#state, saveFailure: this.#lastGoodWriter.failure });
     this.#lastGoodWriter = new LastGoodWriter({ file, onFailure, clock, logger });
     this.#follower = new HostFollower({
@@ -81,7 +81,7 @@ export class RemoteConfig {
       host: deps.host,
       onRead: (read, signal) => this.#onRead(read, signal),
       onStatusRequest: deps.onStatusRequest,
-      onFailure: (error) => this.#contact.failed(errorMessage(error)),
+      onFailure: (error) => this.#availability.failed(errorMessage(error)),
       clock,
       random: deps.random,
     });
@@ -96,12 +96,12 @@ export class RemoteConfig {
   }
 
   /** Call this when the store may have been replaced. */
-  startOver(): void {
-    this.#follower.startOver();
+  resync(): void {
+    this.#follower.resync();
   }
 
   get state(): ConfigState {
-    const storeAway = this.#contact.away;
+    const storeAway = this.#availability.outage;
     const { isDeniedGroups } = this.#follower;
     const { hasFleet, groups } = this.#deps.host;
     const ofGroups = isDeniedGroups ? { isDeniedGroups } : hasFleet && { groups };
@@ -115,53 +115,57 @@ export class RemoteConfig {
     if (state.kind === "connected") {
       log.info({ endpoint }, "connected to the store");
       // A store that accepts connections but fails the reads still counts as unavailable.
-      if (!this.#follower.isFailing) this.#contact.answered();
+      if (!this.#follower.isFailing) this.#availability.succeeded();
     } else {
       // Debug level, because the client cycles through the members for as long as the outage lasts.
       log.debug({ endpoint, reason: state.reason }, "connection to the store lost");
-      this.#contact.failed(`${endpoint}: ${state.reason}`);
+      this.#availability.failed(`${endpoint}: ${state.reason}`);
     }
   }
 
   /** Runs until the signal is aborted, then flushes the last good config. */
   async run(signal: AbortSignal): Promise<void> {
-    const fallback = this.#fallBackWhenStoreIsAway(signal);
+    const fallback = this.#fallBackAfterGrace(signal);
     await this.#follower.run(signal);
-    this.#contact.close();
+    this.#availability.close();
     await fallback;
     await this.#lastGoodWriter.close();
   }
 
   async #onRead(read: HostRead, signal: AbortSignal): Promise<void> {
     const { source, host, log, onRead } = this.#deps;
-    const kept = await this.#kept();
-    const lost = await lostKeys(source, { host, kept, read }, { signal });
-    const { lists, stored, missed, isAllLost, keyState } = readingOf(host, { read, kept, lost });
+    const saved = await this.#savedSources();
+    const lost = await lostKeys(source, { host, saved, read }, { signal });
+    const { lists, stored, missed, isAllLost, keyState } = resolveLists(host, { read, saved, lost });
     if (!this.#follower.follows(lists.groups)) return;
-    if (!this.#storeAnswered || this.#follower.isFailing)
+    if (!this.#hasStoreResponded || this.#follower.isFailing)
       log.info({ key: host.keys.list, revision: read.revision }, "store answered");
-    this.#storeAnswered = true;
-    this.#contact.answered();
+    this.#hasStoreResponded = true;
+    this.#availability.succeeded();
 
     this.#keyState = keyState;
     this.#noteMissed(missed, read.revision);
     if (isAllLost) await this.#keepLastGood();
-    else await this.#take(lists, { revision: lists.revision || read.revision, yieldMs: read.yieldMs });
+    else
+      await this.#validateAndApply(lists, {
+        revision: lists.revision || read.revision,
+        deferMs: read.deferMs,
+      });
     onRead?.(read);
 
     if (read.isFirst) this.#marked.clear();
-    for (const one of stored.filter((found) => !this.#marked.has(placeOfValue(found)))) {
+    for (const one of stored.filter((found) => !this.#marked.has(valueKey(found)))) {
       await markSeen(source, one, { signal }).catch(ignoreRefusal);
-      this.#marked.add(placeOfValue(one));
+      this.#marked.add(valueKey(one));
     }
   }
 
-  async #take(
+  async #validateAndApply(
     lists: HostLists,
-    { revision, yieldMs }: Pick<HostRead, "revision" | "yieldMs">,
+    { revision, deferMs }: Pick<HostRead, "revision" | "yieldMs">,
   ): Promise<void> {
     // A read after a broken watch usually finds no change.
-    if (lists.digest === this.#seen?.digest && isDeepStrictEqual(placesOf(lists), placesOf(this.#seen)))
+    if (lists.digest === this.#seen?.digest && isDeepStrictEqual(revisionsOf(lists), revisionsOf(this.#seen)))
       return;
     this.#seen = lists;
     let config: MergedConfig;
@@ -175,25 +179,25 @@ export class RemoteConfig {
         failed: { revision, reason, digest: lists.digest, mistakesDigest: mistakesDigest(error) },
       });
       const fallback = (await this.#readLastGood())?.fallback;
-      if (fallback?.refusedDigest === lists.digest) this.#goBack(fallback.config);
+      if (fallback?.refusedDigest === lists.digest) this.#rollBack(fallback.config);
       else await this.#applyLastGood();
       return;
     }
     const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
     const before = { lastGood: await this.#readLastGood(), refusedDigest: this.#state.failed?.digest };
-    this.#apply(config, { lists, revision, origin: "store" }, yieldMs);
-    this.#save(withFallback(lastGood, before), yieldMs);
+    this.#apply(config, { lists, revision, origin: "store" }, deferMs);
+    this.#save(withFallback(lastGood, before), deferMs);
   }
 
   /** A rollout replaced lists that this host rejects, and has been rolled back. */
-  #goBack(before: LastGood): void {
+  #rollBack(before: LastGood): void {
     this.#save(before, 0);
-    this.#runKept(before);
+    this.#applySaved(before);
   }
 
-  #save(lastGood: LastGood, yieldMs: number): void {
+  #save(lastGood: LastGood, deferMs: number): void {
     this.#lastGood = Promise.resolve(lastGood);
-    this.#lastGoodWriter.save(lastGood, yieldMs);
+    this.#lastGoodWriter.save(lastGood, deferMs);
   }
 
   #noteMissed(missed: readonly string[], storeRevision: number): void {
@@ -216,25 +220,25 @@ export class RemoteConfig {
     await this.#applyLastGood();
   }
 
-  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1], yieldMs = 0): void {
+  #apply(config: MergedConfig, from: Parameters<typeof appliedConfig>[1], deferMs = 0): void {
     const { entries, warnings } = config;
     const { revision, origin } = from;
     const { apply, log } = this.#deps;
     apply(entries, revision);
     const isTrusted = origin === "store" && { failed: undefined };
-    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, yieldMs);
+    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, deferMs);
     log.info({ revision, entries: entries.length, origin }, "config applied");
     if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with slips in it");
   }
 
-  #change(state: ConfigState, yieldMs = 0): void {
+  #change(state: ConfigState, deferMs = 0): void {
     this.#state = state;
-    this.#deps.onChange(yieldMs);
+    this.#deps.onChange(deferMs);
   }
 
-  async #fallBackWhenStoreIsAway(signal: AbortSignal): Promise<void> {
+  async #fallBackAfterGrace(signal: AbortSignal): Promise<void> {
     await sleepUnlessAborted(this.#deps.clock, STORE_GRACE_MS, { signal });
-    if (!signal.aborted && !this.#storeAnswered) await this.#applyLastGood();
+    if (!signal.aborted && !this.#hasStoreResponded) await this.#applyLastGood();
   }
 
   /** Does nothing if a config is already applied. */
@@ -243,14 +247,14 @@ export class RemoteConfig {
     const lastGood = await this.#readLastGood();
     if (this.#state.applied !== undefined) return;
     if (lastGood === undefined) log.warn({ key: host.keys.list }, "no last good config, waiting for one");
-    else this.#runKept(lastGood);
+    else this.#applySaved(lastGood);
   }
 
-  #runKept(lastGood: LastGood): void {
+  #applySaved(lastGood: LastGood): void {
     const { host, parse, log } = this.#deps;
     try {
       const { revision } = lastGood;
-      const lists = hostLists(host, withKept(NO_KEYS, keptSources(lastGood)));
+      const lists = hostLists(host, withSaved(NO_KEYS, savedSources(lastGood)));
       const config = parse(lists, true);
       log.warn({ revision }, "last good config used");
       this.#apply(config, { lists, revision, origin: "disk" });
@@ -259,9 +263,9 @@ export class RemoteConfig {
     }
   }
 
-  async #kept(): Promise<readonly KeptSource[]> {
+  async #savedSources(): Promise<readonly SavedSource[]> {
     const lastGood = await this.#readLastGood();
-    return lastGood === undefined ? [] : keptSources(lastGood);
+    return lastGood === undefined ? [] : savedSources(lastGood);
   }
 
   #readLastGood(): Promise<LastGood | undefined> {
@@ -272,7 +276,7 @@ export class RemoteConfig {
 }
 
 /** Equal values at new revisions are applied again, because scripts wait for the revision of their put. */
-function placesOf({ revision, lists }: HostLists): readonly number[] {
+function revisionsOf({ revision, lists }: HostLists): readonly number[] {
   return [revision, ...lists.map((list) => list.revision)];
 }
 

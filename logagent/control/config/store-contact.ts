@@ -3,13 +3,13 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { StoreOutage } from "../status/config-state.ts";
 
 /** Shorter outages are not reported. An election takes a second or two, and a failover to the next member less. */
-export const STORE_AWAY_AFTER_MS = 5_000;
+export const STORE_OUTAGE_AFTER_MS = 5_000;
 
-interface Silence {
+interface Outage {
   readonly sinceMs: number;
   /** From the latest failure, because earlier causes may have been fixed. */
   reason: string;
-  isTold: boolean;
+  isReported: boolean;
   readonly over: AbortController;
 }
 
@@ -17,11 +17,11 @@ interface Silence {
  * Tracks whether the store responds. Logs and calls `onChange` twice per outage: once when it has lasted
  * STORE_OUTAGE_AFTER_MS, and once when it ends.
  */
-export class StoreContact {
+export class StoreAvailability {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #onChange: () => void;
-  #silence: Silence | undefined;
+  #outage: Outage | undefined;
   #isClosed = false;
 
   constructor(deps: { readonly clock: Clock; readonly log: Logger; readonly onChange: () => void }) {
@@ -31,28 +31,28 @@ export class StoreContact {
   }
 
   /** Undefined if the store responds, or the outage is too short to report. */
-  get away(): StoreOutage | undefined {
-    const silence = this.#silence;
-    return silence?.isTold ? { sinceMs: silence.sinceMs, reason: silence.reason } : undefined;
+  get outage(): StoreOutage | undefined {
+    const outage = this.#outage;
+    return outage?.isReported ? { sinceMs: outage.sinceMs, reason: outage.reason } : undefined;
   }
 
   failed(reason: string): void {
-    const silence = this.#silence;
-    if (silence !== undefined) {
-      silence.reason = reason;
+    const outage = this.#outage;
+    if (outage !== undefined) {
+      outage.reason = reason;
     } else if (!this.#isClosed) {
       const over = new AbortController();
-      this.#silence = { sinceMs: this.#clock.wallMs(), reason, isTold: false, over };
-      void this.#tellUnlessOver(this.#silence);
+      this.#outage = { sinceMs: this.#clock.wallMs(), reason, isReported: false, over };
+      void this.#reportUnlessOver(this.#outage);
     }
   }
 
-  answered(): void {
-    const silence = this.#silence;
-    this.#silence = undefined;
-    silence?.over.abort();
-    if (!silence?.isTold) return;
-    const { sinceMs } = silence;
+  succeeded(): void {
+    const outage = this.#outage;
+    this.#outage = undefined;
+    outage?.over.abort();
+    if (!outage?.isReported) return;
+    const { sinceMs } = outage;
     this.#log.info({ since: iso(sinceMs), awayMs: this.#clock.wallMs() - sinceMs }, "store reached again");
     this.#onChange();
   }
@@ -60,15 +60,15 @@ export class StoreContact {
   /** Cancels the timer, and reports no new outages. */
   close(): void {
     this.#isClosed = true;
-    this.#silence?.over.abort();
+    this.#outage?.over.abort();
   }
 
-  async #tellUnlessOver(silence: Silence): Promise<void> {
-    const { signal } = silence.over;
-    await sleepUnlessAborted(this.#clock, STORE_AWAY_AFTER_MS, { signal });
+  async #reportUnlessOver(outage: Outage): Promise<void> {
+    const { signal } = outage.over;
+    await sleepUnlessAborted(this.#clock, STORE_OUTAGE_AFTER_MS, { signal });
     if (signal.aborted) return;
-    silence.isTold = true;
-    const { sinceMs, reason } = silence;
+    outage.isReported = true;
+    const { sinceMs, reason } = outage;
     this.#log.warn({ since: iso(sinceMs), reason }, "store not reached, trying again");
     this.#onChange();
   }

@@ -6,7 +6,7 @@ import type { MemberDeps } from "./member-deps.ts";
 const ROUTES_AGE_MAX_MS = 60_000;
 
 /** Caches the machine's addresses, and looks up routes again when they may have changed. */
-export class AddressWatch {
+export class AddressCache {
   readonly #deps: MemberDeps;
   #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
 
@@ -19,7 +19,7 @@ export class AddressWatch {
     return this.#last?.found;
   }
 
-  async look(identity: string | undefined): Promise<Addresses> {
+  async poll(identity: string | undefined): Promise<Addresses> {
     const { machine, config, clock } = this.#deps;
     const interfaces = machine.addresses().join();
     const atMs = clock.monotonicMs();

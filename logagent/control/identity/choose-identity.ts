@@ -6,7 +6,7 @@ import type { Addresses } from "./machine.ts";
 import { isSharedAddress } from "./machine.ts";
 
 /** What the store holds for an identity that the agent could switch to. */
-export type Offer =
+export type Candidate =
   | { readonly kind: "none" }
   | { readonly kind: "valid"; readonly config: LastGood }
   | { readonly kind: "refused"; readonly reason: string };
@@ -16,7 +16,7 @@ export interface IdentityFacts extends Addresses {
   /** State of the keys of `current`. */
   readonly keyState: KeyState;
   /** The other identities for which the store has responded. */
-  readonly offers: ReadonlyMap<string, Offer>;
+  readonly candidates: ReadonlyMap<string, Candidate>;
 }
 
 /**
@@ -28,18 +28,18 @@ export function chooseIdentity({
   keyState,
   address,
   shared,
-  offers,
+  candidates,
 }: IdentityFacts): string | undefined {
-  const offered = (ip: string | undefined) =>
-    ip !== undefined && offers.get(ip)?.kind === "valid" ? ip : undefined;
+  const ifValid = (ip: string | undefined) =>
+    ip !== undefined && candidates.get(ip)?.kind === "valid" ? ip : undefined;
   const isCurrentShared = current !== undefined && isSharedAddress(current);
   if (current !== undefined && keyState !== "none") {
     // A config under a loopback address is deliberate, so keep that identity until the key is deleted.
-    return current === shared && keyState !== "lost" ? current : (offered(address) ?? current);
+    return current === shared && keyState !== "lost" ? current : (ifValid(address) ?? current);
   }
   // Take an identity even if its config is invalid, or no status would report the error.
   const withKey = [address, shared].find(
-    (ip) => ip !== undefined && (offers.get(ip)?.kind ?? "none") !== "none",
+    (ip) => ip !== undefined && (candidates.get(ip)?.kind ?? "none") !== "none",
   );
   return withKey ?? address ?? (isCurrentShared ? undefined : current);
 }
@@ -49,12 +49,12 @@ export function identityConditions({
   current,
   address,
   shared,
-  offers,
+  candidates,
   failures,
 }: IdentityFacts): readonly Condition[] {
-  const offer = address === undefined ? undefined : offers.get(address);
+  const candidate = address === undefined ? undefined : candidates.get(address);
   if (current !== undefined && current === shared) {
-    if (address === undefined || offer === undefined || offer.kind === "none")
+    if (address === undefined || candidate === undefined || candidate.kind === "none")
       return [problem("address-shared", { ip: current })];
     return [problem("own-config-unused", { address, ip: current })];
   }
@@ -64,8 +64,8 @@ export function identityConditions({
   }
   if (current === undefined || current === address) return [];
   const why =
-    offer?.kind === "refused"
-      ? `the config of ${address} is refused: ${offer.reason}`
+    candidate?.kind === "refused"
+      ? `the config of ${address} is refused: ${candidate.reason}`
       : `it has found no config for ${address}`;
   return [problem("address-changed", { address, ip: current, reason: why })];
 }

@@ -8,25 +8,25 @@ import type { LastGood } from "../config/last-good.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
 import type { Condition } from "../status/agent-view.ts";
-import { AddressWatch } from "./address-watch.ts";
+import { AddressCache } from "./address-watch.ts";
 import type { IdentityFacts } from "./choose-identity.ts";
 import { chooseIdentity, identityConditions } from "./choose-identity.ts";
-import { KeptIdentity } from "./kept-identity.ts";
+import { StoredIdentity } from "./kept-identity.ts";
 import type { Addresses } from "./machine.ts";
-import { isOtherMachine, isSharedAddress, updatedMarks } from "./machine.ts";
+import { isOtherMachine, isSharedAddress, mergeFingerprints } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
-import { Offers } from "./offers.ts";
+import { Candidates } from "./offers.ts";
 import { Session } from "./session.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
-export const MACHINE_LOOK_MS = 5_000;
+export const MACHINE_POLL_MS = 5_000;
 
 /** Keeps the agent's identity in line with the machine and the store, and runs a session under it. */
 export class FleetMember {
   readonly #deps: MemberDeps;
-  readonly #kept: KeptIdentity;
-  readonly #offers: Offers;
-  readonly #addresses: AddressWatch | undefined;
+  readonly #stored: StoredIdentity;
+  readonly #candidates: Candidates;
+  readonly #addresses: AddressCache | undefined;
   readonly #loop: Wakeable;
   readonly #crashed = Promise.withResolvers<never>();
   readonly #firstIp = Promise.withResolvers<string | undefined>();
@@ -36,19 +36,19 @@ export class FleetMember {
   #areIdsDurable = true;
   #logged: readonly string[] = [];
 
-  private constructor(deps: MemberDeps, kept: KeptIdentity) {
+  private constructor(deps: MemberDeps, stored: StoredIdentity) {
     this.#deps = deps;
-    this.#kept = kept;
+    this.#stored = stored;
     this.#loop = new Wakeable(deps.clock);
-    this.#offers = new Offers(deps, () => this.#loop.wake());
-    this.#addresses = deps.config.ip === "auto" ? new AddressWatch(deps) : undefined;
+    this.#candidates = new Candidates(deps, () => this.#loop.wake());
+    this.#addresses = deps.config.ip === "auto" ? new AddressCache(deps) : undefined;
   }
 
   /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
   static async open(deps: MemberDeps): Promise<FleetMember> {
     return new FleetMember(
       deps,
-      await KeptIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log),
+      await StoredIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log),
     );
   }
 
@@ -73,7 +73,7 @@ export class FleetMember {
     return [
       found === undefined ? [] : identityConditions(this.#facts(found)),
       this.#cloned ?? [],
-      this.#kept.conditions,
+      this.#stored.conditions,
       this.#session?.conditions ?? [],
     ].flat();
   }
@@ -81,28 +81,28 @@ export class FleetMember {
   /** Runs until the signal is aborted. The session lasts until `close()`, so the status stays up while tasks drain. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await Promise.race([this.#keepUp(signal), this.#crashed.promise]);
+      await Promise.race([this.#reconcile(signal), this.#crashed.promise]);
     } catch (error) {
       if (error !== signal.reason) throw error;
     }
   }
 
   async close(hurry: AbortSignal): Promise<void> {
-    await Promise.all([this.#offers.follow([]), this.#session?.close(hurry)]);
+    await Promise.all([this.#candidates.follow([]), this.#session?.close(hurry)]);
   }
 
-  async #keepUp(signal: AbortSignal): Promise<void> {
+  async #reconcile(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#checkMachine(signal);
       const ip =
         this.#addresses === undefined ? this.#deps.config.ip : await this.#choose(this.#addresses, signal);
       signal.throwIfAborted();
       this.#firstIp.resolve(ip);
-      if (ip !== this.#session?.ip) await this.#become(ip, signal);
+      if (ip !== this.#session?.ip) await this.#switchTo(ip, signal);
       else {
         await this.#save();
         this.#logConditions();
-        await this.#loop.pause(untilGridMs(this.#deps.clock, MACHINE_LOOK_MS), signal);
+        await this.#loop.pause(untilGridMs(this.#deps.clock, MACHINE_POLL_MS), signal);
       }
     }
   }
@@ -110,10 +110,10 @@ export class FleetMember {
   /** A clone keeps only the offsets. It needs new file ids, or two machines would send different lines with one `pos`. */
   async #checkMachine(signal: AbortSignal): Promise<void> {
     const { machine, supervisor, checkpoints } = this.#deps;
-    const marks = machine.marks();
-    const kept = this.#kept.content;
-    if (kept.machine === undefined || !isOtherMachine(kept.machine, marks)) {
-      this.#kept.content = { ...kept, machine: updatedMarks(kept.machine, marks) };
+    const fingerprint = machine.fingerprint();
+    const stored = this.#stored.content;
+    if (stored.machine === undefined || !isOtherMachine(stored.machine, fingerprint)) {
+      this.#stored.content = { ...stored, machine: mergeFingerprints(stored.machine, fingerprint) };
       return;
     }
     supervisor.renewIds();
@@ -122,24 +122,24 @@ export class FleetMember {
     await untilAborted(supervisor.settled(), { signal });
     checkpoints.renewIds();
     this.#areIdsDurable = false;
-    this.#kept.content = { machine: marks };
-    this.#cloned = problem("another-machine", { ip: kept.ip });
+    this.#stored.content = { machine: fingerprint };
+    this.#cloned = problem("another-machine", { ip: stored.ip });
   }
 
-  async #choose(addresses: AddressWatch, signal: AbortSignal): Promise<string | undefined> {
+  async #choose(addresses: AddressCache, signal: AbortSignal): Promise<string | undefined> {
     const { clock } = this.#deps;
-    const current = this.#kept.content.ip;
+    const current = this.#stored.content.ip;
     const keyState = this.#session?.config.keyState;
     if (keyState === "present" && !isSharedAddress(current ?? ""))
-      this.#kept.content = { ...this.#kept.content, hadOwnConfig: true };
+      this.#stored.content = { ...this.#stored.content, hadOwnConfig: true };
     // Keep an address that no longer routes to the store only if it has a config.
-    const found = await untilAborted(addresses.look(keyState === "none" ? undefined : current), { signal });
-    const shared = this.#kept.content.hadOwnConfig ? undefined : found.shared;
-    await this.#offers.follow([found.address ?? [], shared ?? []].flat().filter((ip) => ip !== current));
+    const found = await untilAborted(addresses.poll(keyState === "none" ? undefined : current), { signal });
+    const shared = this.#stored.content.hadOwnConfig ? undefined : found.shared;
+    await this.#candidates.follow([found.address ?? [], shared ?? []].flat().filter((ip) => ip !== current));
     // Otherwise the agent would ship its first lines under an identity that it is about to drop.
     const hasChoice = this.#session === undefined && (current ?? found.shared) !== undefined;
     const endMs = clock.monotonicMs() + STORE_GRACE_MS;
-    while (hasChoice && !this.#offers.isComplete && !signal.aborted && clock.monotonicMs() < endMs)
+    while (hasChoice && !this.#candidates.isComplete && !signal.aborted && clock.monotonicMs() < endMs)
       await this.#loop.pause(endMs - clock.monotonicMs(), signal);
     return chooseIdentity(this.#facts(found));
   }
@@ -147,37 +147,37 @@ export class FleetMember {
   #facts(found: Addresses): IdentityFacts {
     return {
       ...found,
-      current: this.#kept.content.ip,
+      current: this.#stored.content.ip,
       keyState: this.#session?.config.keyState ?? "unknown",
-      offers: this.#offers.known,
+      candidates: this.#candidates.known,
     };
   }
 
-  async #become(ip: string | undefined, signal: AbortSignal): Promise<void> {
+  async #switchTo(ip: string | undefined, signal: AbortSignal): Promise<void> {
     const { config, log } = this.#deps;
-    const before = this.#kept.content.ip;
-    const offer = this.#offers.known.get(ip ?? "");
+    const before = this.#stored.content.ip;
+    const candidate = this.#candidates.known.get(ip ?? "");
     if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "identity changed");
     await this.#endSession(signal);
     if (ip === undefined) {
-      this.#kept.content = { ...this.#kept.content, ip };
+      this.#stored.content = { ...this.#stored.content, ip };
       return;
     }
-    if (offer?.kind === "valid") await this.#keepAsLastGood(offer.config);
-    const sender = config.ip === "auto" ? this.#kept.take(ip) : { ip, partitionBy: ip };
+    if (candidate?.kind === "valid") await this.#saveAsLastGood(candidate.config);
+    const sender = config.ip === "auto" ? this.#stored.adopt(ip) : { ip, partitionBy: ip };
     await this.#save();
     this.#session = new Session(sender, this.#deps, {
       onChange: () => this.#loop.wake(),
-      onDoubt: () => this.#offers.startOver(),
+      onResync: () => this.#candidates.resync(),
     });
     this.#session.run().catch(this.#crashed.reject);
   }
 
   /** The store may become unavailable, or the value invalid, before the new session has read it. */
-  async #keepAsLastGood(offered: LastGood): Promise<void> {
+  async #saveAsLastGood(lastGood: LastGood): Promise<void> {
     const { disk, config, log } = this.#deps;
     try {
-      await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).write(offered);
+      await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).write(lastGood);
     } catch (error) {
       log.debug({ reason: errorMessage(error) }, "last good config not written, the session tries again");
     }
@@ -193,7 +193,7 @@ export class FleetMember {
     const { checkpoints } = this.#deps;
     if (!this.#areIdsDurable) await checkpoints.persisted();
     this.#areIdsDurable ||= checkpoints.failure === undefined;
-    if (this.#areIdsDurable) await this.#kept.save();
+    if (this.#areIdsDurable) await this.#stored.save();
   }
 
   #logConditions(): void {

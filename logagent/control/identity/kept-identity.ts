@@ -29,13 +29,13 @@ const contentSchema = z.object({
 
 type Content = Readonly<z.output<typeof contentSchema>>;
 
-interface Place {
+interface Location {
   readonly disk: Disk;
   readonly dataDir: string;
 }
 
 /** The agent's identity as stored in the data folder. */
-export class KeptIdentity {
+export class StoredIdentity {
   /** Change it, then call `save()`. */
   content: Content;
   readonly #file: VersionedFile<Content>;
@@ -48,14 +48,14 @@ export class KeptIdentity {
   }
 
   /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
-  static async open(place: Place, log: Logger): Promise<KeptIdentity> {
-    const file = identityFile(place);
+  static async open(location: Location, log: Logger): Promise<StoredIdentity> {
+    const file = identityFile(location);
     try {
-      return new KeptIdentity(file, (await file.read()) ?? {});
+      return new StoredIdentity(file, (await file.read()) ?? {});
     } catch (error) {
       if (errorCode(error) !== "EDAMAGED") throw error;
       log.warn({ reason: errorMessage(error) }, "kept identity not readable, resolved again");
-      return new KeptIdentity(file, {});
+      return new StoredIdentity(file, {});
     }
   }
 
@@ -64,7 +64,7 @@ export class KeptIdentity {
   }
 
   /** Adopts the identity that `ip: auto` resolved to. */
-  take(ip: string): Sender {
+  adopt(ip: string): Sender {
     const { partitionBy = [this.content.ip, ip].find((one) => one !== undefined && !isSharedAddress(one)) } =
       this.content;
     this.content = { ...this.content, ip, partitionBy };
@@ -76,9 +76,9 @@ export class KeptIdentity {
     const text = JSON.stringify(this.content);
     try {
       // The data folder may have been emptied.
-      const isThere =
+      const isSaved =
         text === this.#savedText && (await this.#file.read().catch(() => undefined)) !== undefined;
-      if (!isThere) await this.#file.write(this.content);
+      if (!isSaved) await this.#file.write(this.content);
       this.#savedText = text;
       this.#failure = undefined;
     } catch (error) {
@@ -87,7 +87,7 @@ export class KeptIdentity {
   }
 }
 
-export function identityFile({ disk, dataDir }: Place): VersionedFile<Content> {
+export function identityFile({ disk, dataDir }: Location): VersionedFile<Content> {
   return versionedFile({
     disk,
     path: dataPath(dataDir, "identity"),

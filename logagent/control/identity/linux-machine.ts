@@ -12,17 +12,17 @@ import { parseEndpoint } from "../../../store/client/endpoint.ts";
 import type { Machine } from "./machine.ts";
 import { isSharedAddress } from "./machine.ts";
 
-const CARDS = "/sys/class/net";
+const SYS_CLASS_NET = "/sys/class/net";
 /** Container engines, hypervisors and Kubernetes give these interfaces the same address on every host. */
 const HOST_ONLY = /^(?:docker|br-[0-9a-f]{12}|virbr|lxcbr|lxdbr|podman|cni|vboxnet|vmnet|kube-|nodelocaldns)/;
 /** connect(2) needs a port, although nothing is sent. */
 const ANY_PORT = 9;
 
 export const linuxMachine: Machine = {
-  marks: () => ({
-    machineId: markIn("/etc/machine-id"),
-    hardwareId: markIn("/sys/class/dmi/id/product_uuid"),
-    cards: cardMarks(),
+  fingerprint: () => ({
+    machineId: hashOfFile("/etc/machine-id"),
+    hardwareId: hashOfFile("/sys/class/dmi/id/product_uuid"),
+    cards: macHashes(),
   }),
   addresses: () => interfaces().map(({ address }) => address),
   routeTo: (endpoint) => {
@@ -63,18 +63,18 @@ function defaultGateway(): string | undefined {
   return (endianness() === "LE" ? bytes.reverse() : bytes).join(".");
 }
 
-function cardMarks(): readonly string[] {
-  const cards = (unlessSystemError(() => readdirSync(CARDS)) ?? [])
-    .map((name) => `${CARDS}/${name}`)
+function macHashes(): readonly string[] {
+  const cards = (unlessSystemError(() => readdirSync(SYS_CLASS_NET)) ?? [])
+    .map((name) => `${SYS_CLASS_NET}/${name}`)
     .filter((card) => existsSync(`${card}/device`));
   // Type 0 (NET_ADDR_PERM) means that `address` is permanent. Bonding overwrites it, and exposes it as perm_hwaddr.
   const permanent = (card: string) =>
     textIn(`${card}/addr_assign_type`) === "0" ? "address" : "bonding_slave/perm_hwaddr";
-  return cards.flatMap((card) => markIn(`${card}/${permanent(card)}`) ?? []).sort();
+  return cards.flatMap((card) => hashOfFile(`${card}/${permanent(card)}`) ?? []).sort();
 }
 
 /** Hashed, because machine-id(5) says not to expose the id. Lowercased, because kernels differ in the UUID's case. */
-function markIn(path: string): string | undefined {
+function hashOfFile(path: string): string | undefined {
   const text = textIn(path).toLowerCase();
   return /^[0:-]*$|^uninitialized$/.test(text) ? undefined : hash("sha256", `logagent ${text}`).slice(0, 16);
 }

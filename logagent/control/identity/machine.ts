@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 
 /** Distinguishes a machine from its clones. Each value is a hash, and is absent if it cannot be read. */
-export interface MachineMarks {
+export interface MachineFingerprint {
   /** From /etc/machine-id. */
   readonly machineId?: string | undefined;
   /** The DMI product UUID. A hypervisor gives each virtual machine its own. */
@@ -12,7 +12,7 @@ export interface MachineMarks {
 
 /** The machine that the agent runs on. */
 export interface Machine {
-  marks(): MachineMarks;
+  fingerprint(): MachineFingerprint;
   /** The addresses of all interfaces. Empty if they cannot be listed. */
   addresses(): readonly string[];
   /** The source address for an endpoint. Throws if the name does not resolve or there is no route. */
@@ -22,20 +22,23 @@ export interface Machine {
 }
 
 /** No single value is unique: images keep their machine id, and some boards share a UUID. So any difference counts. */
-export function isOtherMachine(kept: MachineMarks, now: MachineMarks): boolean {
-  const differs = (mark: "machineId" | "hardwareId") =>
-    kept[mark] !== undefined && now[mark] !== undefined && kept[mark] !== now[mark];
+export function isOtherMachine(stored: MachineFingerprint, now: MachineFingerprint): boolean {
+  const differs = (field: "machineId" | "hardwareId") =>
+    stored[field] !== undefined && now[field] !== undefined && stored[field] !== now[field];
   const hasOtherCards =
-    kept.cards.length > 0 && now.cards.length > 0 && !now.cards.some((card) => kept.cards.includes(card));
+    stored.cards.length > 0 && now.cards.length > 0 && !now.cards.some((card) => stored.cards.includes(card));
   return differs("machineId") || differs("hardwareId") || hasOtherCards;
 }
 
 /** Merges two fingerprints of the same machine, and keeps values that are currently unreadable. */
-export function updatedMarks(kept: MachineMarks | undefined, now: MachineMarks): MachineMarks {
+export function mergeFingerprints(
+  stored: MachineFingerprint | undefined,
+  now: MachineFingerprint,
+): MachineFingerprint {
   return {
-    machineId: now.machineId ?? kept?.machineId,
-    hardwareId: now.hardwareId ?? kept?.hardwareId,
-    cards: now.cards.every((card) => kept?.cards.includes(card)) ? (kept?.cards ?? []) : now.cards,
+    machineId: now.machineId ?? stored?.machineId,
+    hardwareId: now.hardwareId ?? stored?.hardwareId,
+    cards: now.cards.every((card) => stored?.cards.includes(card)) ? (stored?.cards ?? []) : now.cards,
   };
 }
 

@@ -3,7 +3,7 @@ import { type HostLists, hostLists } from "../../../conf/fleet/host-lists.ts";
 import { readLists } from "../config/entry-checks.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "../config/host-follower.ts";
 import { lastGoodOf } from "../config/last-good.ts";
-import type { Offer } from "./choose-identity.ts";
+import type { Candidate } from "./choose-identity.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { hostOf } from "./member-deps.ts";
 
@@ -14,18 +14,18 @@ interface Followed {
 }
 
 /** Follows the config keys of the identities that the agent could switch to. Usually there are none. */
-export class Offers {
+export class Candidates {
   readonly #deps: MemberDeps;
   readonly #onChange: () => void;
   readonly #followed = new Map<string, Followed>();
-  readonly #known = new Map<string, Offer>();
+  readonly #known = new Map<string, Candidate>();
 
   constructor(deps: MemberDeps, onChange: () => void) {
     this.#deps = deps;
     this.#onChange = onChange;
   }
 
-  get known(): ReadonlyMap<string, Offer> {
+  get known(): ReadonlyMap<string, Candidate> {
     return this.#known;
   }
 
@@ -46,8 +46,8 @@ export class Offers {
     for (const ip of ips) if (!this.#followed.has(ip)) this.#followed.set(ip, this.#start(ip));
   }
 
-  startOver(): void {
-    for (const { follower } of this.#followed.values()) follower.startOver();
+  resync(): void {
+    for (const { follower } of this.#followed.values()) follower.resync();
   }
 
   #start(ip: string): Followed {
@@ -56,7 +56,7 @@ export class Offers {
     const onRead = async ({ keys }: HostRead) => {
       const lists = hostLists(host, keys);
       if (!follower.follows(lists.groups)) return;
-      this.#known.set(ip, this.#judge(lists, host));
+      this.#known.set(ip, this.#evaluate(lists, host));
       this.#onChange();
     };
     const onFailure = (error: unknown) =>
@@ -67,7 +67,7 @@ export class Offers {
   }
 
   /** An identity needs a key of its own. The groups in the agent's config file apply under any identity. */
-  #judge(lists: HostLists, { ip, keys }: FollowedHost): Offer {
+  #evaluate(lists: HostLists, { ip, keys }: FollowedHost): Candidate {
     const hasOwnKey = lists.membership !== undefined || lists.lists.some(({ group }) => group === undefined);
     if (!hasOwnKey) return { kind: "none" };
     try {

@@ -24,15 +24,15 @@ const LEASE_SECONDS = 30;
 /** Timeout for revoking the lease. If that fails, the lease expires on its own. */
 const REVOKE_MS = 2_000;
 /** Maximum interval between reads. Behind a proxy, a restored backup that contains our lease is otherwise invisible. */
-const READ_AGAIN_MS = 300_000;
+const RESYNC_MS = 300_000;
 /** Without a proxy only every nth resync is done, because new streams are a third of a fleet's load on the store. */
-const DIRECT_READ_EVERY = 12;
+const DIRECT_RESYNC_EVERY = 12;
 
 interface SessionEvents {
   /** The {@link KeyState} of the host's own keys has changed. */
   readonly onChange: () => void;
   /** The store may have been replaced, although no stream broke. */
-  readonly onDoubt: () => void;
+  readonly onResync: () => void;
 }
 
 /** Runs the agent under one identity: follows its config and holds its status key. A new identity gets a new session. */
@@ -94,7 +94,7 @@ export class Session {
       this.config.run(signal),
       this.status.run(signal),
       this.#rivals.run(signal),
-      this.#readNowAndThen(signal),
+      this.#resyncPeriodically(signal),
     ]);
     await this.#running;
   }
@@ -115,25 +115,25 @@ export class Session {
     await Promise.allSettled([timer, this.#running, this.#responder?.settled()]);
   }
 
-  async #readNowAndThen(signal: AbortSignal): Promise<void> {
+  async #resyncPeriodically(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
     for (let turn = 1; !signal.aborted; turn += 1) {
-      const waitMs = untilBeatMs(clock, READ_AGAIN_MS * (1 - random.next() / 2));
+      const waitMs = untilBeatMs(clock, RESYNC_MS * (1 - random.next() / 2));
       await sleepUnlessAborted(clock, waitMs, { signal });
-      if (!this.config.isCurrent || turn % DIRECT_READ_EVERY === 0) this.#readAgain();
+      if (!this.config.isCurrent || turn % DIRECT_RESYNC_EVERY === 0) this.#resync();
     }
   }
 
-  #readAgain(): void {
-    this.config.startOver();
-    this.#rivals.startOver();
-    this.#events.onDoubt();
+  #resync(): void {
+    this.config.resync();
+    this.#rivals.resync();
+    this.#events.onResync();
   }
 
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
     const { store, config, supervisor, disk, clock, random, log } = this.#deps;
     const { ip } = sender;
-    let toldState: KeyState | undefined;
+    let reportedState: KeyState | undefined;
     return new RemoteConfig({
       source: store,
       host: hostOf(ip, this.#deps),
@@ -145,10 +145,10 @@ export class Session {
           log.info({ ip, revision, entries: entries.length }, "agent is ready");
       },
       onStatusRequest: (everyMs) => this.status.setRequestedInterval(everyMs),
-      onChange: (yieldMs) => {
-        this.status.changed(yieldMs);
-        if (this.config.keyState !== toldState) onChange();
-        toldState = this.config.keyState;
+      onChange: (deferMs) => {
+        this.status.changed(deferMs);
+        if (this.config.keyState !== reportedState) onChange();
+        reportedState = this.config.keyState;
       },
       onRead: ({ keys }) => this.#responder?.update(keys),
       clock,
@@ -180,7 +180,7 @@ export class Session {
       onState: ({ kind }) => {
         this.status.changed();
         // Read the keys from the store that granted the lease, so that losing the lease reveals a replaced store.
-        if (kind === "held") this.#readAgain();
+        if (kind === "held") this.#resync();
       },
       onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
       clock,

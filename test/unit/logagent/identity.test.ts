@@ -5,9 +5,13 @@ import { suite, test } from "node:test";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import type { IdentityFacts } from "../../../logagent/control/identity/choose-identity.ts";
 import { chooseIdentity } from "../../../logagent/control/identity/choose-identity.ts";
-import { KeptIdentity } from "../../../logagent/control/identity/kept-identity.ts";
+import { StoredIdentity } from "../../../logagent/control/identity/kept-identity.ts";
 import type { Machine } from "../../../logagent/control/identity/machine.ts";
-import { findAddresses, isOtherMachine, updatedMarks } from "../../../logagent/control/identity/machine.ts";
+import {
+  findAddresses,
+  isOtherMachine,
+  mergeFingerprints,
+} from "../../../logagent/control/identity/machine.ts";
 import { partitionFor } from "../../../logagent/outputs/partition-for.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";
@@ -23,7 +27,7 @@ suite("chooseIdentity()", () => {
     ["leaves an old address without a config", { current: OLD, keyState: "none", address: NEW }, NEW],
     [
       "follows a config under the new address",
-      { current: OLD, keyState: "present", address: NEW, offers: new Map([[NEW, valid]]) },
+      { current: OLD, keyState: "present", address: NEW, candidates: new Map([[NEW, valid]]) },
       NEW,
     ],
     [
@@ -32,23 +36,23 @@ suite("chooseIdentity()", () => {
         current: OLD,
         keyState: "present",
         address: NEW,
-        offers: new Map([[NEW, { kind: "refused", reason: "" }]]),
+        candidates: new Map([[NEW, { kind: "refused", reason: "" }]]),
       },
       OLD,
     ],
     [
       "keeps a loopback config that runs",
-      { current: LOOP, keyState: "present", shared: LOOP, address: NEW, offers: new Map([[NEW, valid]]) },
+      { current: LOOP, keyState: "present", shared: LOOP, address: NEW, candidates: new Map([[NEW, valid]]) },
       LOOP,
     ],
     [
       "does not leave its own config for a loopback one",
-      { current: NEW, keyState: "present", shared: LOOP, address: NEW, offers: new Map([[LOOP, valid]]) },
+      { current: NEW, keyState: "present", shared: LOOP, address: NEW, candidates: new Map([[LOOP, valid]]) },
       NEW,
     ],
     [
       "leaves a loopback config that the store has lost",
-      { current: LOOP, keyState: "lost", shared: LOOP, address: NEW, offers: new Map([[NEW, valid]]) },
+      { current: LOOP, keyState: "lost", shared: LOOP, address: NEW, candidates: new Map([[NEW, valid]]) },
       NEW,
     ],
     ["drops a shared address without a config", { current: "0.0.0.0", keyState: "none" }, undefined],
@@ -68,7 +72,7 @@ suite("chooseIdentity()", () => {
 suite("findAddresses()", () => {
   /** Each endpoint is named after the address that reaches it. */
   const machine: Machine = {
-    marks: () => ({ cards: [] }),
+    fingerprint: () => ({ cards: [] }),
     addresses: () => ["10.0.0.5", "10.8.0.5"],
     routeTo: async (endpoint) => (endpoint === "gone" ? assert.fail("ENETUNREACH") : endpoint),
     mainAddress: async () => "10.0.0.5",
@@ -98,18 +102,18 @@ test("isOtherMachine() goes by any mark that differs, and not by one that is mis
     assert.equal(isOtherMachine(kept, { ...kept, ...change }), true);
   for (const now of [{ cards: [] }, { ...kept, cards: ["b", "x"] }])
     assert.equal(isOtherMachine(kept, now), false);
-  assert.deepEqual(updatedMarks(kept, { cards: ["a"] }), kept);
+  assert.deepEqual(mergeFingerprints(kept, { cards: ["a"] }), kept);
 });
 
 suite("KeptIdentity", () => {
   const open = (text: string) => {
     const dataDir = temporaryFolder("identity");
     writeFileSync(join(dataDir, "identity.json"), text);
-    return KeptIdentity.open({ disk: nodeDisk, dataDir }, recordedLog().log);
+    return StoredIdentity.open({ disk: nodeDisk, dataDir }, recordedLog().log);
   };
 
   test("keeps the partitions of the address that an older agent has kept", async () => {
-    const sender = (await open('{"version":1,"ip":"10.0.0.7"}')).take("10.0.0.8");
+    const sender = (await open('{"version":1,"ip":"10.0.0.7"}')).adopt("10.0.0.8");
     const file = { id: "a", path: "/a.log", acked: () => undefined, rejected: () => undefined };
     assert.equal(
       partitionFor({ ...file, ...sender }, undefined, 1000),

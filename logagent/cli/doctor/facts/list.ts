@@ -15,8 +15,12 @@ import { isDenied } from "../../../../store/client/client-error.ts";
 import type { KeyValue, WatchedRange } from "../../../../store/client/types.ts";
 import { readLists } from "../../../control/config/entry-checks.ts";
 import type { FollowedHost } from "../../../control/config/host-follower.ts";
-import { keptLists, lastGoodFile, lastGoodOf } from "../../../control/config/last-good.ts";
-import { chooseIdentity, identityConditions, type Offer } from "../../../control/identity/choose-identity.ts";
+import { lastGoodFile, lastGoodOf, savedLists } from "../../../control/config/last-good.ts";
+import {
+  type Candidate,
+  chooseIdentity,
+  identityConditions,
+} from "../../../control/identity/choose-identity.ts";
 import { identityFile } from "../../../control/identity/kept-identity.ts";
 import { linuxMachine } from "../../../control/identity/linux-machine.ts";
 import { findAddresses } from "../../../control/identity/machine.ts";
@@ -65,7 +69,7 @@ export async function findIdentity(asking: Asking): Promise<Identity> {
     shared: undefined,
     failures: [errorMessage(error)],
   }));
-  const offers = new Map<string, Offer>();
+  const offers = new Map<string, Candidate>();
   for (const ip of [found.address, kept?.hadOwnConfig ? undefined : found.shared]) {
     const offer = ip === undefined || ip === current ? undefined : await offerOf(ip);
     if (ip !== undefined && offer !== undefined) offers.set(ip, offer);
@@ -131,7 +135,7 @@ export async function keptEntries(
   try {
     const lastGood = await lastGoodFile(disk, dataPath(config.dataDir, "lastGood")).read();
     if (lastGood?.key !== host.keys.list) return undefined;
-    const lists = keptLists(lastGood, host.keys.prefix);
+    const lists = savedLists(lastGood, host.keys.prefix);
     return readLists({ lists, refusal: undefined }, config, { ip: host.ip, isLastGood: true }).entries;
   } catch {
     // The data folder check reports the cause.
@@ -189,7 +193,7 @@ async function readHostLists(
 async function askOffer(
   host: FollowedHost,
   asking: Asking & { readonly client: StoreClient },
-): Promise<Offer> {
+): Promise<Candidate> {
   const lists = await readHostLists(host, asking);
   if (lists.membership === undefined && lists.lists.every(({ group }) => group !== undefined))
     return { kind: "none" };

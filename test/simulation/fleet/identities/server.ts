@@ -1,5 +1,5 @@
 import { writeFileAtomically } from "../../../../base/fs/atomic-file.ts";
-import type { Machine, MachineMarks } from "../../../../logagent/control/identity/machine.ts";
+import type { Machine, MachineFingerprint } from "../../../../logagent/control/identity/machine.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 
 export const DATA_DIR = "/data";
@@ -15,7 +15,7 @@ export class Server implements Machine {
   hasProxy = false;
   isCutOff = false;
   wallOffsetMs = 0;
-  hardware: MachineMarks;
+  hardware: MachineFingerprint;
   lines = 0;
   /** Two agents have overwritten each other's files. */
   hadTwoAgents = false;
@@ -33,7 +33,7 @@ export class Server implements Machine {
   }
 
   /** A machine with a copy of this one's disk. It differs in one mark only. */
-  async clone(name: string, mark: keyof MachineMarks): Promise<Server> {
+  async clone(name: string, mark: keyof MachineFingerprint): Promise<Server> {
     const clone = new Server(name);
     clone.hardware = { ...this.hardware, [mark]: clone.hardware[mark] };
     clone.ip = this.ip;
@@ -48,7 +48,7 @@ export class Server implements Machine {
     return clone;
   }
 
-  marks(): MachineMarks {
+  fingerprint(): MachineFingerprint {
     return this.hardware;
   }
 

@@ -149,14 +149,14 @@ suite("HostFollower", () => {
 
   test("yields after a slow read of a group's key, within a limit, and never for a key of its own", () =>
     withFollower(async (store, reads) => {
-      const yieldMs = async (key: string, readMs: number) => {
+      const deferMs = async (key: string, readMs: number) => {
         store.readMs = readMs;
         await store.tell(store.change(key, "[]"));
-        return reads.at(-1)?.yieldMs ?? Number.NaN;
+        return reads.at(-1)?.deferMs ?? Number.NaN;
       };
-      assert.equal(await yieldMs(HOST.keys.list, 100), 0);
-      assert.equal(await yieldMs(LIST, 0), 0);
-      const [slow, slowest] = [await yieldMs(LIST, 100), await yieldMs(LIST, 60_000)];
+      assert.equal(await deferMs(HOST.keys.list, 100), 0);
+      assert.equal(await deferMs(LIST, 0), 0);
+      const [slow, slowest] = [await deferMs(LIST, 100), await deferMs(LIST, 60_000)];
       assert.ok(slow >= 200 && slow <= 400 && slowest >= 1_500 && slowest <= 3_000, `${slow}, ${slowest}`);
     }));
 });

@@ -17,9 +17,9 @@ function lostIn(history: History, revision: number): ReturnType<typeof lostKeys>
     },
     txn: () => assert.fail("it only reads"),
   };
-  const read = { revision, keys: new Map(), deleted: new Set<string>(), isFirst: true, yieldMs: 0 };
+  const read = { revision, keys: new Map(), deleted: new Set<string>(), isFirst: true, deferMs: 0 };
   const { signal } = new AbortController();
-  return lostKeys(store, { host, kept: [KEPT], read: { ...read, covers: () => true } }, { signal });
+  return lostKeys(store, { host, saved: [KEPT], read: { ...read, covers: () => true } }, { signal });
 }
 
 suite("lostKeys()", () => {

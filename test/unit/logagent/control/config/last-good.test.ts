@@ -6,7 +6,7 @@ import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { parseLists } from "../../../../../conf/collect/parse-config.ts";
 import { hostLists } from "../../../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../../../conf/fleet/keys.ts";
-import { keptSources, lastGoodFile, lastGoodOf } from "../../../../../logagent/control/config/last-good.ts";
+import { lastGoodFile, lastGoodOf, savedSources } from "../../../../../logagent/control/config/last-good.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
 suite("lastGoodFile()", () => {
@@ -57,7 +57,7 @@ suite("lastGoodOf()", () => {
     const value = `[{"journal":{},"topic":"j"},${files.slice(1, -1)},{"syslog":{"listen":"udp://[::]:514"},"off":true}]`;
     const kept = keptOf(value);
     assert.deepEqual([kept.value, kept.sources?.[0]?.value], [files, files]);
-    assert.deepEqual(keptSources(kept), [{ key: keys.list, revision: 3, value, isStaged: false }]);
+    assert.deepEqual(savedSources(kept), [{ key: keys.list, revision: 3, value, isStaged: false }]);
   });
 
   test("has no `off` in the list that an older agent reads", () => {

@@ -9,7 +9,7 @@ import { hostKeys } from "../../../../../conf/fleet/keys.ts";
 import type { LastGood } from "../../../../../logagent/control/config/last-good.ts";
 import { LAST_GOOD_RETRY_MS } from "../../../../../logagent/control/config/last-good-writer.ts";
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
-import { STORE_AWAY_AFTER_MS } from "../../../../../logagent/control/config/store-contact.ts";
+import { STORE_OUTAGE_AFTER_MS } from "../../../../../logagent/control/config/store-contact.ts";
 import type {
   CallOptions,
   GetResult,
@@ -366,7 +366,7 @@ suite("RemoteConfig", () => {
       const endpoint = "http://10.0.0.1:2379";
       const sinceMs = clock.wallMs();
       remote.connectionChanged({ kind: "disconnected", endpoint, reason: "refused", retryInMs: 0 });
-      await clock.advance(STORE_AWAY_AFTER_MS);
+      await clock.advance(STORE_OUTAGE_AFTER_MS);
       assert.deepEqual(remote.state.storeAway, { sinceMs, reason: `${endpoint}: refused` });
       remote.connectionChanged({ kind: "connected", endpoint });
       assert.equal(remote.state.storeAway, undefined);
@@ -380,7 +380,7 @@ suite("RemoteConfig", () => {
 
   test("says that the store is away while it is reached, and does not let the config be read", () =>
     withConfig({ gets: Array(9).fill(new Error("permission denied")) }, async ({ store, clock, remote }) => {
-      await clock.advance(STORE_AWAY_AFTER_MS);
+      await clock.advance(STORE_OUTAGE_AFTER_MS);
       assert.equal(remote.state.storeAway?.reason, "permission denied");
       remote.connectionChanged({ kind: "connected", endpoint: "http://10.0.0.1:2379" });
       assert.equal(remote.state.storeAway?.reason, "permission denied");

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { STORE_AWAY_AFTER_MS, StoreContact } from "../../../../../logagent/control/config/store-contact.ts";
+import {
+  STORE_OUTAGE_AFTER_MS,
+  StoreAvailability,
+} from "../../../../../logagent/control/config/store-contact.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
 
@@ -8,7 +11,7 @@ function storeContact() {
   const clock = new SettlingClock();
   const { log, lines } = recordedLog();
   let changes = 0;
-  const contact = new StoreContact({ clock, log, onChange: () => void changes++ });
+  const contact = new StoreAvailability({ clock, log, onChange: () => void changes++ });
   return { clock, contact, said: () => lines.map((line) => line.msg), changes: () => changes };
 }
 
@@ -20,18 +23,18 @@ suite("StoreContact", () => {
       contact.failed(reason);
       await clock.advance(1_000);
     }
-    assert.equal(contact.away, undefined);
-    await clock.advance(STORE_AWAY_AFTER_MS);
-    assert.deepEqual(contact.away, { sinceMs, reason: "refused" });
+    assert.equal(contact.outage, undefined);
+    await clock.advance(STORE_OUTAGE_AFTER_MS);
+    assert.deepEqual(contact.outage, { sinceMs, reason: "refused" });
     for (let time = 0; time < 9; time += 1) {
       contact.failed("still refused");
-      await clock.advance(STORE_AWAY_AFTER_MS);
+      await clock.advance(STORE_OUTAGE_AFTER_MS);
     }
-    assert.deepEqual(contact.away, { sinceMs, reason: "still refused" });
+    assert.deepEqual(contact.outage, { sinceMs, reason: "still refused" });
     assert.deepEqual(said(), ["store not reached, trying again"]);
-    contact.answered();
-    contact.answered();
-    assert.equal(contact.away, undefined);
+    contact.succeeded();
+    contact.succeeded();
+    assert.equal(contact.outage, undefined);
     assert.deepEqual(said(), ["store not reached, trying again", "store reached again"]);
     assert.equal(changes(), 2);
   });
@@ -40,9 +43,9 @@ suite("StoreContact", () => {
     const { clock, contact, said } = storeContact();
     for (let time = 0; time < 5; time += 1) {
       contact.failed("the connection broke");
-      await clock.advance(STORE_AWAY_AFTER_MS - 1);
-      contact.answered();
-      await clock.advance(STORE_AWAY_AFTER_MS);
+      await clock.advance(STORE_OUTAGE_AFTER_MS - 1);
+      contact.succeeded();
+      await clock.advance(STORE_OUTAGE_AFTER_MS);
     }
     assert.deepEqual(said(), []);
   });
@@ -52,7 +55,7 @@ suite("StoreContact", () => {
     contact.failed("refused");
     contact.close();
     contact.failed("refused");
-    await clock.advance(STORE_AWAY_AFTER_MS);
+    await clock.advance(STORE_OUTAGE_AFTER_MS);
     assert.deepEqual(said(), []);
   });
 });
