@@ -3,7 +3,7 @@ import { systemClock } from "../../base/async/clock.ts";
 import type { DeleteOptions } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
-import { tellNearMiss } from "../fleet/guards/near-miss.ts";
+import { suggestNearMiss } from "../fleet/guards/near-miss.ts";
 import { checkRange } from "./get.ts";
 
 interface DelFlags {
@@ -35,7 +35,7 @@ export function addDel(program: Command, session: Session): void {
     const client = await session.client();
     const result = await client.delete(request.key, { ...request.options, signal: session.signal });
     write(result);
-    if (result.deleted === 0) tellNearMiss(session, request);
+    if (result.deleted === 0) suggestNearMiss(session, request);
   });
 }
 

@@ -3,7 +3,7 @@ import type { RangeOptions, SortTarget } from "../../store/client/types.ts";
 import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
-import { tellNearMiss } from "../fleet/guards/near-miss.ts";
+import { suggestNearMiss } from "../fleet/guards/near-miss.ts";
 
 interface GetFlags {
   readonly consistency: string;
@@ -45,7 +45,7 @@ export function addGet(program: Command, session: Session): void {
       ? client.rangeStream(request.key, options)
       : client.range(request.key, options));
     write(result, { valueOnly: flags.printValueOnly });
-    if (result.count === 0) tellNearMiss(session, request);
+    if (result.count === 0) suggestNearMiss(session, request);
   });
 }
 

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { parseGoDuration } from "../../conf/schema/go-parse.ts";
 import type { Session } from "../cli/session.ts";
-import { chooseQuestions, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
-import { answerLines } from "../fleet/plan/matches-text.ts";
+import { chooseQueries, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
+import { matchLines } from "../fleet/plan/matches-text.ts";
 import { planJson } from "../fleet/plan/plan-json.ts";
 import { planText } from "../fleet/plan/plan-text.ts";
-import { askHosts } from "../fleet/plan/query-hosts.ts";
+import { queryHosts } from "../fleet/plan/query-hosts.ts";
 import { readPlan } from "../fleet/plan/read-plan.ts";
 import { addFileOptions, type FileFlags } from "../fleet/rollout/cli/options.ts";
 import { preflight } from "../fleet/rollout/cli/preflight.ts";
@@ -53,13 +53,13 @@ async function showPlan({ session, context }: Run, options: Options): Promise<vo
     refusals: [...read.refusals, ...refusals],
     warnings: [...read.warnings, ...warnings],
   };
-  const asker = { ...context, timeoutMs: askTimeout };
-  const answers =
-    ask.hostsPerEntry === 0 ? undefined : await askHosts(chooseQuestions(plan.affected, ask), asker);
+  const queryOptions = { ...context, timeoutMs: askTimeout };
+  const results =
+    ask.hostsPerEntry === 0 ? undefined : await queryHosts(chooseQueries(plan.affected, ask), queryOptions);
   io.out(
     formatName === "json"
-      ? `${JSON.stringify(planJson(plan, answers))}\n`
-      : planText(plan, answers && answerLines(answers)),
+      ? `${JSON.stringify(planJson(plan, results))}\n`
+      : planText(plan, results && matchLines(results)),
   );
   if (plan.refusals.length > 0 || (options.exitCode && plan.changes.length > 0)) session.exitCode = 1;
 }

@@ -56,17 +56,19 @@ async function ensureRole(
   const found = await auth.roleGet(role, options).catch(ignoreNotFound);
   if (found === undefined) await auth.roleAdd(role, options);
   const granted = found?.permissions ?? [];
-  const needed = agentRights(keys);
-  for (const right of needed) {
-    const isGranted = granted.some((one) => isSameRange(one, right) && one.type === right.type);
-    if (!isGranted) await auth.roleGrantPermission(role, right, options);
+  const needed = agentPermissions(keys);
+  for (const permission of needed) {
+    const isGranted = granted.some((one) => isSameRange(one, permission) && one.type === permission.type);
+    if (!isGranted) await auth.roleGrantPermission(role, permission, options);
   }
-  return granted.some((one) => !needed.some((right) => isSameRange(one, right) || isPartOf(one, right)));
+  return granted.some(
+    (one) => !needed.some((permission) => isSameRange(one, permission) || isPartOf(one, permission)),
+  );
 }
 
 /** A role that predates groups has a single key where a prefix is granted now. */
-function isPartOf(one: Permission, right: Permission): boolean {
-  return one.rangeEnd.length === 0 && one.key.equals(right.key) && one.type === right.type;
+function isPartOf(one: Permission, permission: Permission): boolean {
+  return one.rangeEnd.length === 0 && one.key.equals(permission.key) && one.type === permission.type;
 }
 
 function isSameRange(one: Permission, other: Permission): boolean {
@@ -78,7 +80,7 @@ function ignoreNotFound(error: unknown): undefined {
 }
 
 /** The minimal permissions of the agent with these keys. Leases need none. */
-export function agentRights({ prefix, list, groups, questions }: HostKeys): readonly Permission[] {
+export function agentPermissions({ prefix, list, groups, questions }: HostKeys): readonly Permission[] {
   const statusKey = statusKeyOf(list);
   return [
     // Prefixes, because a rollout stages the next value under the key plus a suffix.

@@ -1,9 +1,9 @@
 /** The feed and actions of the Change view. */
 import { z } from "zod";
 import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
-import { DEFAULT_SAMPLE, type Subject } from "../../../ctl/fleet/plan/choose-queries.ts";
+import { DEFAULT_SAMPLE, type QueriedEntry } from "../../../ctl/fleet/plan/choose-queries.ts";
 import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
-import { askHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
+import { queryHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/fleet/rollout/engine.ts";
 import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/fleet/rollout/history/history.ts";
 import type { Draft, FileMatches, Review } from "../../protocol/change.ts";
@@ -80,10 +80,12 @@ async function matches(
   context: RequestContext,
   { questions }: z.output<typeof matchesSchema>,
 ): Promise<FileMatches> {
-  const subjects = questions.map((question): Subject => ({ ...question, group: undefined, hosts: 0 }));
-  const hosts = new Set(subjects.flatMap(({ asked }) => asked));
-  const byHost = new Map([...hosts].map((ip) => [ip, subjects.filter(({ asked }) => asked.includes(ip))]));
-  const found = await askHosts({ subjects, byHost }, { ...context, timeoutMs: ASK_TIMEOUT_MS });
-  const entries = found.subjects.map(({ entry, answers }) => ({ path: entry.path, answers }));
+  const subjects = questions.map((question): QueriedEntry => ({ ...question, group: undefined, hosts: 0 }));
+  const hosts = new Set(subjects.flatMap(({ queriedHosts: asked }) => asked));
+  const byHost = new Map(
+    [...hosts].map((ip) => [ip, subjects.filter(({ queriedHosts: asked }) => asked.includes(ip))]),
+  );
+  const found = await queryHosts({ entries: subjects, byHost }, { ...context, timeoutMs: ASK_TIMEOUT_MS });
+  const entries = found.entries.map(({ entry, responses: answers }) => ({ path: entry.path, answers }));
   return { entries, silent: found.silent, failure: found.failure ?? null };
 }

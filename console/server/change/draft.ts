@@ -7,7 +7,7 @@ import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { readYaml } from "../../../conf/schema/yaml.ts";
 import { orProblem } from "../../../ctl/fleet/lists/entries.ts";
 import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
-import type { SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
+import type { SettingRequest } from "../../../ctl/fleet/plan/plan-setting.ts";
 import type { Draft, Finding, Target } from "../../protocol/change.ts";
 import { settingOf } from "./target.ts";
 
@@ -32,7 +32,7 @@ export function draftText({ kind }: Target, value: string | null): string {
 }
 
 /** Parses a draft, or returns the error that prevents it. */
-export function readDraft({ target, text }: Draft): SettingWish | { readonly mistake: Finding } {
+export function readDraft({ target, text }: Draft): SettingRequest | { readonly mistake: Finding } {
   const setting = settingOf(target);
   const mistake = (sentence: string) => ({ mistake: findingOf(sentence) });
   if (Buffer.byteLength(text) > DRAFT_BYTES_MAX) return mistake(TOO_LONG);
@@ -49,7 +49,7 @@ export function readDraft({ target, text }: Draft): SettingWish | { readonly mis
 }
 
 /** Adds the line number to a plan message. It also strips the list's name, since the editor shows only one list. */
-export function findingOf(sentence: string, wish?: SettingWish): Finding {
+export function findingOf(sentence: string, wish?: SettingRequest): Finding {
   const text = sentence.replace(PLACE, "").replace(OWNER, "");
   const index = wish === undefined ? -1 : entryIn(text, wish.items);
   const place = index === -1 ? sentence : `${wish?.placeOf([index])}: `;

@@ -2,8 +2,8 @@
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import type { Change } from "../../../ctl/fleet/plan/changes.ts";
 import type { Findings as Sentences } from "../../../ctl/fleet/plan/check-changes.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../ctl/fleet/plan/choose-queries.ts";
-import { checkSetting, judgeSetting, type SettingWish } from "../../../ctl/fleet/plan/plan-setting.ts";
+import { chooseQueries, DEFAULT_SAMPLE } from "../../../ctl/fleet/plan/choose-queries.ts";
+import { checkSetting, evaluateSetting, type SettingRequest } from "../../../ctl/fleet/plan/plan-setting.ts";
 import { diffLines } from "../../../ctl/fleet/plan/plan-text.ts";
 import type { Checked, Draft, Findings, Review } from "../../protocol/change.ts";
 import { findingOf, readDraft } from "./draft.ts";
@@ -12,7 +12,7 @@ import { someHosts } from "./target.ts";
 
 /** A draft that passes `checkDraft()` and changes its key. */
 export interface Sound {
-  readonly wish: SettingWish;
+  readonly wish: SettingRequest;
   readonly change: Change;
 }
 
@@ -30,18 +30,20 @@ export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: Checked; 
 
 /** The per-host checks. */
 export function reviewDraft({ wish, change }: Sound, fleet: FleetKeys): Review {
-  const { total, affected, ...sentences } = judgeSetting(wish, change, fleet);
-  const { subjects } = chooseQuestions(affected, DEFAULT_SAMPLE);
+  const { total, affected, ...sentences } = evaluateSetting(wish, change, fleet);
+  const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
   return {
     ...findingsOf(sentences, wish),
     alive: someHosts(total.alive),
     away: someHosts(total.away),
     tooOld: someHosts(total.tooOld),
-    questions: subjects.flatMap(({ entry, asked }) => (asked.length === 0 ? [] : { entry, asked })),
+    questions: subjects.flatMap(({ entry, queriedHosts: asked }) =>
+      asked.length === 0 ? [] : { entry, asked },
+    ),
   };
 }
 
-function findingsOf({ refusals, warnings }: Sentences, wish: SettingWish): Findings {
+function findingsOf({ refusals, warnings }: Sentences, wish: SettingRequest): Findings {
   const placed = (sentence: string) => findingOf(sentence, wish);
   return { mistakes: refusals.map(placed), warnings: warnings.map(placed) };
 }

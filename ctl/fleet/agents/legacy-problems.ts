@@ -79,6 +79,6 @@ export function legacyDetail(message: string): ProblemDetail {
 }
 
 /** These agents send no `mistakesDigest`. Strips entry numbers, which shift when other entries are added or removed. */
-export function legacyMistakes(reason: string): string {
+export function legacyRefusalReason(reason: string): string {
   return reason.replace(/\bentry \d+/g, "entry");
 }

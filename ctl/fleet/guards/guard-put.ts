@@ -34,9 +34,9 @@ async function guardMissed(
   missed: NearMiss | undefined,
 ): Promise<void> {
   if (missed === undefined) return;
-  const told = `no agent reads this key by default, did you mean ${missed.meant}?`;
-  if (!(await isFormInUse({ session, client }, { key, missed }))) throw refused(key, told);
-  session.io.err(`Warning: ${key}: ${told}\n`);
+  const hint = `no agent reads this key by default, did you mean ${missed.meant}?`;
+  if (!(await isFormInUse({ session, client }, { key, missed }))) throw refused(key, hint);
+  session.io.err(`Warning: ${key}: ${hint}\n`);
 }
 
 /** Checks that a setting goes to a key that agents read, and that they would accept it. Throws CommandFailed. */

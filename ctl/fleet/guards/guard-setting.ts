@@ -13,7 +13,7 @@ import { readFleetKeys } from "../fleet-keys.ts";
 import { readStatus } from "../hosts.ts";
 import { statusKeyOf } from "../key-names.ts";
 import { checkConfig, checkKnownFields } from "../lists/check-config.ts";
-import { judgePut } from "./validate-put.ts";
+import { validatePut } from "./validate-put.ts";
 
 export interface Guarded {
   readonly session: Session;
@@ -28,21 +28,21 @@ export interface Put {
 /** Checks a host's or a group's list. Throws CommandFailed, or CodedError "EBADCONFIG". */
 export async function guardList(guarded: Guarded, put: Put): Promise<void> {
   // Validate locally first, so that a typo is reported even if the store is unavailable.
-  const slips = checkConfig(put.value);
+  const listWarnings = checkConfig(put.value);
   const place = placeOf(put.key);
   // Look for a status even next to a group's list: it may belong to an agent whose prefix ends in /groups.
   const isGroup = place?.setting.kind === "group list";
-  const asking = readStatusBeside(guarded, put.key);
-  const { isThere, status } = (await (isGroup ? unlessDenied(asking) : asking)) ?? {};
-  if (isGroup && !isThere) {
-    await guardGroupList(guarded, { ...put, ...place, slips });
+  const reading = readStatusBeside(guarded, put.key);
+  const { exists, status } = (await (isGroup ? unlessDenied(reading) : reading)) ?? {};
+  if (isGroup && !exists) {
+    await guardGroupList(guarded, { ...put, ...place, listWarnings });
     return;
   }
   warn(guarded, checkConfig(put.value, status?.accepts));
   if (status !== undefined) checkKnownFields(put.value, status);
-  if (!isThere) await tellAbsent(guarded, put.key);
+  if (!exists) await warnIfOffline(guarded, put.key);
   if (place !== undefined && !isGroup && status?.groups !== undefined)
-    await judge(guarded, { ...put, ...place });
+    await checkAgainstHosts(guarded, { ...put, ...place });
 }
 
 /** Checks a host's `groups` key. Throws like {@link guardList}. */
@@ -50,8 +50,8 @@ export async function guardGroups(guarded: Guarded, put: Put): Promise<void> {
   parseGroupNames(put.value);
   const place = placeOf(put.key);
   const beside = await unlessDenied(readStatusBeside(guarded, put.key));
-  if (beside?.isThere === false) await tellAbsent(guarded, put.key);
-  if (place !== undefined) await judge(guarded, { ...put, ...place });
+  if (beside?.exists === false) await warnIfOffline(guarded, put.key);
+  if (place !== undefined) await checkAgainstHosts(guarded, { ...put, ...place });
 }
 
 interface Place {
@@ -71,16 +71,16 @@ function placeOf(key: string): Place | undefined {
 
 async function guardGroupList(
   guarded: Guarded,
-  put: Put & Place & { readonly slips: readonly string[] },
+  put: Put & Place & { readonly listWarnings: readonly string[] },
 ): Promise<void> {
   const name = "group" in put.setting ? put.setting.group : "";
   const expected = groupNameField.safeParse(name).error?.issues[0]?.message;
   if (expected !== undefined) throw new CommandFailed(`no agent can be in this group, expected ${expected}`);
-  warn(guarded, put.slips);
-  await judge(guarded, put);
+  warn(guarded, put.listWarnings);
+  await checkAgainstHosts(guarded, put);
 }
 
-async function judge(guarded: Guarded, put: Put & Place): Promise<void> {
+async function checkAgainstHosts(guarded: Guarded, put: Put & Place): Promise<void> {
   const { prefix, setting } = put;
   const store = { client: guarded.client, prefix, signal: guarded.session.signal };
   const fleet = await unlessDenied<KnownKeys>(
@@ -91,7 +91,7 @@ async function judge(guarded: Guarded, put: Put & Place): Promise<void> {
       warn(guarded, ["this login may not read the fleet, so the list is not held against the members"]);
     return;
   }
-  const { refusals, warnings } = judgePut(put, fleet);
+  const { refusals, warnings } = validatePut(put, fleet);
   if (refusals.length > 0) throw new CommandFailed(printable(refusals.join("; ")));
   warn(guarded, warnings.map(printable));
 }
@@ -99,7 +99,7 @@ async function judge(guarded: Guarded, put: Put & Place): Promise<void> {
 async function readStatusBeside(
   guarded: Guarded,
   key: string,
-): Promise<{ readonly isThere: boolean; readonly status: AgentStatus | undefined }> {
+): Promise<{ readonly exists: boolean; readonly status: AgentStatus | undefined }> {
   const { client, session } = guarded;
   const { kv } = await client.get(statusKeyOf(key), { signal: session.signal });
   const read = kv && readStatus(kv);
@@ -107,11 +107,11 @@ async function readStatusBeside(
     warn(guarded, [
       printable(`not checked against the agent, because ${statusKeyOf(key)} is invalid: ${read.unreadable}`),
     ]);
-  return { isThere: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
+  return { exists: kv !== undefined, status: read === undefined || "unreadable" in read ? undefined : read };
 }
 
 /** Nothing else would reveal a wrong address. The note is only for terminals, since scripts often configure future hosts. */
-async function tellAbsent(guarded: Guarded, key: string): Promise<void> {
+async function warnIfOffline(guarded: Guarded, key: string): Promise<void> {
   const { client, session } = guarded;
   const { prefix = "", setting } = placeOf(key) ?? {};
   if (setting?.kind === "host list") {

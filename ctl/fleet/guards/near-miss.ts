@@ -116,7 +116,7 @@ function missOf(
 }
 
 /** Suggests the intended key after a single-key request found nothing. */
-export function tellNearMiss(
+export function suggestNearMiss(
   session: Session,
   {
     key,

@@ -12,9 +12,9 @@ import { conflictProblem, listlessGroups } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
 import { fleetHost, fleetHosts, listsMeantFor, unfollowedGroups } from "../hosts.ts";
 import { namesOf } from "../known-names.ts";
-import { HostJudge, type Verdict } from "../lists/host-validator.ts";
+import { HostValidator, type Verdict } from "../lists/host-validator.ts";
 
-export interface PutJudgement {
+export interface PutValidation {
   /** Messages that name the hosts. */
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
@@ -24,17 +24,17 @@ export interface PutJudgement {
 const SENTENCES_MAX = 10;
 
 /** `value` must already be valid. `fleet` needs all keys for a group's list, and otherwise those that apply to the host. */
-export function judgePut(
+export function validatePut(
   { setting, value }: { readonly setting: Setting; readonly value: Uint8Array },
   fleet: KnownKeys,
-): PutJudgement {
+): PutValidation {
   const { prefix } = fleet;
   const key = keyOfSetting(prefix, setting);
   const stored = { value, modRevision: Number.MAX_SAFE_INTEGER };
   const changed = { prefix, keys: { get: (one: string) => (one === key ? stored : fleet.keys.get(one)) } };
-  const [judge, listless] = [new HostJudge(), listlessGroups(fleet)];
-  const refusals: Said[] = [];
-  const warnings: Said[] = [];
+  const [validator, listless] = [new HostValidator(), listlessGroups(fleet)];
+  const refusals: HostMessage[] = [];
+  const warnings: HostMessage[] = [];
   let members = 0;
   for (const host of "ip" in setting ? [fleetHost(fleet, setting.ip)] : fleetHosts(fleet)) {
     const { ip, status } = host;
@@ -42,28 +42,28 @@ export function judgePut(
     if (setting.kind === "group list" && !meant.groups.includes(setting.group)) continue;
     members += 1;
     const groups = groupsOfSetting(setting, meant.groups);
-    const said = (text: string) => ({ ip, text });
+    const forHost = (text: string) => ({ ip, text });
     if (setting.kind === "host groups")
-      warnings.push(...groups.flatMap((name) => listless(name)?.message ?? []).map(said));
+      warnings.push(...groups.flatMap((name) => listless(name)?.message ?? []).map(forHost));
     if (status !== undefined && status.groups === undefined) {
-      if (groups.length > 0) warnings.push(said(unfollowedGroups(status, groups)));
+      if (groups.length > 0) warnings.push(forHost(unfollowedGroups(status, groups)));
       continue;
     }
-    const verdict = judge.verdictOf(host, { before: listsMeantFor(host, fleet), after: meant });
-    refusals.push(...verdict.refusals.map(said));
-    warnings.push(...warningsOf(verdict).map(said));
+    const verdict = validator.validate(host, { before: listsMeantFor(host, fleet), after: meant });
+    refusals.push(...verdict.refusals.map(forHost));
+    warnings.push(...warningsOf(verdict).map(forHost));
   }
   return {
     refusals: sentences(refusals, " would refuse it"),
     warnings: [
       ...sentences(warnings, ""),
-      ...overtaken(key, fleet),
+      ...rolloutWarnings(key, fleet),
       ...(members === 0 ? misspelled(setting, fleet) : []),
     ],
   };
 }
 
-interface Said {
+interface HostMessage {
   readonly ip: string;
   readonly text: string;
 }
@@ -87,8 +87,8 @@ function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict):
 }
 
 /** Combines hosts that have the same message. */
-function sentences(said: readonly Said[], verb: string): string[] {
-  const texts = [...Map.groupBy(said, ({ text }) => text)];
+function sentences(forHost: readonly HostMessage[], verb: string): string[] {
+  const texts = [...Map.groupBy(forHost, ({ text }) => text)];
   const shown = texts
     .slice(0, SENTENCES_MAX)
     .map(([text, same]) => `${namedHosts(same.map(({ ip }) => ip))}${verb}: ${text}`);
@@ -107,7 +107,7 @@ function misspelled(setting: Setting, fleet: KnownKeys): string[] {
 }
 
 /** Warns that this put would override a rollout: a staged value applies only while the value that it replaces is stored. */
-function overtaken(key: string, { prefix, keys }: KnownKeys): string[] {
+function rolloutWarnings(key: string, { prefix, keys }: KnownKeys): string[] {
   const rollout = readSwitch(keys.get(switchKey(prefix))?.value)?.id;
   const isStaged = sourceOf(key, { snapshot: keys, rollout })?.isStaged === true;
   return isStaged

@@ -17,12 +17,12 @@ export function orProblem<Value>(
 }
 
 /** Coerces a YAML entry's scalars to the types of its fields: `topic: 2024` is a string, and `off: yes` is true. */
-export function entryAsMeant(written: unknown): unknown {
+export function coerceEntry(written: unknown): unknown {
   if (!isSection(written)) return written;
   const issues = schemaOfEntry(written).safeParse(written).error?.issues ?? [];
   const entry = issues.reduce<unknown>(
-    (mended, issue) =>
-      issue.code === "invalid_type" ? withTypeAt(mended, issue.path, issue.expected) : mended,
+    (coerced, issue) =>
+      issue.code === "invalid_type" ? withTypeAt(coerced, issue.path, issue.expected) : coerced,
     written,
   );
   return withTypeAt(entry, ["off"], "boolean");

@@ -19,7 +19,7 @@ import { shownValue } from "../../../conf/schema/field-issues.ts";
 import type { FleetHost } from "../hosts.ts";
 import { checkConfig } from "./check-config.ts";
 import { orProblem } from "./entries.ts";
-import { withStandIns } from "./placeholders.ts";
+import { withPlaceholders } from "./placeholders.ts";
 
 export interface Verdict {
   /** New reasons to refuse its lists. Each message names the list and the entry. */
@@ -53,28 +53,28 @@ interface Rules {
   readonly status: FleetHost["status"];
   readonly variables: Variables;
   /** The rules with placeholder values, and by entry ID whether they accept the entry. */
-  readonly alike: { readonly accepts: StatusAccepts; readonly taken: Map<number, boolean> } | undefined;
+  readonly generic: { readonly accepts: StatusAccepts; readonly accepted: Map<number, boolean> } | undefined;
 }
 
-export class HostJudge {
+export class HostValidator {
   readonly #lists = new Map<Uint8Array, ReadList>();
   readonly #kinds = new Map<string, number>();
   readonly #verdicts = new Map<string, Verdict>();
   readonly #entries = new Map<unknown, { readonly id: number; readonly variables: readonly string[] }>();
   readonly #ids = new Map<string, number>();
   readonly #reasons = new Map<string, string | undefined>();
-  readonly #taken = new Map<string, Map<number, boolean>>();
+  readonly #accepted = new Map<string, Map<number, boolean>>();
 
   /** An offline host's rules are unknown, so only the lists themselves are validated. */
-  verdictOf({ status }: FleetHost, lists: Record<"before" | "after", HostLists>): Verdict {
+  validate({ status }: FleetHost, lists: Record<"before" | "after", HostLists>): Verdict {
     const { before, after } = lists;
     const rules = this.#rulesOf(status);
     const used = [...before.lists, ...after.lists].flatMap(({ value }) => this.#read(value).variables);
     const inputs = `${before.digest} ${after.digest} ${inputsOf(rules, used)}`;
-    return remembered(this.#verdicts, inputs, () => this.#judge(lists, rules));
+    return memoized(this.#verdicts, inputs, () => this.#evaluate(lists, rules));
   }
 
-  #judge(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
+  #evaluate(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
     const before = this.#merge(lists.before, rules);
     const after = this.#merge(lists.after, rules);
     // Compare reasons without the group, because an entry may move to another list.
@@ -127,31 +127,29 @@ export class HostJudge {
   }
 
   #reasonOf({ written, isOff }: PlacedEntry, rules: Rules): string | undefined {
-    const { status, alike } = rules;
+    const { status, generic } = rules;
     if (isOff) return unknownField({ off: true }, status) ?? unknownSource(written, status);
     const { id, variables } = this.#entry(written);
     const reasonWith = (accepts?: StatusAccepts) =>
       unknownField(written, status) ?? refusalOf(written, accepts);
     if (
-      alike &&
+      generic &&
       variables.length > 0 &&
-      remembered(alike.taken, id, () => reasonWith(alike.accepts) === undefined)
+      memoized(generic.accepted, id, () => reasonWith(generic.accepts) === undefined)
     )
       return undefined;
-    return remembered(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () =>
-      reasonWith(status?.accepts),
-    );
+    return memoized(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () => reasonWith(status?.accepts));
   }
 
   #entry(written: unknown) {
-    return remembered(this.#entries, written, () => ({
-      id: remembered(this.#ids, JSON.stringify(written), () => this.#ids.size),
+    return memoized(this.#entries, written, () => ({
+      id: memoized(this.#ids, JSON.stringify(written), () => this.#ids.size),
       variables: decidingVariables(written),
     }));
   }
 
   #read(value: Uint8Array): ReadList {
-    return remembered(this.#lists, value, () => {
+    return memoized(this.#lists, value, () => {
       const read = orProblem(() => readEntries(value));
       if ("problem" in read) return { entries: [], problem: read.problem, variables: [] };
       const variables = [...new Set(read.value.flatMap(decidingVariables))];
@@ -170,14 +168,14 @@ export class HostJudge {
       accepts?.positionsTopic,
       all.map(([name]) => name),
     ]);
-    const kind = remembered(this.#kinds, inputs, () => this.#kinds.size);
-    const shared = accepts && withStandIns(accepts);
+    const kind = memoized(this.#kinds, inputs, () => this.#kinds.size);
+    const shared = accepts && withPlaceholders(accepts);
     return {
       kind,
       status,
-      alike: shared && {
+      generic: shared && {
         accepts: shared,
-        taken: remembered(this.#taken, JSON.stringify([kind, shared.variables]), () => new Map()),
+        accepted: memoized(this.#accepted, JSON.stringify([kind, shared.variables]), () => new Map()),
       },
       variables: new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]]))),
     };
@@ -247,7 +245,7 @@ function noLongerOnce({ before, after }: Record<"before" | "after", MergedList>)
     .flatMap(({ path }) => path ?? []);
 }
 
-function remembered<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {
+function memoized<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {
   if (known.has(key)) return known.get(key) as Value;
   const value = compute();
   known.set(key, value);

@@ -5,7 +5,7 @@ import { ALL, keyOfSetting, type Setting } from "../../../conf/fleet/keys.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { diffEntries, type ListDiff } from "../lists/diff-entries.ts";
-import { entryAsMeant, orProblem } from "../lists/entries.ts";
+import { coerceEntry, orProblem } from "../lists/entries.ts";
 import type { FleetFile } from "./fleet-file.ts";
 import { groupsIn, type StoredSettings, validEntriesIn } from "./stored-settings.ts";
 
@@ -64,12 +64,12 @@ export function unnamedIn({ file, settings }: Comparison): Unnamed {
 function* listChanges(comparison: Comparison): Generator<Change> {
   const { file, settings, prune } = comparison;
   // With YAML aliases, thousands of hosts share the same entry objects.
-  const meant = new Map<unknown, unknown>();
-  const asMeant = (entry: unknown) => meant.get(entry) ?? meant.set(entry, entryAsMeant(entry)).get(entry);
+  const coerced = new Map<unknown, unknown>();
+  const coerce = (entry: unknown) => coerced.get(entry) ?? coerced.set(entry, coerceEntry(entry)).get(entry);
   for (const [group, { collect }] of file.groups)
-    if (collect) yield* listChange(comparison, { kind: "group list", group }, collect.map(asMeant));
+    if (collect) yield* listChange(comparison, { kind: "group list", group }, collect.map(coerce));
   for (const [ip, { collect }] of file.hosts)
-    if (collect) yield* listChange(comparison, { kind: "host list", ip }, collect.map(asMeant));
+    if (collect) yield* listChange(comparison, { kind: "host list", ip }, collect.map(coerce));
   for (const { setting, value } of settings.values()) {
     if (setting.kind === "host groups") continue;
     const named = setting.kind === "group list" ? file.groups.get(setting.group) : file.hosts.get(setting.ip);

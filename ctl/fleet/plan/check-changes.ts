@@ -34,19 +34,21 @@ export function checkChanges(
     checked: checkList(text),
   }));
   const bad = lists.flatMap(({ checked, ...list }) => ("problem" in checked ? { ...list, ...checked } : []));
-  const slips = lists.flatMap(({ checked, same }) =>
+  const listWarnings = lists.flatMap(({ checked, same }) =>
     "value" in checked && checked.value.length > 0 ? { same, slips: checked.value } : [],
   );
   const crowded = changes.filter(({ diff }) => "groupsAfter" in diff && diff.groupsAfter.length > GROUPS_MAX);
   return {
     refusals: [
-      ...firstOf(bad, "mistakes", (list) => mistakesOf(list, file)),
+      ...firstOf(bad, "mistakes", (list) => errorsOf(list, file)),
       ...(crowded.length === 0
         ? []
         : [`${namedHosts(crowded.map(nameOf))} would have more than ${GROUPS_MAX} groups`]),
       ...(prune ? [] : missingFields(changes, file)),
     ],
-    warnings: firstOf(slips, "slips", (list) => list.slips.map((slip) => `${ownerOf(list.same)}, ${slip}`)),
+    warnings: firstOf(listWarnings, "slips", (list) =>
+      list.slips.map((warning) => `${ownerOf(list.same)}, ${warning}`),
+    ),
     badKeys: new Set([...bad.flatMap(({ same }) => same), ...crowded].map(({ key }) => key)),
   };
 }
@@ -75,7 +77,7 @@ function firstOf<List>(
 }
 
 /** Field errors point to their own lines. An error about the whole list points to its first line. */
-function mistakesOf(
+function errorsOf(
   list: { readonly text: string; readonly same: readonly Change[]; readonly problem: string },
   file: FleetFile,
 ): readonly string[] {

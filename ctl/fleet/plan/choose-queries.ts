@@ -16,66 +16,66 @@ export interface Sample {
 }
 
 /** An entry that is new or changed on some hosts. */
-export interface Subject {
+export interface QueriedEntry {
   /** Undefined if it's in those hosts' own lists. */
   readonly group: string | undefined;
   readonly entry: AskedEntry;
   /** The number of online hosts on which it's new. */
   hosts: number;
   /** The hosts that are queried about it. */
-  readonly asked: string[];
+  readonly queriedHosts: string[];
 }
 
-export interface Questions {
-  readonly subjects: readonly Subject[];
+export interface Queries {
+  readonly entries: readonly QueriedEntry[];
   /** The entries in each host's query, in order. */
-  readonly byHost: ReadonlyMap<string, readonly Subject[]>;
+  readonly byHost: ReadonlyMap<string, readonly QueriedEntry[]>;
 }
 
 /** Deterministic. Hosts are ordered by a hash, so that the sample is spread over the fleet. */
-export function chooseQuestions(affected: readonly AffectedHost[], sample: Sample): Questions {
-  const subjects = new Map<string, Subject>();
-  const ofEntry = new Map<PlacedEntry, Subject>();
-  const subjectOf = (placed: PlacedEntry): Subject => {
-    const entry = askedEntry(placed);
+export function chooseQueries(affected: readonly AffectedHost[], sample: Sample): Queries {
+  const entries = new Map<string, QueriedEntry>();
+  const ofEntry = new Map<PlacedEntry, QueriedEntry>();
+  const queriedEntryOf = (placed: PlacedEntry): QueriedEntry => {
+    const entry = queryEntry(placed);
     const name = JSON.stringify([placed.group, entry]);
-    const subject = subjects.get(name) ?? { group: placed.group, entry, hosts: 0, asked: [] };
-    subjects.set(name, subject);
-    ofEntry.set(placed, subject);
-    return subject;
+    const queried = entries.get(name) ?? { group: placed.group, entry, hosts: 0, queriedHosts: [] };
+    entries.set(name, queried);
+    ofEntry.set(placed, queried);
+    return queried;
   };
-  const living = affected.filter(({ status, hasBadKey }) => status !== undefined && !hasBadKey);
-  const spread = living
+  const online = affected.filter(({ status, hasBadKey }) => status !== undefined && !hasBadKey);
+  const spread = online
     .map((host) => ({ host, place: digestOf(host.ip) }))
     .sort((a, b) => (a.place < b.place ? -1 : 1));
-  const byHost = new Map<string, readonly Subject[]>();
+  const byHost = new Map<string, readonly QueriedEntry[]>();
   for (const { host } of spread) {
     const fresh = host.verdict.fresh
       .filter(({ written }) => isAboutFiles(written))
-      .map((placed) => ofEntry.get(placed) ?? subjectOf(placed));
-    for (const subject of fresh) subject.hosts += 1;
+      .map((placed) => ofEntry.get(placed) ?? queriedEntryOf(placed));
+    for (const queried of fresh) queried.hosts += 1;
     // An agent that doesn't follow groups doesn't see queries either.
     if (host.status?.groups === undefined || byHost.size >= sample.hostsMax) continue;
-    const question = fitting(fresh.filter(({ asked }) => asked.length < sample.hostsPerEntry));
-    for (const { asked } of question) asked.push(host.ip);
-    if (question.length > 0) byHost.set(host.ip, question);
+    const query = fitting(fresh.filter(({ queriedHosts }) => queriedHosts.length < sample.hostsPerEntry));
+    for (const { queriedHosts } of query) queriedHosts.push(host.ip);
+    if (query.length > 0) byHost.set(host.ip, query);
   }
-  return { subjects: [...subjects.values()], byHost };
+  return { entries: [...entries.values()], byHost };
 }
 
-export function questionText(subjects: readonly Subject[]): string {
-  return JSON.stringify({ match: subjects.map(({ entry }) => entry) });
+export function queryText(entries: readonly QueriedEntry[]): string {
+  return JSON.stringify({ match: entries.map(({ entry }) => entry) });
 }
 
-function askedEntry({ path = "", written }: PlacedEntry): AskedEntry {
+function queryEntry({ path = "", written }: PlacedEntry): AskedEntry {
   const excluded = isSection(written) ? written.excludePaths : undefined;
   return Array.isArray(excluded) ? { path, excludePaths: excluded.map(String) } : { path };
 }
 
 /** The entries that fit into one query. The rest are left for the next host. */
-function fitting(subjects: readonly Subject[]): readonly Subject[] {
-  let bytes = questionText([]).length;
-  return subjects.slice(0, QUESTION_ENTRIES_MAX).filter(({ entry }) => {
+function fitting(entries: readonly QueriedEntry[]): readonly QueriedEntry[] {
+  let bytes = queryText([]).length;
+  return entries.slice(0, QUESTION_ENTRIES_MAX).filter(({ entry }) => {
     const next = bytes + Buffer.byteLength(JSON.stringify(entry)) + 1;
     if (next <= QUESTION_BYTES_MAX) bytes = next;
     return next <= QUESTION_BYTES_MAX;

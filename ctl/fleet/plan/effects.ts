@@ -4,7 +4,7 @@ import type { Stored } from "../../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
 import { byName } from "../../format/text.ts";
 import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../hosts.ts";
-import { HostJudge, type Verdict } from "../lists/host-validator.ts";
+import { HostValidator, type Verdict } from "../lists/host-validator.ts";
 import type { Change, Comparison } from "./changes.ts";
 
 /** Host identities, each in exactly one list. `away` means offline. */
@@ -55,7 +55,7 @@ export function effectsOf(
   const reach = new Map(changes.map(({ key }) => [key, noReach()]));
   const pruned = new Set(changes.flatMap(({ key, isPruned }) => (isPruned ? key : [])));
   const total = noReach();
-  const judge = new HostJudge();
+  const validator = new HostValidator();
   const affected: AffectedHost[] = [];
   let hostsWithLists = 0;
   for (const host of changes.length === 0 ? [] : hosts.sort((a, b) => byName(a.ip, b.ip))) {
@@ -76,7 +76,7 @@ export function effectsOf(
     if (before.digest === after.digest) continue;
     affected.push({
       ...host,
-      verdict: judge.verdictOf(host, { before, after }),
+      verdict: validator.validate(host, { before, after }),
       hasBadKey: keys.some((key) => badKeys.has(key)),
       isPruned: keys.some((key) => pruned.has(key)),
     });

@@ -70,7 +70,7 @@ export function parseFleetFile(name: string, bytes: Uint8Array): FleetFile {
   const value = yaml.value ?? {};
   if (!isSection(value))
     throw badFile(name, [`it holds ${shownValue(value)}, expected the fields "groups:" and "hosts:"`]);
-  const written = asMeant(value);
+  const written = normalize(value);
   const parsed = parseFields(fileSchema, written);
   if (parsed.kind === "invalid") throw badFields(name, yaml, parsed.issues);
   const groups = new Map(inOrder(parsed.value.groups, yaml.namesAt(["groups"])));
@@ -97,7 +97,7 @@ function mergeMark(text: string): string | undefined {
 }
 
 /** Drops `x-…` fields, which hold anchors. Turns empty sections (null in YAML) into objects, and flattens aliased lists. */
-function asMeant(file: Record<string, unknown>): Record<string, unknown> {
+function normalize(file: Record<string, unknown>): Record<string, unknown> {
   const flat = (list: unknown) => (Array.isArray(list) ? list.flat() : list);
   const fields = Object.entries(file)
     .filter(([name]) => !name.startsWith("x-"))

@@ -14,14 +14,14 @@ export const PRUNED_HOSTS_FREE = 10;
 
 export function hostFindings({ affected, total, unknown, unreadable, hostsWithLists }: Effects): Findings {
   // An invalid list is reported once, with its line, and not again for each host.
-  const judged = affected.filter(({ hasBadKey }) => !hasBadKey);
-  const emptied = judged.filter(({ verdict }) => verdict.entriesBefore > 0 && verdict.entriesAfter === 0);
+  const validated = affected.filter(({ hasBadKey }) => !hasBadKey);
+  const emptied = validated.filter(({ verdict }) => verdict.entriesBefore > 0 && verdict.entriesAfter === 0);
   const wiped = emptied.filter(({ isPruned }) => isPruned);
   const isWipe = wiped.length > Math.max(PRUNED_HOSTS_FREE, hostsWithLists / 2);
   return {
     refusals: [
       ...unknown.flatMap((ip) => reservedIdentity(ip) ?? []),
-      ...shared(judged, ({ refusals }) => refusals.map((reason) => `would refuse: ${reason}`)),
+      ...shared(validated, ({ refusals }) => refusals.map((reason) => `would refuse: ${reason}`)),
       ...about(isWipe ? wiped.map(({ ip }) => ip) : [], WIPE),
     ],
     warnings: [
@@ -32,22 +32,22 @@ export function hostFindings({ affected, total, unknown, unreadable, hostsWithLi
       ),
       ...about(total.tooOld, "will not follow groups until the agent is updated, or its login may read them"),
       ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left without any entry"),
-      ...shared(judged, ({ oldRefusals }) =>
+      ...shared(validated, ({ oldRefusals }) =>
         oldRefusals.map((reason) => `cannot take any change until this is mended: ${reason}`),
       ),
-      ...shared(judged, ({ conflicts }) =>
+      ...shared(validated, ({ conflicts }) =>
         conflicts.map(
           ({ path, groups: [first, second] }) =>
             `would have a conflict: the groups ${first} and ${second} disagree on ${shownValue(path)}, and ${first} counts`,
         ),
       ),
-      ...shared(judged, ({ noLongerOnce }) =>
+      ...shared(validated, ({ noLongerOnce }) =>
         noLongerOnce.map(
           (path) =>
             `would no longer ship ${shownValue(path)} exactly once, so its lines may come twice. To prevent that, keep "delivery: exactly-once"`,
         ),
       ),
-      ...shared(judged, ({ idleOff }) =>
+      ...shared(validated, ({ idleOff }) =>
         idleOff.map((path) => `would turn ${shownValue(path)} off, but no group there has just this path`),
       ),
     ],

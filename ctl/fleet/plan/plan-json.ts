@@ -1,10 +1,10 @@
 import type { Reach } from "./effects.ts";
 import type { Plan, PlannedChange } from "./make-plan.ts";
 import { actionOf } from "./plan-text.ts";
-import type { Answers } from "./query-hosts.ts";
+import type { QueryResults } from "./query-hosts.ts";
 
 /** The plan for `-w json`. docs/fleet-file.md lists the fields. */
-export function planJson(plan: Plan, answers?: Answers): object {
+export function planJson(plan: Plan, responses?: QueryResults): object {
   const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
   return {
     revision: fleet.revision,
@@ -17,15 +17,15 @@ export function planJson(plan: Plan, answers?: Answers): object {
     unnamed,
     warnings,
     refusals,
-    matches: answers && {
-      entries: answers.subjects.map(({ group, entry, hosts, answers }) => ({
+    matches: responses && {
+      entries: responses.entries.map(({ group, entry, hosts, responses }) => ({
         group,
         ...entry,
         hosts,
-        answers,
+        answers: responses,
       })),
-      silent: answers.silent,
-      failure: answers.failure,
+      silent: responses.silent,
+      failure: responses.failure,
     },
   };
 }

@@ -9,7 +9,7 @@ import { hostFindings } from "./host-findings.ts";
 import { namedWithoutList } from "./make-plan.ts";
 import { storedSettings } from "./stored-settings.ts";
 
-export interface SettingWish {
+export interface SettingRequest {
   readonly setting: Setting;
   /** Raw entries, or group names. */
   readonly items: readonly unknown[];
@@ -23,15 +23,15 @@ export interface CheckedSetting extends Findings {
 }
 
 /** Runs the checks that don't depend on any host. Its cost doesn't grow with the fleet. */
-export function checkSetting(wish: SettingWish, fleet: FleetKeys): CheckedSetting {
-  const key = keyOfSetting(fleet.prefix, wish.setting);
+export function checkSetting(request: SettingRequest, fleet: FleetKeys): CheckedSetting {
+  const key = keyOfSetting(fleet.prefix, request.setting);
   const own = [key, stagedKey(key), switchKey(fleet.prefix)].flatMap((name) => {
     const kv = fleet.keys.get(name);
     return kv === undefined ? [] : [[name, kv] as const];
   });
   const { settings } = storedSettings({ ...fleet, keys: new Map(own) });
   // Only this key is in `settings`, so pruning removes just what the editor omits.
-  const comparison = { file: fileOf(wish), fleet, settings, prune: true };
+  const comparison = { file: fileOf(request), fleet, settings, prune: true };
   const changes = changesOf(comparison);
   // Validate an unchanged value too, because the stored list may be invalid.
   const written = changes.length > 0 ? changes : changesOf({ ...comparison, settings: new Map() });
@@ -40,8 +40,12 @@ export function checkSetting(wish: SettingWish, fleet: FleetKeys): CheckedSettin
 }
 
 /** Evaluates a change that passed {@link checkSetting} against every host. */
-export function judgeSetting(wish: SettingWish, change: Change, fleet: FleetKeys): Findings & Effects {
-  const comparison = { file: fileOf(wish), fleet, settings: storedSettings(fleet).settings, prune: false };
+export function evaluateSetting(
+  request: SettingRequest,
+  change: Change,
+  fleet: FleetKeys,
+): Findings & Effects {
+  const comparison = { file: fileOf(request), fleet, settings: storedSettings(fleet).settings, prune: false };
   const effects = effectsOf([change], { ...comparison, badKeys: new Set() });
   const { refusals, warnings } = hostFindings({ ...effects, unknown: [] });
   const typos = [
@@ -51,7 +55,7 @@ export function judgeSetting(wish: SettingWish, change: Change, fleet: FleetKeys
   return { ...effects, refusals, warnings: [...typos, ...warnings] };
 }
 
-function fileOf({ setting, items, placeOf }: SettingWish): FleetFile {
+function fileOf({ setting, items, placeOf }: SettingRequest): FleetFile {
   const part = setting.kind === "host groups" ? { groups: items.map(String) } : { collect: [...items] };
   return {
     revision: undefined,

@@ -15,7 +15,7 @@ export function planText(plan: Plan, more: readonly string[] = []): string {
     more,
     plan.warnings.map((warning) => `Warning: ${warning}`),
     plan.refusals.map((refusal) => `Refused: ${refusal}`),
-    [...awayLines(plan), ...unnamedLines(plan), summary(plan)],
+    [...offlineLines(plan), ...unnamedLines(plan), summary(plan)],
   ];
   return paragraphs
     .filter((lines) => lines.length > 0)
@@ -44,11 +44,11 @@ function changeParagraphs(changes: readonly PlannedChange[]): readonly (readonly
 }
 
 function heading(first: PlannedChange, same: readonly PlannedChange[]): string {
-  const subject = { "group list": "group", "host list": "own list of", "host groups": "groups of" };
+  const queried = { "group list": "group", "host list": "own list of", "host groups": "groups of" };
   const all = (state: keyof Reach) => same.flatMap(({ reach }) => reach[state]);
   const reach = reachText({ alive: all("alive"), away: all("away"), tooOld: all("tooOld") });
   const keys = same.length === 1 ? first.key : `${same.length} keys`;
-  return `${SIGNS[actionOf(first)]} ${subject[first.setting.kind]} ${someOf(same.map(nameOf))} (${keys}), on ${reach}`;
+  return `${SIGNS[actionOf(first)]} ${queried[first.setting.kind]} ${someOf(same.map(nameOf))} (${keys}), on ${reach}`;
 }
 
 export function diffLines({ diff, unreadable }: Pick<Change, "diff" | "unreadable">): readonly string[] {
@@ -91,7 +91,7 @@ function reachText({ alive, away, tooOld }: Reach): string {
 }
 
 /** Names offline hosts, because a mistyped member that was applied once shows up as one. */
-function awayLines({ reach: { away } }: Plan): readonly string[] {
+function offlineLines({ reach: { away } }: Plan): readonly string[] {
   return away.length === 0 ? [] : [`Away, so their own rules are not checked: ${someOf(away)}.`];
 }
 

@@ -6,7 +6,7 @@ import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { printedError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
-import { type Questions, questionText, type Subject } from "./choose-queries.ts";
+import { type QueriedEntry, type Queries, queryText } from "./choose-queries.ts";
 
 /** Limits per transaction, below the server's defaults of 128 operations and 1.5 MiB. */
 const BATCH = { operationsMax: 100, bytesMax: 512 * 1024 } as const;
@@ -15,7 +15,7 @@ const LEASE_SPARE_SECONDS = 10;
 /** Timeout for revoking the lease, which deletes the queries. */
 const REVOKE_MS = 2_000;
 
-export interface Asker {
+export interface QueryOptions {
   readonly client: Pick<StoreClient, "txn" | "watch" | "leaseGrant" | "leaseRevoke">;
   readonly prefix: string;
   /** For all queries together. */
@@ -24,12 +24,12 @@ export interface Asker {
   readonly signal: AbortSignal;
 }
 
-export interface AnsweredSubject extends Subject {
-  readonly answers: readonly (Matches & { readonly ip: string })[];
+export interface EntryMatches extends QueriedEntry {
+  readonly responses: readonly (Matches & { readonly ip: string })[];
 }
 
-export interface Answers {
-  readonly subjects: readonly AnsweredSubject[];
+export interface QueryResults {
+  readonly entries: readonly EntryMatches[];
   /** Hosts that didn't respond in time. */
   readonly silent: readonly string[];
   /** Why the queries failed, as a clause. */
@@ -37,44 +37,44 @@ export interface Answers {
 }
 
 /** A plan is useful without responses, so a store error is returned in the result. Rejects with the signal's reason. */
-export async function askHosts({ subjects, byHost }: Questions, asker: Asker): Promise<Answers> {
-  const answers = new Map<string, Answer>();
+export async function queryHosts({ entries, byHost }: Queries, options: QueryOptions): Promise<QueryResults> {
+  const responses = new Map<string, Answer>();
   let failure: string | undefined;
   try {
-    if (byHost.size > 0) await collect(byHost, answers, asker);
+    if (byHost.size > 0) await collect(byHost, responses, options);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     failure = isDenied(error) ? "this login may not write their questions" : printedError(error);
   }
-  const answersTo = (subject: Subject) =>
-    subject.asked.toSorted(byName).flatMap((ip) => {
-      const matches = answers.get(ip)?.matches[byHost.get(ip)?.indexOf(subject) ?? -1];
+  const responsesFor = (queried: QueriedEntry) =>
+    queried.queriedHosts.toSorted(byName).flatMap((ip) => {
+      const matches = responses.get(ip)?.matches[byHost.get(ip)?.indexOf(queried) ?? -1];
       return matches === undefined ? [] : [{ ip, ...matches }];
     });
   return {
-    subjects: subjects.map((subject) => ({ ...subject, answers: answersTo(subject) })),
-    silent: failure === undefined ? [...byHost.keys()].filter((ip) => !answers.has(ip)).sort(byName) : [],
+    entries: entries.map((queried) => ({ ...queried, answers: responsesFor(queried) })),
+    silent: failure === undefined ? [...byHost.keys()].filter((ip) => !responses.has(ip)).sort(byName) : [],
     failure,
   };
 }
 
 async function collect(
-  byHost: Questions["byHost"],
-  answers: Map<string, Answer>,
-  asker: Asker,
+  byHost: Queries["byHost"],
+  responses: Map<string, Answer>,
+  options: QueryOptions,
 ): Promise<void> {
-  const { client, prefix, timeoutMs, clock } = asker;
+  const { client, prefix, timeoutMs, clock } = options;
   const ttlSeconds = Math.ceil(timeoutMs / 1000) + LEASE_SPARE_SECONDS;
-  const { id: lease, header } = await client.leaseGrant(ttlSeconds, { signal: asker.signal });
+  const { id: lease, header } = await client.leaseGrant(ttlSeconds, { signal: options.signal });
   const keyOf = (ip: string) => hostKeys(prefix, ip).questions + lease.toString(16);
   const open = new Map([...byHost.keys()].map((ip) => [keyOf(ip), ip]));
   const over = new AbortController();
-  const signal = AbortSignal.any([asker.signal, over.signal]);
+  const signal = AbortSignal.any([options.signal, over.signal]);
   const timer = sleepUnlessAborted(clock, timeoutMs, { signal }).then(() => over.abort());
   const put = async () => {
-    const puts = [...byHost].map(([ip, subjects]) => ({
+    const puts = [...byHost].map(([ip, entries]) => ({
       key: keyOf(ip),
-      value: questionText(subjects),
+      value: queryText(entries),
       lease,
     }));
     for (const success of batchesOf(puts)) await client.txn({ success }, { signal });
@@ -84,17 +84,17 @@ async function collect(
     for await (const item of client.watch({ ...range, signal })) {
       for (const { kv } of item.kind === "events" ? item.events : []) {
         const ip = open.get(kv.key.toString("utf8"));
-        const answer = ip === undefined ? undefined : readAnswer(kv.value);
-        if (ip !== undefined && answer !== undefined) answers.set(ip, answer);
+        const response = ip === undefined ? undefined : readAnswer(kv.value);
+        if (ip !== undefined && response !== undefined) responses.set(ip, response);
       }
-      if (answers.size === open.size) return;
+      if (responses.size === open.size) return;
     }
   };
   const work = [put(), listen()];
   try {
     await Promise.all(work);
   } catch (error) {
-    asker.signal.throwIfAborted();
+    options.signal.throwIfAborted();
     if (!over.signal.aborted) throw error;
   } finally {
     over.abort();

@@ -11,7 +11,7 @@ import { fleetModule } from "../../../console/server/fleet/fleet-module.ts";
 import { hostModule } from "../../../console/server/host/host-module.ts";
 import { ApiError } from "../../../console/server/http/api-error.ts";
 import type { Feed } from "../../../console/server/http/module.ts";
-import { agentRights } from "../../../ctl/fleet/enroll.ts";
+import { agentPermissions } from "../../../ctl/fleet/enroll.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { prefixEnd } from "../../../store/client/key-range.ts";
 import type { Permission } from "../../../store/client/types.ts";
@@ -56,7 +56,7 @@ const reader = await addUser(nobody, "reader", [below("READ", `${PREFIX}/web/`),
 await addUser(
   nobody,
   "agent",
-  ["web", "db"].flatMap((ip) => agentRights(hostKeys(PREFIX, ip))),
+  ["web", "db"].flatMap((ip) => agentPermissions(hostKeys(PREFIX, ip))),
 );
 await nobody.auth.enable(call);
 

@@ -7,7 +7,7 @@ import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentStatus, ConfigFailure } from "../../../../conf/diagnostics/agent-status.ts";
 import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
 import { taskFindings } from "../../agents/findings.ts";
-import { legacyMistakes } from "../../agents/legacy-problems.ts";
+import { legacyRefusalReason } from "../../agents/legacy-problems.ts";
 import type { Gates, HostLimit } from "../storage/schema.ts";
 
 /** Tolerates unrelated problems on 1% of the hosts, but never a refusal or a loss. */
@@ -160,7 +160,7 @@ function hasSameErrors(before: ConfigFailure | undefined, now: ConfigFailure): b
   if (before === undefined) return false;
   return before.mistakesDigest !== undefined && now.mistakesDigest !== undefined
     ? before.mistakesDigest === now.mistakesDigest
-    : legacyMistakes(before.reason) === legacyMistakes(now.reason);
+    : legacyRefusalReason(before.reason) === legacyRefusalReason(now.reason);
 }
 
 function lateness({ outcome, waitedMs }: ObservedHost, { applyTimeoutMs }: Gates): string | undefined {

@@ -1,9 +1,9 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of a collect config
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { validatePut } from "../../../../ctl/fleet/guards/validate-put.ts";
 import { VALUE_BYTES_MAX } from "../../../../ctl/fleet/plan/check-changes.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
+import { chooseQueries, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
 import { planText } from "../../../../ctl/fleet/plan/plan-text.ts";
 import { alive, applied, entry, fleetOf, type Keys, old, planOf, writesOf } from "./planned-fleet.ts";
 
@@ -244,9 +244,9 @@ suite("chooseQuestions()", () => {
     plan({ groups: { all: { collect: [entry("same"), ...added] } } }, keys).affected;
 
   test("asks a few living hosts, about the entries that are new to them", () => {
-    const { subjects, byHost } = chooseQuestions(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
+    const { entries: subjects, byHost } = chooseQueries(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
     assert.deepEqual(
-      subjects.map(({ entry, hosts, asked }) => [entry.path, hosts, asked.length]),
+      subjects.map(({ entry, hosts, queriedHosts: asked }) => [entry.path, hosts, asked.length]),
       [
         ["/var/log/a.log", 20, 3],
         ["/var/log/b.log", 20, 3],
@@ -257,12 +257,12 @@ suite("chooseQuestions()", () => {
 
   test("leaves to other hosts what does not fit into one question, up to a limit", () => {
     const affected = affectedBy(...ips(120).map((name) => entry(name)));
-    const { byHost } = chooseQuestions(affected, { hostsPerEntry: 1, hostsMax: 100 });
+    const { byHost } = chooseQueries(affected, { hostsPerEntry: 1, hostsMax: 100 });
     assert.deepEqual(
       [...byHost.values()].map(({ length }) => length),
       [50, 50, 20],
     );
-    assert.equal(chooseQuestions(affected, { hostsPerEntry: 1, hostsMax: 2 }).byHost.size, 2);
+    assert.equal(chooseQueries(affected, { hostsPerEntry: 1, hostsMax: 2 }).byHost.size, 2);
   });
 });
 
@@ -282,7 +282,7 @@ suite("makePlan(): an entry that ships exactly once", () => {
 
   test("gets one from a put too", () => {
     const value = Buffer.from(JSON.stringify([entry("web")]));
-    const { warnings } = judgePut({ setting: { kind: "group list", group: "web" }, value }, fleetOf(keys));
+    const { warnings } = validatePut({ setting: { kind: "group list", group: "web" }, value }, fleetOf(keys));
     assert.match(warnings.join(), /"\/var\/log\/web.log" is no longer shipped exactly once/);
   });
 

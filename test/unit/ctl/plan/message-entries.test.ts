@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { LIST_FIELDS } from "../../../../conf/collect/parse-config.ts";
 import { listedEntries } from "../../../../ctl/fleet/agents/agent-tasks.ts";
-import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { validatePut } from "../../../../ctl/fleet/guards/validate-put.ts";
 import { checkKnownFields } from "../../../../ctl/fleet/lists/check-config.ts";
-import { chooseQuestions, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
+import { chooseQueries, DEFAULT_SAMPLE } from "../../../../ctl/fleet/plan/choose-queries.ts";
 import { exportFleet, exportText } from "../../../../ctl/fleet/plan/export-fleet.ts";
 import { planText } from "../../../../ctl/fleet/plan/plan-text.ts";
 import { alive, applied, entry, fleetOf, type Keys, planOf, writesOf } from "./planned-fleet.ts";
@@ -30,7 +30,7 @@ suite("a plan with entries for the journal and for syslog", () => {
 
   test("asks no host which files match them", () => {
     const { affected } = forAll([NGINX, entry("a"), syslog("udp://0.0.0.0:514")], alive("10.0.0.1"));
-    const { subjects } = chooseQuestions(affected, DEFAULT_SAMPLE);
+    const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
     assert.deepEqual(
       subjects.map((subject) => subject.entry),
       [{ path: "/var/log/a.log" }],
@@ -115,7 +115,7 @@ suite("an agent that knows neither the journal nor syslog", () => {
 
   test("gets none by a group", () => {
     const put = { setting: { kind: "group list", group: "all" } as const, value: json([NGINX]) };
-    assert.match(judgePut(put, fleetOf(older)).refusals.join(), UNKNOWN);
+    assert.match(validatePut(put, fleetOf(older)).refusals.join(), UNKNOWN);
     assert.match(forAll([NGINX], older).refusals.join(), UNKNOWN);
   });
 

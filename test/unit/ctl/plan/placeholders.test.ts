@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judgePut } from "../../../../ctl/fleet/guards/validate-put.ts";
-import { withStandIns } from "../../../../ctl/fleet/lists/placeholders.ts";
+import { validatePut } from "../../../../ctl/fleet/guards/validate-put.ts";
+import { withPlaceholders } from "../../../../ctl/fleet/lists/placeholders.ts";
 import { alive, fleetOf } from "./planned-fleet.ts";
 
 const HOSTNAME = `\${hostname}`;
@@ -12,7 +12,7 @@ function refusing(entry: object, { allow, hostnames }: Record<"allow" | "hostnam
     alive(`h${index}`, { accepts: { allow, variables: { hostname } } }),
   );
   const setting = { kind: "group list", group: "all" } as const;
-  const { refusals } = judgePut(
+  const { refusals } = validatePut(
     { setting, value: Buffer.from(JSON.stringify([entry])) },
     fleetOf(Object.assign({}, ...hosts)),
   );
@@ -22,7 +22,7 @@ function refusing(entry: object, { allow, hostnames }: Record<"allow" | "hostnam
 
 test("withStandIns() gives hosts whose names have one length the same rules", () => {
   const rulesOf = (hostname: string) =>
-    withStandIns({ allow: ["/var/log/**", "/srv/*/*.log"], variables: { hostname } });
+    withPlaceholders({ allow: ["/var/log/**", "/srv/*/*.log"], variables: { hostname } });
   assert.ok(rulesOf("web-17"));
   assert.deepEqual(rulesOf("web-17"), rulesOf("db.eu1"));
 });
