@@ -24,7 +24,7 @@ export type Login = { readonly user: string; readonly password: string } | { rea
 export const HEADER_FEED = "header";
 
 /** A stream that misses three heartbeats is broken, or a proxy is buffering it. */
-export const BEAT_EVERY_MS = 10_000;
+export const HEARTBEAT_INTERVAL_MS = 10_000;
 
 export type Frame =
   /** The first frame. `page` identifies the server's build of the page. In the other frames, `topic` is the feed's name. */

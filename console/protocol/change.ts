@@ -12,12 +12,12 @@ export interface Target {
 export interface ChangeMessage {
   readonly rollout?: Rollout | null;
   /** Newest first. Null if the user may not read the history. */
-  readonly history?: { readonly moments: readonly Moment[]; readonly older: number } | null;
+  readonly history?: { readonly moments: readonly HistoryEntry[]; readonly older: number } | null;
   readonly groups?: readonly Group[];
   /** Overview only. */
-  readonly ownLists?: Hosts;
+  readonly ownLists?: HostSummary;
   /** Editor only, like the fields below. */
-  readonly stored?: Version;
+  readonly stored?: StoredValue;
   /** Config state of the hosts that the key applies to. */
   readonly uptake?: Uptake;
   /** The host's groups, in order of precedence. */
@@ -26,13 +26,13 @@ export interface ChangeMessage {
 }
 
 /** The response of `change/rights`. */
-export interface Rights {
+export interface ApplyPermission {
   /** Why the user cannot apply changes, or null if they can. */
   readonly lack: string | null;
 }
 
 /** A number of hosts, with the names of the first few. */
-export interface Hosts {
+export interface HostSummary {
   readonly count: number;
   readonly names: readonly string[];
 }
@@ -49,13 +49,13 @@ export interface Group {
 }
 
 /** The key's value, as the editor shows it. */
-export interface Version {
+export interface StoredValue {
   readonly text: string;
   /** Null if the key does not exist. */
   readonly digest: string | null;
 }
 
-export interface Uptake extends Record<"applied" | "waiting" | "refused" | "away", Hosts> {
+export interface Uptake extends Record<"applied" | "waiting" | "refused" | "away", HostSummary> {
   /** The error of the first host that refuses its config. */
   readonly reason: string | null;
 }
@@ -95,13 +95,13 @@ export interface Rollout {
   readonly isOpen: boolean;
   readonly hosts: Record<
     "failing" | "applied" | "waiting" | "refused" | "notReached" | "atTheEnd",
-    Hosts
+    HostSummary
   > | null;
   /** One message per currently failing gate, whether or not a process drives the rollout. */
   readonly failures: readonly string[];
 }
 
-export interface Moment {
+export interface HistoryEntry {
   readonly revision: number | null;
   readonly id: string | null;
   /** ISO 8601. */
@@ -137,18 +137,18 @@ export interface Findings {
 }
 
 /** The response of `change/check` to a {@link Draft}: the checks that don't depend on the hosts. */
-export interface Checked extends Findings {
+export interface CheckResult extends Findings {
   /** The diff against the store. Empty if nothing changes, null if the draft cannot be parsed. */
   readonly difference: readonly string[] | null;
 }
 
 /** The response of `change/review` to a {@link Draft} without errors. */
-export interface Review extends Findings, Record<"alive" | "away" | "tooOld", Hosts> {
+export interface Review extends Findings, Record<"alive" | "away" | "tooOld", HostSummary> {
   /** The input for `change/matches`. */
-  readonly questions: readonly FilesQuestion[];
+  readonly questions: readonly FilesQuery[];
 }
 
-export interface FilesQuestion {
+export interface FilesQuery {
   readonly entry: { readonly path: string; readonly excludePaths?: readonly string[] | undefined };
   readonly asked: readonly string[];
 }
@@ -170,7 +170,7 @@ export interface FileMatches {
 }
 
 /** The body of `change/apply`, which responds with {@link ApplyResult}. */
-export interface Apply extends Draft {
+export interface ApplyRequest extends Draft {
   /** The digest of the {@link StoredValue} that the edit is based on. */
   readonly seen: string | null;
   readonly reason: string;
@@ -178,7 +178,7 @@ export interface Apply extends Draft {
   readonly pace: { readonly steps: string; readonly bake: string } | null;
 }
 
-export interface Applied {
+export interface ApplyResult {
   /** Null if a stepped rollout has started and is still running. */
   readonly revision: number | null;
   readonly warning: string | null;

@@ -49,7 +49,7 @@ export interface Sample {
   readonly waitMs: number;
 }
 
-export const SAMPLE_EVERY_MS = 2_000;
+export const SAMPLE_INTERVAL_MS = 2_000;
 /** 15 minutes. */
 export const SAMPLES_MAX = 450;
 

@@ -2,7 +2,7 @@
 export interface StoreMessage {
   readonly nowMs: number;
   /** Worst first. */
-  readonly troubles: readonly StoreTrouble[];
+  readonly troubles: readonly StoreProblem[];
   readonly members: readonly MemberRow[];
   /** Earliest expiry first. */
   readonly certificates: readonly CertificateRow[];
@@ -10,7 +10,7 @@ export interface StoreMessage {
   readonly hasTls: boolean;
 }
 
-export interface StoreTrouble {
+export interface StoreProblem {
   readonly isUrgent: boolean;
   readonly problem: string;
   readonly next: string;
@@ -24,10 +24,10 @@ export interface MemberRow {
   /** `silent`: the member doesn't respond. `hidden`: the user may not read its status. */
   readonly role: "leader" | "follower" | "learner" | "unstarted" | "silent" | "hidden";
   /** Absent if the member's status is unknown. */
-  readonly figures?: MemberFigures;
+  readonly figures?: MemberStats;
 }
 
-export interface MemberFigures {
+export interface MemberStats {
   readonly version: string;
   readonly revision: number;
   /** The leader's Raft index minus this member's applied index. Absent if no leader responded. */

@@ -1,7 +1,7 @@
 import { systemClock } from "../../base/async/clock.ts";
 import { systemRandom } from "../../base/random.ts";
 import { changeModule } from "./change/change-module.ts";
-import { Boards } from "./fleet/fleet-cache.ts";
+import { FleetCaches } from "./fleet/fleet-cache.ts";
 import { fleetModule } from "./fleet/fleet-module.ts";
 import { hostModule } from "./host/host-module.ts";
 import { builtPage } from "./http/built-page.ts";
@@ -25,6 +25,6 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
 
 /** Modules have state, so each console gets its own instances. */
 export function consoleModules(): ConsoleModule[] {
-  const boards = new Boards();
-  return [hostModule(boards), changeModule(), fleetModule(boards), storeModule()];
+  const caches = new FleetCaches();
+  return [hostModule(caches), changeModule(), fleetModule(caches), storeModule()];
 }

@@ -16,57 +16,61 @@ import {
 } from "../../../ctl/fleet/rollout/gates/pace.ts";
 import { digestOrNull } from "../../../ctl/fleet/rollout/storage/edits.ts";
 import type { Pace } from "../../../ctl/fleet/rollout/storage/schema.ts";
-import type { Applied, Apply } from "../../protocol/change.ts";
+import type { ApplyRequest, ApplyResult } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext } from "../http/module.ts";
-import { inBackground, toTheEnd } from "./drive-rollout.ts";
+import { runEngine, startEngine } from "./drive-rollout.ts";
 import { settingOf } from "./target.ts";
 import { checkDraft, reviewDraft } from "./validate-draft.ts";
-import type { Breather } from "./work-throttle.ts";
+import type { WorkThrottle } from "./work-throttle.ts";
 
 /** Throws ApiError or ClientError. */
 export async function applyDraft(
   context: RequestContext,
-  apply: Apply,
-  breather: Breather,
-): Promise<Applied> {
+  apply: ApplyRequest,
+  throttle: WorkThrottle,
+): Promise<ApplyResult> {
   const pace = apply.pace && paceOf(apply.pace);
-  const request = await requestOf(context, apply, breather);
+  const request = await requestOf(context, apply, throttle);
   if (pace !== null) {
-    await inBackground(context, (ports) => applyChanges(ports, { ...request, pace }));
+    await startEngine(context, (engine) => applyChanges(engine, { ...request, pace }));
     return { revision: null, warning: bakeWarning(pace.bakeMs) ?? null };
   }
-  const { outcome, revision, why } = await toTheEnd(context, (ports) => applyChanges(ports, request));
+  const { outcome, revision, why } = await runEngine(context, (engine) => applyChanges(engine, request));
   if (outcome === "taken back") throw new ApiError("conflict", `The change is taken back: ${why}.`);
   return { revision, warning: why ?? null };
 }
 
 /** Reads the keys from the store, because the watch may lag unnoticed. */
-async function requestOf(context: RequestContext, apply: Apply, breather: Breather): Promise<ChangeRequest> {
+async function requestOf(
+  context: RequestContext,
+  apply: ApplyRequest,
+  throttle: WorkThrottle,
+): Promise<ChangeRequest> {
   // Fails fast if the store is unavailable. The engine would wait, and apply the change when nobody expects it.
   const before = await readFleetKeys(context);
   const fleet =
-    (await toTheEnd(context, finishAbandonedRollout)) === undefined ? before : await readFleetKeys(context);
+    (await runEngine(context, finishAbandonedRollout)) === undefined ? before : await readFleetKeys(context);
   const key = keyOfSetting(fleet.prefix, settingOf(apply.target));
   if (digestOrNull(fleet.keys.get(key)?.value) !== apply.seen)
     throw new ApiError(
       "conflict",
       "Somebody has changed this while you were editing. Look at their change first.",
     );
-  const change = await breather.run(context, () => soundChange(apply, fleet));
+  const change = await throttle.run(context, () => validatedChange(apply, fleet));
   // The user has seen the current value, so overwrite it even if it was put by hand.
   return { fleet, changes: [change], message: apply.reason, overwrite: true };
 }
 
-function soundChange(apply: Apply, fleet: FleetKeys): Change {
-  const { checked, sound } = checkDraft(apply, fleet);
-  const [mistake] = (sound === undefined ? checked : reviewDraft(sound, fleet)).mistakes;
-  if (mistake !== undefined) throw new ApiError("invalid", mistake.text);
-  if (sound === undefined) throw new ApiError("invalid", "The store says the same already.");
-  return sound.change;
+function validatedChange(apply: ApplyRequest, fleet: FleetKeys): Change {
+  const { checked, valid } = checkDraft(apply, fleet);
+  const [error] = (valid === undefined ? checked : reviewDraft(valid, fleet)).mistakes;
+  if (error !== undefined) throw new ApiError("invalid", error.text);
+  if (valid === undefined) throw new ApiError("invalid", "The store says the same already.");
+  return valid.change;
 }
 
-function paceOf(written: NonNullable<Apply["pace"]>): Pace {
+function paceOf(written: NonNullable<ApplyRequest["pace"]>): Pace {
   const steps = readSteps(written.steps);
   if (steps === undefined) throw new ApiError("invalid", `Steps: ${EXPECTED_STEPS}.`);
   const bakeMs = readDuration(written.bake.trim());

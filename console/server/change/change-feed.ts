@@ -5,20 +5,20 @@ import { keyOfSetting } from "../../../conf/fleet/keys.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { HostChanges } from "../../../ctl/fleet/live-keys.ts";
 import { digestOrNull, textOf } from "../../../ctl/fleet/rollout/storage/edits.ts";
-import type { ChangeMessage, Target, Version } from "../../protocol/change.ts";
+import type { ChangeMessage, StoredValue, Target } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext, ViewParams } from "../http/module.ts";
 import { draftText } from "./draft.ts";
-import { portsOf } from "./drive-rollout.ts";
+import { engineContext } from "./drive-rollout.ts";
 import { entryFields } from "./entry-fields.ts";
-import { groupsOf, type Member, Members, memberOf, uptakeOf } from "./host-groups.ts";
-import { Ledger } from "./rollout-watcher.ts";
-import { settingOf, someHosts, targetSchema } from "./target.ts";
-import type { Breather } from "./work-throttle.ts";
+import { groupsOf, type HostMembership, MembershipCache, membershipOf, uptakeOf } from "./host-groups.ts";
+import { RolloutWatcher } from "./rollout-watcher.ts";
+import { settingOf, summarizeHosts, targetSchema } from "./target.ts";
+import type { WorkThrottle } from "./work-throttle.ts";
 
 /** The minimum interval between two updates. */
-const LOOK_MS_MIN = 250;
-const LOOK_MS_PER_HOST = 0.1;
+const UPDATE_MS_MIN = 250;
+const UPDATE_MS_PER_HOST = 0.1;
 /** A change and its history record arrive on separate watches. In between, it would look like a manual put. */
 const SETTLE_MS = 50;
 const IDLE_MS = 60_000;
@@ -26,42 +26,45 @@ const IDLE_MS = 60_000;
 export async function* changeFeed(
   context: RequestContext,
   { path }: ViewParams,
-  breather: Breather,
+  throttle: WorkThrottle,
 ): AsyncIterable<ChangeMessage> {
   const target = targetIn(path);
   const live = await context.fleet();
   using stack = new DisposableStack();
-  const over = stack.adopt(new AbortController(), (controller) => controller.abort());
+  const done = stack.adopt(new AbortController(), (controller) => controller.abort());
   const { clock } = context;
-  const signal = AbortSignal.any([context.signal, over.signal]);
-  const news = new Wakeable(clock);
-  const ledger = new Ledger({ ...portsOf(context), signal }, { target, onChange: () => news.wake() });
+  const signal = AbortSignal.any([context.signal, done.signal]);
+  const wakeup = new Wakeable(clock);
+  const watcher = new RolloutWatcher(
+    { ...engineContext(context), signal },
+    { target, onChange: () => wakeup.wake() },
+  );
   const changes = stack.use(new HostChanges(live, clock));
-  stack.use(live.listen((keys) => ledger.noteKeys(keys)));
-  stack.use(live.listen(() => news.wake()));
-  const hosts = new Members();
+  stack.use(live.listen((keys) => watcher.noteKeys(keys)));
+  stack.use(live.listen(() => wakeup.wake()));
+  const hosts = new MembershipCache();
   const fields = target !== undefined && target.kind !== "groups" ? entryFields() : [];
   for (
-    let told: ChangeMessage = {};
+    let sent: ChangeMessage = {};
     !signal.aborted;
     await sleepUnlessAborted(clock, SETTLE_MS, { signal })
   ) {
-    const ofLedger = await ledger.read();
-    let members: readonly Member[] = [];
-    const look = (): ChangeMessage => {
+    const rolloutFields = await watcher.read();
+    let members: readonly HostMembership[] = [];
+    const render = (): ChangeMessage => {
       const fleet = live.current;
       members = hosts.update(fleet, changes.take());
       const own = target === undefined ? overview(members) : editor(target, { fleet, members });
-      return { ...ofLedger(fleet), groups: groupsOf(fleet, members), fields, ...own };
+      return { ...rolloutFields(fleet), groups: groupsOf(fleet, members), fields, ...own };
     };
-    const now = await breather.run({ clock, signal }, look);
+    const now = await throttle.run({ clock, signal }, render);
     const fresh = Object.entries(now).filter(
-      ([name, part]) => !isDeepStrictEqual(part, told[name as keyof ChangeMessage]),
+      ([name, part]) => !isDeepStrictEqual(part, sent[name as keyof ChangeMessage]),
     );
-    told = now;
+    sent = now;
     if (fresh.length > 0) yield Object.fromEntries(fresh);
-    await sleepUnlessAborted(clock, Math.max(LOOK_MS_MIN, members.length * LOOK_MS_PER_HOST), { signal });
-    await news.pause(IDLE_MS, signal);
+    await sleepUnlessAborted(clock, Math.max(UPDATE_MS_MIN, members.length * UPDATE_MS_PER_HOST), { signal });
+    await wakeup.pause(IDLE_MS, signal);
   }
 }
 
@@ -76,28 +79,31 @@ function targetIn([kind, name]: readonly string[]): Target | undefined {
   );
 }
 
-function overview(members: readonly Member[]): ChangeMessage {
-  return { ownLists: someHosts(members.flatMap(({ ip, hasOwnList }) => (hasOwnList ? ip : []))) };
+function overview(members: readonly HostMembership[]): ChangeMessage {
+  return { ownLists: summarizeHosts(members.flatMap(({ ip, hasOwnList }) => (hasOwnList ? ip : []))) };
 }
 
 function editor(
   target: Target,
-  { fleet, members }: { readonly fleet: FleetKeys; readonly members: readonly Member[] },
+  { fleet, members }: { readonly fleet: FleetKeys; readonly members: readonly HostMembership[] },
 ): ChangeMessage {
-  const stored = versionOf(target, fleet);
+  const stored = storedValueOf(target, fleet);
   if (target.kind === "group")
     return { stored, uptake: uptakeOf(members.filter(({ groups }) => groups.includes(target.name))) };
-  const member = memberOf(target.name, fleet);
+  const member = membershipOf(target.name, fleet);
   return { stored, uptake: uptakeOf([member]), hostGroups: member.groups };
 }
 
 /** A cache, because an editor's feed is recomputed on every status write. */
-const versions = new WeakMap<object, Version>();
+const storedValues = new WeakMap<object, StoredValue>();
 
-function versionOf(target: Target, { prefix, keys }: FleetKeys): Version {
+function storedValueOf(target: Target, { prefix, keys }: FleetKeys): StoredValue {
   const kv = keys.get(keyOfSetting(prefix, settingOf(target)));
   if (kv === undefined) return { text: "", digest: null };
-  const version = versions.get(kv) ?? { text: draftText(target, textOf(kv)), digest: digestOrNull(kv.value) };
-  versions.set(kv, version);
-  return version;
+  const stored = storedValues.get(kv) ?? {
+    text: draftText(target, textOf(kv)),
+    digest: digestOrNull(kv.value),
+  };
+  storedValues.set(kv, stored);
+  return stored;
 }

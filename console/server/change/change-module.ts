@@ -11,12 +11,12 @@ import { ApiError } from "../http/api-error.ts";
 import { action, type ConsoleModule, type RequestContext } from "../http/module.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { changeFeed } from "./change-feed.ts";
-import { inBackground, rightsOf, toTheEnd } from "./drive-rollout.ts";
+import { checkApplyPermission, runEngine, startEngine } from "./drive-rollout.ts";
 import { targetSchema } from "./target.ts";
 import { checkDraft, reviewDraft } from "./validate-draft.ts";
-import { Breather } from "./work-throttle.ts";
+import { WorkThrottle } from "./work-throttle.ts";
 
-const ASK_TIMEOUT_MS = 5_000;
+const QUERY_TIMEOUT_MS = 5_000;
 
 const reasonField = z.string().trim().max(MESSAGE_CHARACTERS_MAX);
 const draftSchema = z.object({ target: targetSchema, text: z.string() });
@@ -25,36 +25,40 @@ const applySchema = draftSchema.extend({
   reason: reasonField,
   pace: z.object({ steps: z.string(), bake: z.string() }).nullable(),
 });
-const questionSchema = z.object({
+const querySchema = z.object({
   entry: z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() }),
   asked: z.array(identityField).max(DEFAULT_SAMPLE.hostsPerEntry),
 });
-const matchesSchema = z.object({ questions: z.array(questionSchema).max(QUESTION_ENTRIES_MAX) });
+const matchesSchema = z.object({ questions: z.array(querySchema).max(QUESTION_ENTRIES_MAX) });
 const rolloutSchema = z.object({ id: z.string() });
 
 export function changeModule(): ConsoleModule {
-  const [looking, checking, reviewing] = [new Breather(), new Breather(), new Breather()];
+  const [feedThrottle, checkThrottle, reviewThrottle] = [
+    new WorkThrottle(),
+    new WorkThrottle(),
+    new WorkThrottle(),
+  ];
   return {
-    feeds: { change: (context, params) => changeFeed(context, params, looking) },
+    feeds: { change: (context, params) => changeFeed(context, params, feedThrottle) },
     actions: {
-      "change/rights": action(z.object({}), rightsOf),
+      "change/rights": action(z.object({}), checkApplyPermission),
       "change/check": action(draftSchema, async (context, draft) => {
         const live = await context.fleet();
-        return checking.run(context, () => checkDraft(draft, live.current).checked);
+        return checkThrottle.run(context, () => checkDraft(draft, live.current).checked);
       }),
-      "change/review": action(draftSchema, (context, draft) => review(context, draft, reviewing)),
+      "change/review": action(draftSchema, (context, draft) => review(context, draft, reviewThrottle)),
       "change/matches": action(matchesSchema, matches),
-      "change/apply": action(applySchema, (context, apply) => applyDraft(context, apply, reviewing)),
+      "change/apply": action(applySchema, (context, apply) => applyDraft(context, apply, reviewThrottle)),
       "change/pause": action(rolloutSchema, async (context, { id }) => {
-        await toTheEnd(context, (ports) => pauseRollout(ports, id));
+        await runEngine(context, (engine) => pauseRollout(engine, id));
       }),
       "change/resume": action(rolloutSchema, (context, { id }) =>
-        inBackground(context, (ports) => resumeRollout(ports, id)),
+        startEngine(context, (engine) => resumeRollout(engine, id)),
       ),
       "change/undo": action(
         rolloutSchema.extend({ reason: reasonField }),
         async (context, { id, reason }) => {
-          const { outcome } = await toTheEnd(context, (ports) => undoRollout(ports, reason, id));
+          const { outcome } = await runEngine(context, (engine) => undoRollout(engine, reason, id));
           if (outcome === "applied")
             throw new ApiError(
               "conflict",
@@ -66,12 +70,12 @@ export function changeModule(): ConsoleModule {
   };
 }
 
-async function review(context: RequestContext, draft: Draft, breather: Breather): Promise<Review> {
+async function review(context: RequestContext, draft: Draft, throttle: WorkThrottle): Promise<Review> {
   const live = await context.fleet();
-  return breather.run(context, () => {
-    const { sound } = checkDraft(draft, live.current);
-    if (sound === undefined) throw new ApiError("conflict", "The draft has a mistake, or changes nothing.");
-    const { questions, ...found } = reviewDraft(sound, live.current);
+  return throttle.run(context, () => {
+    const { valid } = checkDraft(draft, live.current);
+    if (valid === undefined) throw new ApiError("conflict", "The draft has a mistake, or changes nothing.");
+    const { questions, ...found } = reviewDraft(valid, live.current);
     return { ...found, questions: questions.slice(0, QUESTION_ENTRIES_MAX) };
   });
 }
@@ -80,12 +84,12 @@ async function matches(
   context: RequestContext,
   { questions }: z.output<typeof matchesSchema>,
 ): Promise<FileMatches> {
-  const subjects = questions.map((question): QueriedEntry => ({ ...question, group: undefined, hosts: 0 }));
+  const subjects = questions.map((query): QueriedEntry => ({ ...query, group: undefined, hosts: 0 }));
   const hosts = new Set(subjects.flatMap(({ queriedHosts: asked }) => asked));
   const byHost = new Map(
     [...hosts].map((ip) => [ip, subjects.filter(({ queriedHosts: asked }) => asked.includes(ip))]),
   );
-  const found = await queryHosts({ entries: subjects, byHost }, { ...context, timeoutMs: ASK_TIMEOUT_MS });
+  const found = await queryHosts({ entries: subjects, byHost }, { ...context, timeoutMs: QUERY_TIMEOUT_MS });
   const entries = found.entries.map(({ entry, responses: answers }) => ({ path: entry.path, answers }));
   return { entries, silent: found.silent, failure: found.failure ?? null };
 }

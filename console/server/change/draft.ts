@@ -49,10 +49,10 @@ export function readDraft({ target, text }: Draft): SettingRequest | { readonly 
 }
 
 /** Adds the line number to a plan message. It also strips the list's name, since the editor shows only one list. */
-export function findingOf(sentence: string, wish?: SettingRequest): Finding {
+export function findingOf(sentence: string, request?: SettingRequest): Finding {
   const text = sentence.replace(PLACE, "").replace(OWNER, "");
-  const index = wish === undefined ? -1 : entryIn(text, wish.items);
-  const place = index === -1 ? sentence : `${wish?.placeOf([index])}: `;
+  const index = request === undefined ? -1 : entryIn(text, request.items);
+  const place = index === -1 ? sentence : `${request?.placeOf([index])}: `;
   const line = PLACE.exec(place)?.[1];
   return { line: line === undefined ? null : Number(line), text };
 }

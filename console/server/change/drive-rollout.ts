@@ -11,13 +11,13 @@ import {
 import { rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { isReadOnly } from "../../../store/client/encode-operations.ts";
-import type { Rights } from "../../protocol/change.ts";
+import type { ApplyPermission } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext } from "../http/module.ts";
 
 const CONFLICTS = ["ECHANGED", "EBUSY", "ENOROLLOUT", "ETOOLATE"];
 
-export function portsOf({
+export function engineContext({
   client,
   prefix,
   user,
@@ -31,50 +31,50 @@ export function portsOf({
 }
 
 /** Runs an engine call to completion, even if the page disconnects. Throws ApiError or ClientError. */
-export async function toTheEnd<Value>(
+export async function runEngine<Value>(
   context: RequestContext,
-  call: (ports: RolloutContext) => Promise<Value>,
+  call: (engine: RolloutContext) => Promise<Value>,
 ): Promise<Value> {
-  using kept = context.keep();
+  using detached = context.detach();
   try {
-    return await call(portsOf(kept));
+    return await call(engineContext(detached));
   } catch (error) {
     if (CONFLICTS.includes(errorCode(error) ?? "")) throw new ApiError("conflict", errorMessage(error));
     if (!isDenied(error)) throw error;
-    throw new ApiError("denied", rightsNeeded(context));
+    throw new ApiError("denied", permissionMessage(context));
   }
 }
 
 /** Probes write access to the rollout keys without writing: the store authorizes both branches of a transaction. */
-export async function rightsOf(context: RequestContext): Promise<Rights> {
+export async function checkApplyPermission(context: RequestContext): Promise<ApplyPermission> {
   const { client, prefix, user, signal } = context;
   if (user === undefined) return { lack: null };
   const failure = [setKey(rolloutKeys(prefix).root, null)];
-  const answer = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
-  return { lack: answer === undefined ? rightsNeeded(context) : null };
+  const response = await unlessDenied(client.txn({ compare: [], success: [], failure }, { signal }));
+  return { lack: response === undefined ? permissionMessage(context) : null };
 }
 
-function rightsNeeded({ prefix }: RequestContext): string {
+function permissionMessage({ prefix }: RequestContext): string {
   return `This needs a login that may read and write ${prefix}/ and ${rolloutKeys(prefix).root}.`;
 }
 
 /** Like `runEngine()`, but resolves after the first write. From then on, pages follow the rollout through the store. */
-export async function inBackground(
+export async function startEngine(
   context: RequestContext,
-  call: (ports: RolloutContext) => Promise<unknown>,
+  call: (engine: RolloutContext) => Promise<unknown>,
 ): Promise<void> {
   const written = Promise.withResolvers<void>();
-  const ended = toTheEnd(context, (ports) =>
-    call({ ...ports, client: telling(ports.client, written.resolve) }),
+  const ended = runEngine(context, (engine) =>
+    call({ ...engine, client: notifyOnWrite(engine.client, written.resolve) }),
   );
   await Promise.race([written.promise, ended]);
   ended.catch((error) => context.log.warn({ err: error }, "the console no longer steers a rollout"));
 }
 
-function telling(client: RolloutClient, onWrite: () => void): RolloutClient {
+function notifyOnWrite(client: RolloutClient, onWrite: () => void): RolloutClient {
   return withTxn(client, async (transaction, options) => {
-    const answer = await client.txn(transaction, options);
-    if (answer.succeeded && !isReadOnly(transaction)) onWrite();
-    return answer;
+    const response = await client.txn(transaction, options);
+    if (response.succeeded && !isReadOnly(transaction)) onWrite();
+    return response;
   });
 }

@@ -5,7 +5,7 @@ import { fieldTree, type TreeField } from "../../../conf/schema/schema-fields.ts
 import { flowYaml } from "../../../ctl/fleet/plan/flow-yaml.ts";
 import type { Field } from "../../protocol/change.ts";
 
-const TAKES: Readonly<Record<TreeField["kind"], string>> = {
+const TYPE_LABELS: Readonly<Record<TreeField["kind"], string>> = {
   string: "text",
   number: "number",
   boolean: "true | false",
@@ -16,7 +16,7 @@ const TAKES: Readonly<Record<TreeField["kind"], string>> = {
 /** Not in any schema, because entries with `off` are removed when the lists are merged. */
 const OFF: Field = {
   name: "off",
-  takes: TAKES.boolean,
+  takes: TYPE_LABELS.boolean,
   description: "Turns off the entry with just this path in the lists that count after this one.",
   usual: "false",
   isRequired: false,
@@ -34,6 +34,6 @@ export function entryFields(): readonly Field[] {
 function fieldOf({ name, kind, words, description, defaultValue, isRequired, fields }: TreeField): Field {
   const usual =
     defaultValue === undefined || typeof defaultValue === "object" ? null : flowYaml(defaultValue);
-  const takes = words?.join(" | ") ?? TAKES[kind];
+  const takes = words?.join(" | ") ?? TYPE_LABELS[kind];
   return { name, takes, description, usual, isRequired, fields: fields.map(fieldOf) };
 }

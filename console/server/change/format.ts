@@ -16,14 +16,14 @@ export function noteOf(
   { phase, reaches, why }: Pick<RolloutState, "phase" | "reaches" | "why">,
   waitsFor: string,
 ): string {
-  if (why !== undefined) return withPageTimes(why);
+  if (why !== undefined) return reformatDurations(why);
   if (phase !== "stepping") return PHASES[phase].now;
   if (waitsFor === "" && reaches.length === 0) return PHASES.stepping.now;
-  return withPageTimes(waitsFor).replace("baking for", "watching the reached hosts for");
+  return reformatDurations(waitsFor).replace("baking for", "watching the reached hosts for");
 }
 
 /** Rewrites "2m0s" as "2 min" and "1m30s" as "1 min 30 s". */
-export function withPageTimes(text: string): string {
+export function reformatDurations(text: string): string {
   return text.replace(TIME, (_, h = "0", min = "0", s = "0") => {
     const parts = Object.entries({ h, min, s }).filter(([, count]) => count !== "0");
     return parts.map(([unit, count]) => `${count} ${unit}`).join(" ") || "0 s";
@@ -31,11 +31,11 @@ export function withPageTimes(text: string): string {
 }
 
 /** Formats a diff as `logctl rollout diff` does. */
-export function differenceLines(prefix: string, differences: readonly Difference[]): readonly string[] {
-  return someLines(differenceText(prefix, differences).split("\n").slice(0, -1));
+export function formatDiff(prefix: string, differences: readonly Difference[]): readonly string[] {
+  return truncateLines(differenceText(prefix, differences).split("\n").slice(0, -1));
 }
 
-export function someLines(lines: readonly string[]): readonly string[] {
+export function truncateLines(lines: readonly string[]): readonly string[] {
   const shown = lines
     .slice(0, LINES_MAX)
     .map((line) => (line.length > LINE_CHARACTERS_MAX ? `${line.slice(0, LINE_CHARACTERS_MAX)}…` : line));

@@ -8,12 +8,12 @@ import {
   timelineFor,
   timelineOf,
 } from "../../../ctl/fleet/rollout/history/timeline.ts";
-import type { ChangeMessage, Moment, Target } from "../../protocol/change.ts";
+import type { ChangeMessage, HistoryEntry, Target } from "../../protocol/change.ts";
 import { draftText } from "./draft.ts";
-import { differenceLines, withPageTimes } from "./format.ts";
+import { formatDiff, reformatDurations } from "./format.ts";
 import { settingOf, targetOf } from "./target.ts";
 
-const MOMENTS_MAX = 30;
+const HISTORY_ENTRIES_MAX = 30;
 /** The largest old value that is sent with a history entry. `logctl rollout undo` can restore larger ones. */
 const DRAFT_CHARACTERS_MAX = 64 * 1024;
 
@@ -26,12 +26,12 @@ export function historyOf(
   const timeline = timelineOf(history, fleet);
   const owner = target && (target.kind === "group" ? { group: target.name } : { host: target.name });
   const all = owner === undefined ? timeline : timelineFor(prefix, timeline, owner);
-  const moments = all.slice(-MOMENTS_MAX).map((past) => {
+  const moments = all.slice(-HISTORY_ENTRIES_MAX).map((past) => {
     const facts = factsOf(prefix, past);
     return {
       ...facts,
-      why: facts.why && withPageTimes(facts.why),
-      difference: differenceLines(prefix, past.edits),
+      why: facts.why && reformatDurations(facts.why),
+      difference: formatDiff(prefix, past.edits),
       target: onlyTarget(prefix, past),
       draft: target === undefined ? null : draftOf(past, { prefix, target }),
     };
@@ -39,7 +39,7 @@ export function historyOf(
   return { moments: moments.reverse(), older: all.length - moments.length };
 }
 
-function onlyTarget(prefix: string, { edits }: Past): Moment["target"] {
+function onlyTarget(prefix: string, { edits }: Past): HistoryEntry["target"] {
   const [first] = edits;
   const setting = first && edits.length === 1 ? settingOfKey(prefix, first.key) : undefined;
   return setting === undefined ? null : targetOf(setting);

@@ -6,7 +6,7 @@ import { fleetHost, fleetHosts, listsMeantFor } from "../../../ctl/fleet/hosts.t
 import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
 import { byName } from "../../../ctl/format/text.ts";
 import type { Group, Uptake } from "../../protocol/change.ts";
-import { someHosts } from "./target.ts";
+import { summarizeHosts } from "./target.ts";
 
 const PATHS_MAX = 3;
 
@@ -15,7 +15,7 @@ type ListFacts = Pick<Group, "paths" | "entries" | "problem">;
 /** A cache, because the overview is recomputed on every status write. */
 const factsByValue = new WeakMap<Uint8Array, ListFacts>();
 
-export interface Member {
+export interface HostMembership {
   readonly ip: string;
   readonly groups: readonly string[];
   readonly hasOwnList: boolean;
@@ -23,13 +23,13 @@ export interface Member {
 }
 
 /** The hosts and their groups. Only hosts whose keys changed are recomputed. */
-export class Members {
-  readonly #byIp = new Map<string, Member>();
+export class MembershipCache {
+  readonly #byIp = new Map<string, HostMembership>();
 
-  update(fleet: FleetKeys, changed: ReadonlySet<string> | "all"): readonly Member[] {
+  update(fleet: FleetKeys, changed: ReadonlySet<string> | "all"): readonly HostMembership[] {
     if (changed === "all") this.#byIp.clear();
     for (const ip of changed === "all" ? fleetHosts(fleet).map((host) => host.ip) : changed) {
-      const member = memberOf(ip, fleet);
+      const member = membershipOf(ip, fleet);
       const keys = hostKeys(fleet.prefix, ip);
       if (member.standing === "away" && !member.hasOwnList && !fleet.keys.has(keys.groups))
         this.#byIp.delete(ip);
@@ -39,18 +39,18 @@ export class Members {
   }
 }
 
-export function memberOf(ip: string, fleet: FleetKeys): Member {
+export function membershipOf(ip: string, fleet: FleetKeys): HostMembership {
   const { groups } = listsMeantFor(fleetHost(fleet, ip), fleet);
   const hasOwnList = fleet.keys.has(hostKeys(fleet.prefix, ip).list);
   return { ip, groups, hasOwnList, standing: applyStateOf(ip, fleet) };
 }
 
-export function uptakeOf(members: readonly Member[]): Uptake {
+export function uptakeOf(members: readonly HostMembership[]): Uptake {
   const byStanding = Map.groupBy(members, ({ standing }) =>
     typeof standing === "string" ? standing : "refused",
   );
   const refusing = (byStanding.get("refused") ?? []).toSorted((a, b) => byName(a.ip, b.ip));
-  const named = (same: readonly Member[] = []) => someHosts(same.map(({ ip }) => ip));
+  const named = (same: readonly HostMembership[] = []) => summarizeHosts(same.map(({ ip }) => ip));
   const first = refusing[0]?.standing;
   return {
     applied: named(byStanding.get("applied")),
@@ -62,7 +62,7 @@ export function uptakeOf(members: readonly Member[]): Uptake {
 }
 
 /** Every group that has a list or a host. Groups with an invalid list come first. */
-export function groupsOf({ prefix, keys }: FleetKeys, members: readonly Member[]): readonly Group[] {
+export function groupsOf({ prefix, keys }: FleetKeys, members: readonly HostMembership[]): readonly Group[] {
   const counts = new Map<string, { hosts: number; refusing: number }>();
   const countOf = (name: string) => {
     const count = counts.get(name) ?? { hosts: 0, refusing: 0 };

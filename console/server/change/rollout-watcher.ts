@@ -8,9 +8,9 @@ import { type RolloutSnapshot, readRolloutSnapshot } from "../../../ctl/fleet/ro
 import { type Edit, type RolloutState, rolloutKeys } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { ChangeMessage, Rollout, Target } from "../../protocol/change.ts";
-import { differenceLines, noteOf, withPageTimes } from "./format.ts";
+import { formatDiff, noteOf, reformatDurations } from "./format.ts";
 import { historyOf } from "./history.ts";
-import { settingOf, someHosts } from "./target.ts";
+import { settingOf, summarizeHosts } from "./target.ts";
 
 interface Running {
   readonly id: string;
@@ -20,8 +20,8 @@ interface Running {
 }
 
 /** Caches the running rollout and the history for one page. A watch invalidates the cache. */
-export class Ledger {
-  readonly #ports: RolloutContext;
+export class RolloutWatcher {
+  readonly #engine: RolloutContext;
   readonly #target: Target | undefined;
   readonly #onChange: () => void;
   #isWatching = false;
@@ -31,22 +31,22 @@ export class Ledger {
   #standing: Promise<RolloutSnapshot> | undefined;
   #history: Promise<History> | undefined;
   #running: Running | undefined;
-  #told: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
+  #rendered: { readonly of: History; readonly history: ChangeMessage["history"] } | undefined;
 
   /** Runs until the engine context's signal aborts. */
   constructor(
-    ports: RolloutContext,
+    engine: RolloutContext,
     { target, onChange }: { readonly target: Target | undefined; readonly onChange: () => void },
   ) {
-    this.#ports = ports;
+    this.#engine = engine;
     this.#target = target;
     this.#onChange = onChange;
   }
 
   /** Invalidates the formatted history, which also lists manual puts. */
   noteKeys(keys: readonly string[] | undefined): void {
-    const isPlainSetting = (key: string) => settingOfKey(this.#ports.prefix, key)?.isStaged === false;
-    if (mayTouch(keys, isPlainSetting)) this.#told = undefined;
+    const isPlainSetting = (key: string) => settingOfKey(this.#engine.prefix, key)?.isStaged === false;
+    if (mayTouch(keys, isPlainSetting)) this.#rendered = undefined;
   }
 
   /** Returns a function that renders both fields from the fleet's keys. If permission is denied, both are null. */
@@ -62,22 +62,22 @@ export class Ledger {
 
   async #read() {
     if (this.#failure !== undefined) throw this.#failure.error;
-    this.#standing ??= readRolloutSnapshot(this.#ports);
+    this.#standing ??= readRolloutSnapshot(this.#engine);
     const standing = await this.#standing;
     if (!this.#isWatching) this.#watch(standing.revision);
     const running = await this.#runningOf(standing.state);
-    this.#history ??= readHistory(this.#ports);
+    this.#history ??= readHistory(this.#engine);
     const history = await this.#history;
     return (fleet: FleetKeys) => {
-      if (this.#told?.of !== history)
-        this.#told = { of: history, history: historyOf(history, { fleet, target: this.#target }) };
+      if (this.#rendered?.of !== history)
+        this.#rendered = { of: history, history: historyOf(history, { fleet, target: this.#target }) };
       const rollout = running && this.#rolloutOf(standing, { running, fleet });
-      return { rollout: rollout ?? null, history: this.#told.history ?? null };
+      return { rollout: rollout ?? null, history: this.#rendered.history ?? null };
     };
   }
 
   #watch(revision: number): void {
-    const { client, prefix, signal } = this.#ports;
+    const { client, prefix, signal } = this.#engine;
     const keys = rolloutKeys(prefix);
     const follow = async () => {
       for await (const item of client.watch({
@@ -106,9 +106,9 @@ export class Ledger {
     if (state === undefined) this.#running = undefined;
     else if (this.#running?.id !== state.change.id || this.#running.edits.length === 0) {
       const { id } = state.change;
-      const edits = await readEdits(this.#ports, state.change);
-      const difference = differenceLines(this.#ports.prefix, edits);
-      this.#running = { id, edits, difference, observer: new Observer(this.#ports, { id, edits }) };
+      const edits = await readEdits(this.#engine, state.change);
+      const difference = formatDiff(this.#engine.prefix, edits);
+      this.#running = { id, edits, difference, observer: new Observer(this.#engine, { id, edits }) };
     }
     if (state?.phase === "stepping") await this.#running?.observer.readBaseline(state);
     return this.#running;
@@ -138,17 +138,17 @@ export class Ledger {
       pausedBy: paused?.user ?? null,
       steerer: steerer?.user ?? null,
       isOpen: phase === "staging" || phase === "stepping",
-      failures: observed?.failures.map(({ why }) => withPageTimes(why)) ?? [],
+      failures: observed?.failures.map(({ why }) => reformatDurations(why)) ?? [],
       hosts:
         hosts === undefined
           ? null
           : {
-              failing: someHosts(hosts.failing),
-              applied: someHosts(hosts.applied),
-              waiting: someHosts(hosts.waiting),
-              refused: someHosts(hosts.refused),
-              notReached: someHosts(hosts.notReached),
-              atTheEnd: someHosts(hosts.atTheEnd),
+              failing: summarizeHosts(hosts.failing),
+              applied: summarizeHosts(hosts.applied),
+              waiting: summarizeHosts(hosts.waiting),
+              refused: summarizeHosts(hosts.refused),
+              notReached: summarizeHosts(hosts.notReached),
+              atTheEnd: summarizeHosts(hosts.atTheEnd),
             },
     };
   }

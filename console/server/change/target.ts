@@ -2,7 +2,7 @@ import { z } from "zod";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";
 import type { Setting } from "../../../conf/fleet/keys.ts";
 import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
-import type { Hosts, Target } from "../../protocol/change.ts";
+import type { HostSummary, Target } from "../../protocol/change.ts";
 
 const NAMES_MAX = 8;
 
@@ -21,6 +21,6 @@ export function targetOf(setting: Setting): Target {
   return { kind: setting.kind === "host list" ? "host" : "groups", name: setting.ip };
 }
 
-export function someHosts(ips: readonly string[]): Hosts {
+export function summarizeHosts(ips: readonly string[]): HostSummary {
   return { count: ips.length, names: ips.slice(0, NAMES_MAX) };
 }

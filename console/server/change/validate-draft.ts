@@ -5,45 +5,46 @@ import type { Findings as Sentences } from "../../../ctl/fleet/plan/check-change
 import { chooseQueries, DEFAULT_SAMPLE } from "../../../ctl/fleet/plan/choose-queries.ts";
 import { checkSetting, evaluateSetting, type SettingRequest } from "../../../ctl/fleet/plan/plan-setting.ts";
 import { diffLines } from "../../../ctl/fleet/plan/plan-text.ts";
-import type { Checked, Draft, Findings, Review } from "../../protocol/change.ts";
+import type { CheckResult, Draft, Findings, Review } from "../../protocol/change.ts";
 import { findingOf, readDraft } from "./draft.ts";
-import { someLines } from "./format.ts";
-import { someHosts } from "./target.ts";
+import { truncateLines } from "./format.ts";
+import { summarizeHosts } from "./target.ts";
 
 /** A draft that passes `checkDraft()` and changes its key. */
-export interface Sound {
-  readonly wish: SettingRequest;
+export interface ValidDraft {
+  readonly request: SettingRequest;
   readonly change: Change;
 }
 
 /** The checks whose cost doesn't grow with the fleet. */
-export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: Checked; sound?: Sound } {
-  const wish = readDraft(draft);
-  if ("mistake" in wish) return { checked: { mistakes: [wish.mistake], warnings: [], difference: null } };
-  const { change, ...sentences } = checkSetting(wish, fleet);
-  const difference = change === undefined ? [] : someLines(diffLines(change));
-  const checked = { ...findingsOf(sentences, wish), difference };
+export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: CheckResult; valid?: ValidDraft } {
+  const request = readDraft(draft);
+  if ("mistake" in request)
+    return { checked: { mistakes: [request.mistake], warnings: [], difference: null } };
+  const { change, ...sentences } = checkSetting(request, fleet);
+  const difference = change === undefined ? [] : truncateLines(diffLines(change));
+  const checked = { ...findingsOf(sentences, request), difference };
   return change === undefined || checked.mistakes.length > 0
     ? { checked }
-    : { checked, sound: { wish, change } };
+    : { checked, valid: { request, change } };
 }
 
 /** The per-host checks. */
-export function reviewDraft({ wish, change }: Sound, fleet: FleetKeys): Review {
-  const { total, affected, ...sentences } = evaluateSetting(wish, change, fleet);
+export function reviewDraft({ request, change }: ValidDraft, fleet: FleetKeys): Review {
+  const { total, affected, ...sentences } = evaluateSetting(request, change, fleet);
   const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
   return {
-    ...findingsOf(sentences, wish),
-    alive: someHosts(total.alive),
-    away: someHosts(total.away),
-    tooOld: someHosts(total.tooOld),
+    ...findingsOf(sentences, request),
+    alive: summarizeHosts(total.alive),
+    away: summarizeHosts(total.away),
+    tooOld: summarizeHosts(total.tooOld),
     questions: subjects.flatMap(({ entry, queriedHosts: asked }) =>
       asked.length === 0 ? [] : { entry, asked },
     ),
   };
 }
 
-function findingsOf({ refusals, warnings }: Sentences, wish: SettingRequest): Findings {
-  const placed = (sentence: string) => findingOf(sentence, wish);
+function findingsOf({ refusals, warnings }: Sentences, request: SettingRequest): Findings {
+  const placed = (sentence: string) => findingOf(sentence, request);
   return { mistakes: refusals.map(placed), warnings: warnings.map(placed) };
 }

@@ -3,7 +3,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { ApiError } from "../http/api-error.ts";
 
 /** Limits each throttle's work to a quarter of the event loop's time, however many users are typing. */
-const REST_PER_WORK = 3;
+const PAUSE_FACTOR = 3;
 /** Twice the number of concurrent requests that one user may have. */
 export const WAITING_MAX = 128;
 
@@ -13,27 +13,27 @@ interface Waiter {
 }
 
 /** Runs CPU-heavy work in FIFO order, with pauses so that it doesn't starve other requests. */
-export class Breather {
+export class WorkThrottle {
   readonly #queue = new PQueue({ concurrency: 1 });
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   /** Skips the work and rejects if the signal aborts first. Throws ApiError if the queue is full. */
   async run<Result>(waiter: Waiter, work: () => Result): Promise<Result> {
     if (this.#queue.size >= WAITING_MAX)
       throw new ApiError("busy", "Too many pages wait for the console. Try again in a moment.");
-    return this.#queue.add(() => this.#afterRest(waiter, work), { signal: waiter.signal });
+    return this.#queue.add(() => this.#runAfterPause(waiter, work), { signal: waiter.signal });
   }
 
-  async #afterRest<Result>({ clock, signal }: Waiter, work: () => Result): Promise<Result> {
-    while (clock.monotonicMs() < this.#restsUntilMs)
-      await clock.sleep(Math.ceil(this.#restsUntilMs - clock.monotonicMs()), { signal });
+  async #runAfterPause<Result>({ clock, signal }: Waiter, work: () => Result): Promise<Result> {
+    while (clock.monotonicMs() < this.#pausedUntilMs)
+      await clock.sleep(Math.ceil(this.#pausedUntilMs - clock.monotonicMs()), { signal });
     signal.throwIfAborted();
     const startMs = clock.monotonicMs();
     try {
       return work();
     } finally {
       const endMs = clock.monotonicMs();
-      this.#restsUntilMs = endMs + (endMs - startMs) * REST_PER_WORK;
+      this.#pausedUntilMs = endMs + (endMs - startMs) * PAUSE_FACTOR;
     }
   }
 }

@@ -5,20 +5,20 @@ import {
   countHealths,
   type HealthCounts,
   type HostRow,
-  SAMPLE_EVERY_MS,
+  SAMPLE_INTERVAL_MS,
   SAMPLES_MAX,
   type Sample,
 } from "../../protocol/fleet.ts";
 import type { RequestContext } from "../http/module.ts";
-import { Roster } from "./host-table.ts";
-import { WishKeeper } from "./stats-requester.ts";
+import { HostTable } from "./host-table.ts";
+import { StatsRequester } from "./stats-requester.ts";
 
 /** Changes within one interval are sent together. */
-export const LOOK_EVERY_MS = 500;
+export const UPDATE_INTERVAL_MS = 500;
 /** Beyond this, the least recently used cache is evicted. */
-const BOARDS_MAX = 32;
+const CACHES_MAX = 32;
 
-export interface FleetSight {
+export interface FleetSnapshot {
   readonly rows: ReadonlyMap<string, HostRow>;
   readonly counts: HealthCounts;
   /** Oldest first. */
@@ -26,52 +26,55 @@ export interface FleetSight {
 }
 
 /** One cache per user. It outlives the user's fleet watch, so a host that died while no page was open shows as down. */
-export class Boards {
-  readonly #boards = new Map<string | undefined, Board>();
+export class FleetCaches {
+  readonly #caches = new Map<string | undefined, FleetCache>();
 
-  of({ user }: Pick<RequestContext, "user">): Board {
-    const board = this.#boards.get(user) ?? new Board();
-    this.#boards.delete(user);
-    if (this.#boards.size >= BOARDS_MAX) this.#boards.delete(this.#boards.keys().next().value);
-    this.#boards.set(user, board);
-    return board;
+  of({ user }: Pick<RequestContext, "user">): FleetCache {
+    const cache = this.#caches.get(user) ?? new FleetCache();
+    this.#caches.delete(user);
+    if (this.#caches.size >= CACHES_MAX) this.#caches.delete(this.#caches.keys().next().value);
+    this.#caches.set(user, cache);
+    return cache;
   }
 }
 
 /** One user's view of the fleet. It is computed on demand and shared by that user's pages. */
-export class Board {
-  readonly wish = new WishKeeper();
-  readonly #roster = new Roster();
+export class FleetCache {
+  readonly statsRequester = new StatsRequester();
+  readonly #hosts = new HostTable();
   /** Weak, so that each is collected with its LiveKeys. */
-  readonly #judges = new WeakMap<LiveKeys, JudgedAgents>();
-  readonly #taken = new WeakSet<readonly AgentReport[]>();
-  #sight: FleetSight = { rows: this.#roster.rows, counts: countHealths([]), samples: [] };
-  #lookAtMs = 0;
+  readonly #evaluators = new WeakMap<LiveKeys, JudgedAgents>();
+  readonly #seen = new WeakSet<readonly AgentReport[]>();
+  #snapshot: FleetSnapshot = { rows: this.#hosts.rows, counts: countHealths([]), samples: [] };
+  #refreshAtMs = 0;
   #sampleAtMs = 0;
 
   /** Throws if the watch behind `live` has failed. */
-  look(live: LiveKeys, { clock, storeAway }: Pick<RequestContext, "clock" | "storeAway">): FleetSight {
-    const known = this.#judges.get(live);
-    const judge = known ?? new JudgedAgents(live, clock);
-    this.#judges.set(live, judge);
-    if (known !== undefined && clock.monotonicMs() < this.#lookAtMs) return this.#sight;
-    const { agents, nowMs } = judge.look(storeAway());
-    if (!this.#taken.has(agents)) this.#roster.take(agents);
-    this.#taken.add(agents);
-    const { rows } = this.#roster;
-    if (rows !== this.#sight.rows)
-      this.#sight = { ...this.#sight, rows, counts: countHealths(rows.values()) };
-    if (clock.monotonicMs() >= this.#sampleAtMs && storeAway() === undefined) {
-      const samples = [...this.#sight.samples, sampleOf(rows.values(), nowMs)].slice(-SAMPLES_MAX);
-      this.#sight = { ...this.#sight, samples };
-      this.#sampleAtMs = clock.monotonicMs() + SAMPLE_EVERY_MS - LOOK_EVERY_MS / 2;
+  snapshot(
+    live: LiveKeys,
+    { clock, storeOutage }: Pick<RequestContext, "clock" | "storeAway">,
+  ): FleetSnapshot {
+    const known = this.#evaluators.get(live);
+    const evaluator = known ?? new JudgedAgents(live, clock);
+    this.#evaluators.set(live, evaluator);
+    if (known !== undefined && clock.monotonicMs() < this.#refreshAtMs) return this.#snapshot;
+    const { agents, nowMs } = evaluator.look(storeOutage());
+    if (!this.#seen.has(agents)) this.#hosts.update(agents);
+    this.#seen.add(agents);
+    const { rows } = this.#hosts;
+    if (rows !== this.#snapshot.rows)
+      this.#snapshot = { ...this.#snapshot, rows, counts: countHealths(rows.values()) };
+    if (clock.monotonicMs() >= this.#sampleAtMs && storeOutage() === undefined) {
+      const samples = [...this.#snapshot.samples, sampleOf(rows.values(), nowMs)].slice(-SAMPLES_MAX);
+      this.#snapshot = { ...this.#snapshot, samples };
+      this.#sampleAtMs = clock.monotonicMs() + SAMPLE_INTERVAL_MS - UPDATE_INTERVAL_MS / 2;
     }
-    this.#lookAtMs = clock.monotonicMs() + LOOK_EVERY_MS / 2;
-    return this.#sight;
+    this.#refreshAtMs = clock.monotonicMs() + UPDATE_INTERVAL_MS / 2;
+    return this.#snapshot;
   }
 
   forget(ids: readonly string[]): void {
-    this.#roster.forget(ids);
+    this.#hosts.forget(ids);
   }
 }
 

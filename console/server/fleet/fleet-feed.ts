@@ -3,7 +3,7 @@ import { figuresKey } from "../../../conf/fleet/keys.ts";
 import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
 import { byText, type FleetMessage, type HostRow, worstOrder } from "../../protocol/fleet.ts";
 import type { RequestContext } from "../http/module.ts";
-import { type Board, type FleetSight, LOOK_EVERY_MS } from "./fleet-cache.ts";
+import { type FleetCache, type FleetSnapshot, UPDATE_INTERVAL_MS } from "./fleet-cache.ts";
 
 /** More than fit on a screen. */
 const FIRST_ROWS = 60;
@@ -13,27 +13,34 @@ export const ROWS_MAX = 2_500;
 /** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
 export async function* fleetFeed(
   context: Pick<RequestContext, "fleet" | "storeAway" | "clock" | "signal">,
-  board: Board,
+  cache: FleetCache,
 ): AsyncGenerator<FleetMessage> {
   const { clock, signal } = context;
-  let sent: FleetSight | undefined;
-  for (; !signal.aborted; await sleepUnlessAborted(clock, untilGridMs(clock, LOOK_EVERY_MS), { signal })) {
+  let sent: FleetSnapshot | undefined;
+  for (
+    ;
+    !signal.aborted;
+    await sleepUnlessAborted(clock, untilGridMs(clock, UPDATE_INTERVAL_MS), { signal })
+  ) {
     const live = await context.fleet();
     // The snapshot may be cached, but this throws at once if the watch has lost its permission.
     const { prefix, keys } = live.current;
-    const sight = board.look(live, context);
+    const snapshot = cache.snapshot(live, context);
     const everyMs = wishedEveryMs(keys.get(figuresKey(prefix)));
-    for (const part of partsOf(sight, sent)) yield { ...part, nowMs: clock.wallMs(), everyMs };
-    sent = sight;
+    for (const message of messagesOf(snapshot, sent)) yield { ...message, nowMs: clock.wallMs(), everyMs };
+    sent = snapshot;
   }
 }
 
-function* partsOf(sight: FleetSight, sent: FleetSight | undefined): Generator<Omit<FleetMessage, "nowMs">> {
-  const { counts } = sight;
+function* messagesOf(
+  snapshot: FleetSnapshot,
+  sent: FleetSnapshot | undefined,
+): Generator<Omit<FleetMessage, "nowMs">> {
+  const { counts } = snapshot;
   const { rows, removed } =
-    sent === undefined ? { rows: worstFirst(sight), removed: [] } : changes(sight, sent);
+    sent === undefined ? { rows: worstFirst(snapshot), removed: [] } : changes(snapshot, sent);
   const last = sent?.samples.at(-1);
-  const samples = sight.samples.slice(last === undefined ? 0 : sight.samples.lastIndexOf(last) + 1);
+  const samples = snapshot.samples.slice(last === undefined ? 0 : snapshot.samples.lastIndexOf(last) + 1);
   if (sent !== undefined && rows.length + removed.length + samples.length === 0) return;
   const first = sent === undefined ? FIRST_ROWS : ROWS_MAX;
   const hasMore = (at: number) => sent === undefined && at < rows.length;
@@ -44,13 +51,13 @@ function* partsOf(sight: FleetSight, sent: FleetSight | undefined): Generator<Om
   }
 }
 
-function worstFirst({ rows }: FleetSight): HostRow[] {
+function worstFirst({ rows }: FleetSnapshot): HostRow[] {
   return Array.from(rows.values(), (row) => ({ row, order: worstOrder(row) }))
     .sort((a, b) => byText(a.order, b.order))
     .map(({ row }) => row);
 }
 
-function changes({ rows }: FleetSight, sent: FleetSight): { rows: HostRow[]; removed: string[] } {
+function changes({ rows }: FleetSnapshot, sent: FleetSnapshot): { rows: HostRow[]; removed: string[] } {
   if (rows === sent.rows) return { rows: [], removed: [] };
   return {
     rows: [...rows.values()].filter((row) => sent.rows.get(row.key) !== row),

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { HEADER_FEED } from "../../protocol/api.ts";
 import { FORGET_ACTION, type ForgetHosts } from "../../protocol/fleet.ts";
 import { action, type ConsoleModule } from "../http/module.ts";
-import type { Boards } from "./fleet-cache.ts";
+import type { FleetCaches } from "./fleet-cache.ts";
 import { fleetFeed } from "./fleet-feed.ts";
 import { headerFeed } from "./header-feed.ts";
 import { GONE_HOSTS_MAX } from "./host-table.ts";
@@ -10,15 +10,15 @@ import { GONE_HOSTS_MAX } from "./host-table.ts";
 const forgetSchema: z.ZodType<ForgetHosts> = z.strictObject({ ids: z.array(z.string()).max(GONE_HOSTS_MAX) });
 
 /** The Fleet view, and the header of every view. */
-export function fleetModule(boards: Boards): ConsoleModule {
+export function fleetModule(caches: FleetCaches): ConsoleModule {
   return {
     feeds: {
-      fleet: (context) => fleetFeed(context, boards.of(context)),
-      [HEADER_FEED]: (context) => headerFeed(context, boards.of(context)),
+      fleet: (context) => fleetFeed(context, caches.of(context)),
+      [HEADER_FEED]: (context) => headerFeed(context, caches.of(context)),
     },
     actions: {
       [FORGET_ACTION]: action(forgetSchema, async (context, { ids }) => {
-        boards.of(context).forget(ids);
+        caches.of(context).forget(ids);
         return {};
       }),
     },

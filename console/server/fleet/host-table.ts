@@ -3,7 +3,7 @@ import { isToActOn } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
-import { healthOf, inPageWords, lagOf } from "../host/health.ts";
+import { consoleWording, healthOf, lagOf } from "../host/health.ts";
 
 /** Truncates a row's message. The Host view shows it in full. */
 const WHY_CHARACTERS_MAX = 240;
@@ -20,11 +20,11 @@ const GONE = {
  * The rows of the Fleet view. A status expires with its lease, and it may be the host's only key. The table therefore
  * keeps such a host as down until it returns or a user forgets it.
  */
-export class Roster {
+export class HostTable {
   #rows = new Map<string, HostRow>();
   /** The agent instance ID last seen for each row. */
   readonly #instances = new Map<string, string>();
-  readonly #made = new WeakMap<AgentReport, HostRow>();
+  readonly #rowCache = new WeakMap<AgentReport, HostRow>();
 
   /** By row key. Unchanged rows keep their identity, and every update creates a new map. */
   get rows(): ReadonlyMap<string, HostRow> {
@@ -32,10 +32,10 @@ export class Roster {
   }
 
   /** `agents` must be every agent that the store knows. */
-  take(agents: readonly AgentReport[]): void {
+  update(agents: readonly AgentReport[]): void {
     const rows = new Map<string, HostRow>();
     for (const agent of agents) {
-      const row = this.#made.get(agent) ?? this.#rowOf(agent);
+      const row = this.#rowCache.get(agent) ?? this.#rowOf(agent);
       rows.set(row.key, row);
     }
     const missed = [...this.#rows.values()].filter(({ key }) => !rows.has(key));
@@ -56,11 +56,12 @@ export class Roster {
   }
 
   #rowOf(agent: AgentReport): HostRow {
-    const told = hostRow(agent);
-    const before = this.#rows.get(told.key);
-    const fresh = told.health === "down" && before ? { ...told, ...remembered(before, told) } : told;
+    const reported = hostRow(agent);
+    const before = this.#rows.get(reported.key);
+    const fresh =
+      reported.health === "down" && before ? { ...reported, ...remembered(before, reported) } : reported;
     const row = before !== undefined && isDeepStrictEqual(fresh, before) ? before : fresh;
-    this.#made.set(agent, row);
+    this.#rowCache.set(agent, row);
     // An agent with an unreadable status is alive too. A row that is only a machine's second address is not.
     if (agent.state === "alive" && (agent.status !== undefined || agent.configState === "unknown"))
       this.#instances.set(row.key, agent.status?.instance?.id ?? "");
@@ -90,7 +91,7 @@ export function hostRow(agent: AgentReport): HostRow {
   const lag = status && lagOf(status);
   const health = healthOf(agent, { worst: findings[0], lags: lag !== undefined });
   const reasons = health === "behind" && lag ? [lag, ...findings] : findings;
-  const reason = reasons[0] && inPageWords(reasons[0]);
+  const reason = reasons[0] && consoleWording(reasons[0]);
   return {
     key: state === "duplicate" ? `${id}/${status?.instance?.id}` : id,
     id,

@@ -7,40 +7,43 @@ import type { RequestContext } from "../http/module.ts";
 /** The key outlives the last page by this long, so agents don't notice a reload or a change of view. */
 const LEASE_SECONDS = 15;
 const RENEW_EVERY_MS = 4_000;
-const DENIED_AGAIN_MS = 60_000;
+const DENIED_RETRY_MS = 60_000;
 /** Every put reaches all agents. Sizing the interval for a slightly larger fleet avoids a put per new host. */
 const GROWTH = 1.1;
 
-interface Wisher extends Pick<RequestContext, "clock" | "signal"> {
+interface Context extends Pick<RequestContext, "clock" | "signal"> {
   readonly client: Pick<RequestContext["client"], "put" | "leaseGrant" | "leaseKeepAlive">;
 }
 
 /** Maintains the leased key that asks agents for frequent statuses. Another console's key is reused if it fits. */
-export class WishKeeper {
+export class StatsRequester {
   #lease: bigint | undefined;
   #dueAtMs = 0;
 
   /** Rate-limited, so it can be called often. Store errors are swallowed, and a later call retries. */
-  async keep(context: Wisher, wish: { readonly fleet: FleetKeys; readonly hosts: number }): Promise<void> {
+  async maintain(
+    context: Context,
+    request: { readonly fleet: FleetKeys; readonly hosts: number },
+  ): Promise<void> {
     const { clock, signal } = context;
-    if (wish.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;
+    if (request.hosts === 0 || clock.monotonicMs() < this.#dueAtMs) return;
     this.#dueAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
     try {
-      await this.#renew(context, wish);
+      await this.#renew(context, request);
     } catch (error) {
       if (!(error instanceof ClientError) && !signal.aborted) throw error;
-      if (isDenied(error)) this.#dueAtMs = clock.monotonicMs() + DENIED_AGAIN_MS;
+      if (isDenied(error)) this.#dueAtMs = clock.monotonicMs() + DENIED_RETRY_MS;
     }
   }
 
   async #renew(
-    { client, signal }: Wisher,
+    { client, signal }: Context,
     { fleet, hosts }: { readonly fleet: FleetKeys; readonly hosts: number },
   ): Promise<void> {
     const key = figuresKey(fleet.prefix);
     const kv = fleet.keys.get(key);
-    const [asked = 0, least] = [wishedEveryMs(kv), figuresEveryMs(hosts)];
-    if (kv !== undefined && asked >= least && asked <= 2 * least) {
+    const [requestedMs = 0, minMs] = [wishedEveryMs(kv), figuresEveryMs(hosts)];
+    if (kv !== undefined && requestedMs >= minMs && requestedMs <= 2 * minMs) {
       if (kv.lease === this.#lease) await client.leaseKeepAlive(kv.lease, { signal });
       return;
     }

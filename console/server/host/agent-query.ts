@@ -8,43 +8,43 @@ import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext } from "../http/module.ts";
-import { lackOfRoom } from "../http/store-quota.ts";
+import { checkQuota } from "../http/store-quota.ts";
 
-const ASK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** Responses stay in the store's history until compaction, so large ones are polled less often. */
-const ANSWER_BYTES_PER_SECOND_MAX = 2 * 1024;
+const RESPONSE_BYTES_PER_SECOND_MAX = 2 * 1024;
 const RETRY_MS = 10_000;
 
 /** The latest result of polling an agent for its tasks. */
-export type Asked =
+export type TaskPoll =
   | { readonly kind: "asking" | "denied" | "silent" }
   | { readonly kind: "failed"; readonly reason: string }
   /** `before` is the previous response, for computing rates. */
-  | { readonly kind: "answered"; readonly answer: TasksAnswer; readonly before: TasksAnswer | undefined };
+  | { readonly kind: "answered"; readonly response: TasksAnswer; readonly before: TasksAnswer | undefined };
 
 /** How long the queries of a killed console remain in the store. */
 const LEASE_SECONDS = 15;
 /** An agent responds at once to a query that it supports, and ignores any other. */
 const SILENT_AFTER_MS = 5_000;
 /** An agent writes each response once, and a member failure can lose it, so an unanswered query is resent. */
-export const ASK_AGAIN = { baseMs: 5_000, maxMs: 60_000 };
+export const RESEND_BACKOFF = { baseMs: 5_000, maxMs: 60_000 };
 
 /** Queries one agent through the store, one query at a time. Disposing of it deletes its keys. */
-export class Asker implements AsyncDisposable {
+export class AgentQueryClient implements AsyncDisposable {
   readonly #context: RequestContext;
   readonly #folder: string;
   readonly #lease: LeaseKeeper;
   /** Aborts the wait for a lease. Replaced whenever the lease's state changes, so that past errors don't count. */
-  #trouble = new AbortController();
+  #leaseError = new AbortController();
   #lastKey: string | undefined;
 
   constructor(context: RequestContext, id: string) {
     const { client, clock, random, prefix } = context;
     this.#context = context;
     this.#folder = hostKeys(prefix, id).questions;
-    const onTrouble = (reason: string) => this.#trouble.abort(new ApiError("failed", reason));
+    const onTrouble = (reason: string) => this.#leaseError.abort(new ApiError("failed", reason));
     const onState = () => {
-      this.#trouble = new AbortController();
+      this.#leaseError = new AbortController();
     };
     this.#lease = LeaseKeeper.start({ client, clock, random, ttlSeconds: LEASE_SECONDS, onTrouble, onState });
   }
@@ -53,25 +53,25 @@ export class Asker implements AsyncDisposable {
    * Yields each response until the query's key is deleted. If the first response is late, yields "silent" once and
    * keeps waiting, since an agent that starts later finds the query. Throws ApiError, ClientError or the abort reason.
    */
-  async *ask(question: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
+  async *send(query: string, signal: AbortSignal): AsyncGenerator<Buffer | "silent"> {
     const { client, clock } = this.#context;
     for (let attempt = 0; ; attempt++) {
-      const { key, revision } = await this.#put(question, signal);
-      const over = new AbortController();
-      const waiting = { signal: AbortSignal.any([signal, over.signal]) };
-      const answers = answersIn(client.watch({ key, startRevision: revision + 1, ...waiting }));
+      const { key, revision } = await this.#put(query, signal);
+      const done = new AbortController();
+      const waiting = { signal: AbortSignal.any([signal, done.signal]) };
+      const responses = responsesIn(client.watch({ key, startRevision: revision + 1, ...waiting }));
       try {
-        const first = answers.next();
+        const first = responses.next();
         const comesWithin = async (ms: number) =>
           (await Promise.race([first, sleepUnlessAborted(clock, ms, waiting)])) !== undefined ||
           signal.aborted;
         if (attempt === 0 && !(await comesWithin(SILENT_AFTER_MS))) yield "silent";
-        if (!(await comesWithin(doubledMs(attempt, ASK_AGAIN)))) continue;
-        for (let next = await first; !next.done; next = await answers.next()) yield next.value;
+        if (!(await comesWithin(doubledMs(attempt, RESEND_BACKOFF)))) continue;
+        for (let next = await first; !next.done; next = await responses.next()) yield next.value;
         return;
       } finally {
-        over.abort(new Error("the question is over"));
-        await answers.return();
+        done.abort(new Error("the question is over"));
+        await responses.return();
       }
     }
   }
@@ -86,10 +86,11 @@ export class Asker implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number }> {
     const { client, random } = this.#context;
-    const lack = lackOfRoom(this.#context, value === TASKS_QUESTION ? "figures" : "lines");
-    if (lack !== undefined) throw new ApiError("busy", lack);
+    const quotaError = checkQuota(this.#context, value === TASKS_QUESTION ? "figures" : "lines");
+    if (quotaError !== undefined) throw new ApiError("busy", quotaError);
     const lease =
-      this.#lease.id ?? (await this.#lease.held({ signal: AbortSignal.any([signal, this.#trouble.signal]) }));
+      this.#lease.id ??
+      (await this.#lease.held({ signal: AbortSignal.any([signal, this.#leaseError.signal]) }));
     const key = this.#folder + random.uint64().toString(16);
     const success: Operation[] = [{ kind: "put", key, value, lease }];
     if (this.#lastKey !== undefined) success.push({ kind: "delete", key: this.#lastKey });
@@ -98,7 +99,7 @@ export class Asker implements AsyncDisposable {
   }
 }
 
-async function* answersIn(
+async function* responsesIn(
   watch: ReturnType<RequestContext["client"]["watch"]>,
 ): AsyncGenerator<Buffer, void, void> {
   for await (const item of watch) {
@@ -110,47 +111,47 @@ async function* answersIn(
 }
 
 /** Polls until the context's signal aborts. Never rejects. */
-export async function keepAsking(
+export async function pollTasks(
   context: RequestContext,
   id: string,
-  tell: (asked: Asked) => void,
+  report: (poll: TaskPoll) => void,
 ): Promise<void> {
   const { clock, signal } = context;
   while (!signal.aborted) {
     try {
-      await askUnderOneLease(context, id, tell);
+      await pollWithLease(context, id, report);
     } catch (error) {
       if (signal.aborted) return;
-      tell(isDenied(error) ? { kind: "denied" } : { kind: "failed", reason: errorMessage(error) });
+      report(isDenied(error) ? { kind: "denied" } : { kind: "failed", reason: errorMessage(error) });
       await sleepUnlessAborted(clock, RETRY_MS, { signal });
     }
   }
 }
 
-async function askUnderOneLease(
+async function pollWithLease(
   context: RequestContext,
   id: string,
-  tell: (asked: Asked) => void,
+  report: (poll: TaskPoll) => void,
 ): Promise<never> {
   const { clock, signal } = context;
-  await using asker = new Asker(context, id);
+  await using queries = new AgentQueryClient(context, id);
   let before: TasksAnswer | undefined;
   for (;;) {
     let bytes = 0;
-    for await (const value of asker.ask(TASKS_QUESTION, signal)) {
+    for await (const value of queries.send(TASKS_QUESTION, signal)) {
       if (value === "silent") {
-        tell({ kind: "silent" });
+        report({ kind: "silent" });
         continue;
       }
-      const answer = readTasksAnswer(value);
-      tell(
-        answer
-          ? { kind: "answered", answer, before }
+      const response = readTasksAnswer(value);
+      report(
+        response
+          ? { kind: "answered", response, before }
           : { kind: "failed", reason: "its answer cannot be read" },
       );
-      [before, bytes] = [answer, value.length];
+      [before, bytes] = [response, value.length];
       break;
     }
-    await clock.sleep(Math.max(ASK_EVERY_MS, (1000 * bytes) / ANSWER_BYTES_PER_SECOND_MAX), { signal });
+    await clock.sleep(Math.max(POLL_INTERVAL_MS, (1000 * bytes) / RESPONSE_BYTES_PER_SECOND_MAX), { signal });
   }
 }

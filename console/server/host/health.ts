@@ -15,7 +15,7 @@ const BACKLOG_BYTES_MIN = 256 * 1024;
 const KEEPS_UP_MS_MAX = 2_000;
 
 type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
-type LagFigures = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
+type LagStats = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
 
 export function healthOf(
   { state }: AgentReport,
@@ -28,7 +28,7 @@ export function healthOf(
 }
 
 /** Undefined if the host keeps up. */
-export function lagOf({ totals, worst, linesPerSecond = 0 }: LagFigures): Finding | undefined {
+export function lagOf({ totals, worst, linesPerSecond = 0 }: LagStats): Finding | undefined {
   const [furthest] = worst.toSorted((a, b) => b.bytesBehind - a.bytesBehind);
   const [longest] = worst.toSorted((a, b) => (b.oldestUnackedAgeMs ?? 0) - (a.oldestUnackedAgeMs ?? 0));
   const waitMs = totals.oldestUnackedAgeMs;
@@ -56,7 +56,7 @@ export function heldByRate(
 }
 
 /** Uses a finding's console wording, which points to the editor and the history instead of logctl commands. */
-export function inPageWords(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {
+export function consoleWording(finding: Finding): Pick<Finding, "severity" | "problem" | "next"> {
   return {
     severity: finding.severity,
     problem: finding.consoleText ?? finding.problem,

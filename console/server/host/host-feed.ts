@@ -10,10 +10,10 @@ import { hostHint, namesOf } from "../../../ctl/fleet/known-names.ts";
 import { type LiveKeys, mayTouch } from "../../../ctl/fleet/live-keys.ts";
 import { readRunningLists } from "../../../ctl/fleet/running-lists.ts";
 import type { HostMessage } from "../../protocol/host.ts";
-import type { Boards } from "../fleet/fleet-cache.ts";
+import type { FleetCaches } from "../fleet/fleet-cache.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext, ViewParams } from "../http/module.ts";
-import { type Asked, keepAsking } from "./agent-query.ts";
+import { pollTasks, type TaskPoll } from "./agent-query.ts";
 import { hostView } from "./host-view.ts";
 
 /** The minimum and maximum interval between updates. */
@@ -21,7 +21,7 @@ const PAUSE_MS = { least: 200, most: 5_000 } as const;
 
 /** The `host/ID` feed. It polls the agent while it runs; a hidden page closes its stream, which stops the polling. */
 export async function* hostFeed(
-  boards: Boards,
+  caches: FleetCaches,
   context: RequestContext,
   params: ViewParams,
 ): AsyncGenerator<HostMessage> {
@@ -33,31 +33,35 @@ export async function* hostFeed(
   using _listener = live?.listen((keys) => {
     if (mayTouch(keys, (key) => folders.some((folder) => key.startsWith(folder)))) pause.wake();
   });
-  const over = new AbortController();
-  let asked: Asked = { kind: "asking" };
-  let asking: Promise<void> | undefined;
+  const done = new AbortController();
+  let poll: TaskPoll = { kind: "asking" };
+  let polling: Promise<void> | undefined;
   let wasAlive = false;
   const isDownInFleet = () =>
-    live !== undefined && boards.of(context).look(live, context).rows.get(id)?.isGone === true;
+    live !== undefined && caches.of(context).snapshot(live, context).rows.get(id)?.isGone === true;
   try {
     for (let sent = ""; !signal.aborted; await pause.pause(PAUSE_MS.most, signal)) {
-      const read = await readHost(context, { id, live, asked });
+      const read = await readHost(context, { id, live, poll });
       if (read.kind === "host") wasAlive = read.health !== "down";
       const message: HostMessage =
         read.kind === "unknown" && (wasAlive || isDownInFleet()) ? { kind: "gone" } : read;
       if (message.kind === "host" && message.agent !== undefined)
-        asking ??= keepAsking({ ...context, signal: AbortSignal.any([signal, over.signal]) }, id, (news) => {
-          asked = news;
-          pause.wake();
-        });
+        polling ??= pollTasks(
+          { ...context, signal: AbortSignal.any([signal, done.signal]) },
+          id,
+          (update) => {
+            poll = update;
+            pause.wake();
+          },
+        );
       const text = JSON.stringify(message);
       if (text !== sent) yield message;
       sent = text;
       await sleepUnlessAborted(clock, PAUSE_MS.least, { signal });
     }
   } finally {
-    over.abort(new Error("nobody looks at the host"));
-    await asking;
+    done.abort(new Error("nobody looks at the host"));
+    await polling;
   }
 }
 
@@ -80,7 +84,7 @@ export function hostIdOf({ path: [id = "", ...rest] }: ViewParams): string {
 
 async function readHost(
   context: RequestContext,
-  { id, live, asked }: { readonly id: string; readonly live: LiveKeys | undefined; readonly asked: Asked },
+  { id, live, poll }: { readonly id: string; readonly live: LiveKeys | undefined; readonly poll: TaskPoll },
 ): Promise<HostMessage> {
   const nowMs = context.clock.wallMs();
   const { fleet, reports } = live
@@ -92,7 +96,7 @@ async function readHost(
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
   const { status } = report;
   const running = status && (await readRunningLists(context, { host: { ip: id, status }, fleet }));
-  return hostView(report, explain(report, { fleet, running }), asked);
+  return hostView(report, explain(report, { fleet, running }), poll);
 }
 
 /** Like `readIdentity()`, but from cached keys. */

@@ -1,16 +1,16 @@
 import { TAIL_DOOR } from "../../../conf/fleet/tail-query.ts";
-import type { Boards } from "../fleet/fleet-cache.ts";
+import type { FleetCaches } from "../fleet/fleet-cache.ts";
 import type { ConsoleModule } from "../http/module.ts";
 import { hostFeed } from "./host-feed.ts";
 import { TailEndpoint } from "./tail-endpoint.ts";
 import { tailFeed } from "./tail-feed.ts";
 
 /** The Host and Live tail views. */
-export function hostModule(boards: Boards): ConsoleModule {
+export function hostModule(caches: FleetCaches): ConsoleModule {
   const door = new TailEndpoint();
   return {
     feeds: {
-      host: (context, params) => hostFeed(boards, context, params),
+      host: (context, params) => hostFeed(caches, context, params),
       tail: (context, params) => tailFeed(door, context, params),
     },
     agentEndpoints: { [TAIL_DOOR]: (request, response) => door.serve(request, response) },

@@ -12,7 +12,7 @@ import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 import { shownVariables } from "../../../ctl/fleet/hosts.ts";
 import { formatBytes } from "../../../ctl/format/go-text.ts";
 import type { HostTask } from "../../protocol/host.ts";
-import type { Asked } from "./agent-query.ts";
+import type { TaskPoll } from "./agent-query.ts";
 import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
 import { taskPaths } from "./task-paths.ts";
 
@@ -34,7 +34,7 @@ const writtenSchema = z.object({
 type Written = z.output<typeof writtenSchema>;
 
 /** A task's stats. A status has only some of the fields of a query response. */
-type Figures = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
+type ReportedTask = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
   readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?:
     | TaskFigures[name]
     | undefined;
@@ -43,45 +43,45 @@ type Figures = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
 /** Worst first, then in the order of the entries. */
 export function knownTasks(
   { status }: AgentReport,
-  { entries, asked }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly asked: Asked },
+  { entries, poll }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly poll: TaskPoll },
 ): KnownTask[] {
-  const answered = asked.kind === "answered" ? asked.answer.tasks : [];
+  const polled = poll.kind === "answered" ? poll.response.tasks : [];
   const variables = shownVariables(status);
-  const reported = [...(status?.worst ?? []), ...answered].map(({ path }) => path);
+  const reported = [...(status?.worst ?? []), ...polled].map(({ path }) => path);
   const paths = taskPaths(entries ?? [], { variables, reported });
   const listed = entries?.map(({ path, group, entry }, index) => {
     const { topic, rateLimit } = writtenOf(entry);
     return { path: paths[index] ?? path, group, topic: fillIn(topic, variables), rateLimit };
   });
   const byPath = new Map(listed?.map((entry) => [entry.path, entry]));
-  const told = new Map<string, Figures>(
+  const statsByPath = new Map<string, ReportedTask>(
     listed?.map(({ path, topic }) => [path, { path, topic, state: "", problems: [] }]),
   );
   const ofStatus = agentTasks(
     status,
     listed?.map(({ path, topic }) => ({ path, topic })),
   );
-  for (const task of [...ofStatus, ...answered]) told.set(task.path, task);
-  const rates = linesPerSecond(asked);
-  const tasks = [...told.values()].map((figures) => {
-    const entry = byPath.get(figures.path);
-    const { files = [] } = figures;
-    const problems = taskFindings(figures);
-    const [state, cause] = judge(figures, problems, entry?.rateLimit);
+  for (const task of [...ofStatus, ...polled]) statsByPath.set(task.path, task);
+  const rates = linesPerSecond(poll);
+  const tasks = [...statsByPath.values()].map((stats) => {
+    const entry = byPath.get(stats.path);
+    const { files = [] } = stats;
+    const problems = taskFindings(stats);
+    const [state, cause] = classifyTask(stats, problems, entry?.rateLimit);
     const worst = worstFirst([...problems, ...(cause ? [cause] : [])])[0];
     const shown: HostTask = {
-      path: figures.path,
-      topic: figures.topic,
+      path: stats.path,
+      topic: stats.topic,
       list: entry && { group: entry.group },
       state: status === undefined ? "not running" : state,
       severity: worst?.severity,
-      bytesBehind: figures.bytesBehind,
-      entriesBehind: figures.entriesBehind,
-      linesPerSecond: rates.get(figures.path),
-      linesDropped: figures.linesDropped,
+      bytesBehind: stats.bytesBehind,
+      entriesBehind: stats.entriesBehind,
+      linesPerSecond: rates.get(stats.path),
+      linesDropped: stats.linesDropped,
       files,
-      moreFiles: unnamedFiles(figures),
-      rotated: figures.rotated,
+      moreFiles: unnamedFiles(stats),
+      rotated: stats.rotated,
     };
     return { shown, cause };
   });
@@ -92,9 +92,9 @@ export function knownTasks(
 }
 
 /** `fileCount` includes rotated files that are still open. They have their own rows, so they aren't counted as omitted. */
-function unnamedFiles({ files = [], fileCount = 0, rotated }: Figures): number {
-  const toldApart = files.length < TASK_FILES_MAX ? (rotated?.count ?? 0) : 0;
-  return Math.max(0, fileCount - files.length - toldApart);
+function unnamedFiles({ files = [], fileCount = 0, rotated }: ReportedTask): number {
+  const listedSeparately = files.length < TASK_FILES_MAX ? (rotated?.count ?? 0) : 0;
+  return Math.max(0, fileCount - files.length - listedSeparately);
 }
 
 /** Whether the task's `cause` explains the host's backlog. */
@@ -107,8 +107,8 @@ function writtenOf(entry: unknown): Written {
 }
 
 /** Returns the task's state label, and a cause if its reported problems don't include one. */
-function judge(
-  task: Figures,
+function classifyTask(
+  task: ReportedTask,
   problems: readonly Finding[],
   limit: Written["rateLimit"],
 ): readonly [state: string, cause?: Finding | undefined] {
@@ -142,13 +142,13 @@ function limitText({
 }
 
 /** By path. There is no rate right after a task or the agent restarts. */
-function linesPerSecond(asked: Asked): ReadonlyMap<string, number> {
-  if (asked.kind !== "answered" || asked.before === undefined) return new Map();
-  const { answer, before } = asked;
-  const seconds = (answer.atMs - before.atMs) / 1000;
+function linesPerSecond(poll: TaskPoll): ReadonlyMap<string, number> {
+  if (poll.kind !== "answered" || poll.before === undefined) return new Map();
+  const { response, before } = poll;
+  const seconds = (response.atMs - before.atMs) / 1000;
   const earlier = new Map(before.tasks.map(({ path, linesAcked }) => [path, linesAcked]));
   return new Map(
-    answer.tasks.flatMap(({ path, linesAcked }) => {
+    response.tasks.flatMap(({ path, linesAcked }) => {
       const lines = linesAcked - (earlier.get(path) ?? Number.POSITIVE_INFINITY);
       return lines >= 0 && seconds > 0 ? [[path, lines / seconds] as const] : [];
     }),

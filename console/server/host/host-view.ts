@@ -7,20 +7,20 @@ import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
-import type { Asked } from "./agent-query.ts";
-import { healthOf, inPageWords, lagOf } from "./health.ts";
+import type { TaskPoll } from "./agent-query.ts";
+import { consoleWording, healthOf, lagOf } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
 
 const TASKS_SHOWN_MAX = 200;
 const CAUSES_SHOWN_MAX = 10;
 
-export function hostView(report: AgentReport, explanation: Explanation, lastAsked: Asked): HostView {
+export function hostView(report: AgentReport, explanation: Explanation, lastPoll: TaskPoll): HostView {
   const { id, status, configState } = report;
   // Discard the last response once the agent is offline.
-  const asked: Asked = status === undefined ? { kind: "asking" } : lastAsked;
+  const poll: TaskPoll = status === undefined ? { kind: "asking" } : lastPoll;
   const list = explanation.running ?? explanation.next;
   const known = list !== undefined && "entries" in list ? list : undefined;
-  const tasks = knownTasks(report, { entries: known?.entries, asked });
+  const tasks = knownTasks(report, { entries: known?.entries, poll });
   const unused = [
     ...(known?.off ?? []).map(({ path, group }) => ({ path, list: { group }, by: undefined })),
     ...(known?.hidden ?? []).map(({ path, group, by }) => ({
@@ -29,11 +29,11 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
       by: { group: by.group },
     })),
   ];
-  const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, asked);
-  const lag = status && agent && lagNow(status, agent, asked);
+  const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, poll);
+  const lag = status && agent && lagNow(status, agent, poll);
   const findings = findingsOf(report, explanation, { tasks, lag });
-  if (asked.kind === "answered" && asked.answer.followsUncleanStop)
-    findings.push({ ...inPageWords(finding(problem("unclean-stop", {}))), lists: [] });
+  if (poll.kind === "answered" && poll.response.followsUncleanStop)
+    findings.push({ ...consoleWording(finding(problem("unclean-stop", {}))), lists: [] });
   return {
     kind: "host",
     id,
@@ -48,9 +48,9 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
     losses: (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
       return { path, bytes: to === "unknown" ? undefined : to - from, reason, at };
     }),
-    figures: asked.kind === "answered" ? "live" : "status",
+    figures: poll.kind === "answered" ? "live" : "status",
     notes: [
-      ...notesOn(asked),
+      ...notesOn(poll),
       ...(list !== undefined && "problem" in list ? [`its entries are not known: ${list.problem}`] : []),
       ...explanation.notes,
     ],
@@ -58,16 +58,16 @@ export function hostView(report: AgentReport, explanation: Explanation, lastAske
 }
 
 /** The Fleet view's backlog check, with the latest stats. */
-function lagNow(status: AgentStatus, agent: HostAgent, asked: Asked): Finding | undefined {
+function lagNow(status: AgentStatus, agent: HostAgent, poll: TaskPoll): Finding | undefined {
   const { bytesBehind, oldestUnackedAgeMs, linesPerSecond } = agent;
-  const worst = asked.kind === "answered" ? asked.answer.tasks : status.worst;
+  const worst = poll.kind === "answered" ? poll.response.tasks : status.worst;
   return lagOf({ totals: { ...status.totals, bytesBehind, oldestUnackedAgeMs }, linesPerSecond, worst });
 }
 
 function agentOf(
   { status, ageMs }: { readonly status: AgentStatus; readonly ageMs: number | undefined },
   tasks: readonly KnownTask[],
-  asked: Asked,
+  poll: TaskPoll,
 ): HostAgent {
   const { version, startedAt, totals } = status;
   const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
@@ -81,9 +81,9 @@ function agentOf(
     files,
     linesDelivered: totals.linesAcked,
   };
-  if (asked.kind !== "answered" || asked.answer.leftOut > 0)
+  if (poll.kind !== "answered" || poll.response.leftOut > 0)
     return { ...agent, ageMs, linesPerSecond: status.linesPerSecond };
-  const live = asked.answer.tasks;
+  const live = poll.response.tasks;
   const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
   return {
     ...agent,
@@ -95,8 +95,8 @@ function agentOf(
   };
 }
 
-function sum(figures: readonly number[]): number {
-  return figures.reduce((total, figure) => total + figure, 0);
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
 }
 
 function findingsOf(
@@ -105,10 +105,10 @@ function findingsOf(
   { tasks, lag }: { readonly tasks: readonly KnownTask[]; readonly lag: Finding | undefined },
 ): HostFinding[] {
   const { findings, status } = report;
-  const toldMissing = new Set(
+  const reportedMissing = new Set(
     status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
   );
-  const causes = tasks.flatMap(({ shown, cause }) => (toldMissing.has(shown.path) ? [] : (cause ?? [])));
+  const causes = tasks.flatMap(({ shown, cause }) => (reportedMissing.has(shown.path) ? [] : (cause ?? [])));
   const isLagExplained = tasks.some((task) => explainsLag(task) || task.shown.severity === "error");
   if (lag !== undefined && !isLagExplained) causes.unshift(lag);
   const listsOf = (found: Finding): readonly ListName[] => {
@@ -121,7 +121,7 @@ function findingsOf(
     ];
   };
   return worstFirst([...findings, ...causes.slice(0, CAUSES_SHOWN_MAX)]).map((one) => ({
-    ...inPageWords(one),
+    ...consoleWording(one),
     lists: listsOf(one),
   }));
 }
@@ -135,24 +135,24 @@ function changedLists({ running, next }: Explanation): ListName[] {
   );
 }
 
-function notesOn(asked: Asked): string[] {
+function notesOn(poll: TaskPoll): string[] {
   const instead = "The figures are those of its status, which names no files.";
-  switch (asked.kind) {
+  switch (poll.kind) {
     case "asking":
       return [];
     case "answered":
-      return asked.answer.leftOut === 0
+      return poll.response.leftOut === 0
         ? []
         : [
-            `The agent's answer has no room for ${asked.answer.leftOut} tasks. Its own HTTP has all, under /tasks.`,
+            `The agent's answer has no room for ${poll.response.leftOut} tasks. Its own HTTP has all, under /tasks.`,
           ];
     case "denied":
       return [`This login may not write the host's keys, so it cannot ask the agent. ${instead}`];
     case "silent":
       return [`The agent does not answer. Most likely it is older than this console. ${instead}`];
     case "failed":
-      return [`Cannot ask the agent: ${asked.reason}. ${instead}`];
+      return [`Cannot ask the agent: ${poll.reason}. ${instead}`];
     default:
-      return asked satisfies never;
+      return poll satisfies never;
   }
 }

@@ -15,59 +15,59 @@ const SILENT_MS_MAX = 3 * TAIL_BEAT_MS;
 const NEWLINE = 10;
 
 /** A reservation for one upload from one agent. Disposing of it ends the upload. */
-export interface Expected extends Disposable {
+export interface UploadSlot extends Disposable {
   readonly id: string;
   /** Sets the secret's hash, taken from the agent's response in the store. */
-  admit(secretHash: string): void;
+  authorize(secretHash: string): void;
   /** The uploaded rows, read on demand. A slow page causes backpressure, and the agent then skips lines. */
-  readonly call: Promise<AsyncIterable<readonly TailItem[]>>;
+  readonly upload: Promise<AsyncIterable<readonly TailItem[]>>;
 }
 
-interface Place {
+interface PendingUpload {
   readonly secretHash: PromiseWithResolvers<string>;
-  readonly call: PromiseWithResolvers<AsyncIterable<readonly TailItem[]>>;
+  readonly upload: PromiseWithResolvers<AsyncIterable<readonly TailItem[]>>;
   request?: IncomingMessage;
 }
 
 /** Receives live tail uploads. An agent authenticates with a secret whose hash it wrote under its own keys. */
 export class TailEndpoint {
-  readonly #places = new Map<string, Place>();
+  readonly #pending = new Map<string, PendingUpload>();
 
-  expect(): Expected {
+  reserve(): UploadSlot {
     const id = randomBytes(16).toString("hex");
-    const place: Place = { secretHash: Promise.withResolvers(), call: Promise.withResolvers() };
-    this.#places.set(id, place);
+    const pending: PendingUpload = { secretHash: Promise.withResolvers(), upload: Promise.withResolvers() };
+    this.#pending.set(id, pending);
     return {
       id,
-      admit: place.secretHash.resolve,
-      call: place.call.promise,
+      authorize: pending.secretHash.resolve,
+      upload: pending.upload.promise,
       [Symbol.dispose]: () => {
-        this.#places.delete(id);
-        place.request?.destroy();
+        this.#pending.delete(id);
+        pending.request?.destroy();
       },
     };
   }
 
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const id = request.url?.split("/").at(-1) ?? "";
-    const place = this.#places.get(id);
-    const isKnown = place !== undefined && (await knowsSecret(request, place));
+    const pending = this.#pending.get(id);
+    const isKnown = pending !== undefined && (await knowsSecret(request, pending));
     // A secret is valid for one upload.
-    if (!isKnown || !this.#places.delete(id)) {
+    if (!isKnown || !this.#pending.delete(id)) {
       response.writeHead(403, { connection: "close" }).end();
       return;
     }
-    place.request = request.setTimeout(SILENT_MS_MAX, () => request.destroy());
+    pending.request = request.setTimeout(SILENT_MS_MAX, () => request.destroy());
     response.writeHead(200, { "x-accel-buffering": "no" }).flushHeaders();
-    place.call.resolve(rowsOf(request));
+    pending.upload.resolve(rowsOf(request));
   }
 }
 
-async function knowsSecret({ headers }: IncomingMessage, place: Place): Promise<boolean> {
+async function knowsSecret({ headers }: IncomingMessage, pending: PendingUpload): Promise<boolean> {
   const secret = /^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1];
   if (secret === undefined) return false;
   const signal = AbortSignal.timeout(HASH_WAIT_MS);
-  const hex = await untilAborted(place.secretHash.promise, { signal }).catch(() => "");
+  const hex = await untilAborted(pending.secretHash.promise, { signal }).catch(() => "");
   return hasHash(secret, { hex });
 }
 

@@ -13,19 +13,19 @@ import { isDenied } from "../../../store/client/client-error.ts";
 import type { TailMessage, TailState } from "../../protocol/host.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext, ViewParams } from "../http/module.ts";
-import { Asker } from "./agent-query.ts";
+import { AgentQueryClient } from "./agent-query.ts";
 import { hostIdOf } from "./host-feed.ts";
-import type { Expected, TailEndpoint } from "./tail-endpoint.ts";
+import type { TailEndpoint, UploadSlot } from "./tail-endpoint.ts";
 
 /** A revoked permission ends a running tail within this time. */
-const CHECK_RIGHT_EVERY_MS = 2_000;
+const PERMISSION_CHECK_MS = 2_000;
 /** The delay before the next query, after an upload ended or the agent refused. */
 const RETRY_MS = { ended: 1_000, refused: 5_000 } as const;
 /** Longer than the agent's connect timeout. */
-const CALL_MS_MAX = 15_000;
+const CONNECT_MS_MAX = 15_000;
 const PATH_CHARACTERS_MAX = 4_096;
 
-interface Look {
+interface TailTarget {
   readonly id: string;
   readonly path: string;
   readonly door: TailEndpoint;
@@ -41,60 +41,60 @@ export async function* tailFeed(
   const path = params.query.get("path") ?? "";
   if (path === "" || path.length > PATH_CHARACTERS_MAX)
     throw new ApiError("invalid", "This address names no task.");
-  await checkRight(context, id);
-  const over = new AbortController();
-  const guarded = { ...context, signal: AbortSignal.any([context.signal, over.signal]) };
-  const guard = keepCheckingRight(guarded, id).catch((error) => over.abort(error));
+  await checkPermission(context, id);
+  const done = new AbortController();
+  const guarded = { ...context, signal: AbortSignal.any([context.signal, done.signal]) };
+  const guard = monitorPermission(guarded, id).catch((error) => done.abort(error));
   try {
     yield { state: { kind: "asking" }, items: [] };
     for (;;) {
-      const refusal = yield* lookOnce(guarded, { id, path, door });
+      const refusal = yield* tailOnce(guarded, { id, path, door });
       yield { state: refusal ?? { kind: "asking" }, items: [] };
       await context.clock.sleep(refusal ? RETRY_MS.refused : RETRY_MS.ended, guarded);
     }
   } catch (error) {
     guarded.signal.throwIfAborted();
-    throw isDenied(error) ? noRightToAsk(hostKeys(context.prefix, id).questions) : error;
+    throw isDenied(error) ? queryDenied(hostKeys(context.prefix, id).questions) : error;
   } finally {
-    over.abort(new Error("nobody looks at the lines"));
+    done.abort(new Error("nobody looks at the lines"));
     await guard;
   }
 }
 
-async function checkRight({ client, prefix, signal }: RequestContext, id: string): Promise<void> {
+async function checkPermission({ client, prefix, signal }: RequestContext, id: string): Promise<void> {
   const read = await unlessDenied(client.get(linesRightKey(prefix, id), { signal }));
-  if (read === undefined) throw noRightToLines({ prefix, id });
+  if (read === undefined) throw linesDenied({ prefix, id });
 }
 
 /** Rejects when the permission is revoked or the store cannot confirm it. */
-async function keepCheckingRight(context: RequestContext, id: string): Promise<never> {
+async function monitorPermission(context: RequestContext, id: string): Promise<never> {
   for (;;) {
-    await context.clock.sleep(CHECK_RIGHT_EVERY_MS, context);
-    await checkRight(context, id);
+    await context.clock.sleep(PERMISSION_CHECK_MS, context);
+    await checkPermission(context, id);
   }
 }
 
 /** One query and one upload. Returns why the agent isn't sending, or undefined if the upload or the query ended. */
-async function* lookOnce(
+async function* tailOnce(
   context: RequestContext,
-  { id, path, door }: Look,
+  { id, path, door }: TailTarget,
 ): AsyncGenerator<TailMessage, TailState | undefined> {
-  await using asker = new Asker(context, id);
-  using expected = door.expect();
-  const over = new AbortController();
-  const signal = AbortSignal.any([context.signal, over.signal]);
-  const answers = asker.ask(tailQuestion({ path, url: context.advertisedUrl, id: expected.id }), signal);
+  await using queries = new AgentQueryClient(context, id);
+  using slot = door.reserve();
+  const done = new AbortController();
+  const signal = AbortSignal.any([context.signal, done.signal]);
+  const responses = queries.send(tailQuestion({ path, url: context.advertisedUrl, id: slot.id }), signal);
   try {
-    let first = await answers.next();
+    let first = await responses.next();
     if (first.value === "silent") {
       yield { state: silentState({ isAlive: await isAlive(context, id) }), items: [] };
-      first = await answers.next();
+      first = await responses.next();
     }
-    const refusal = admit(first, { expected, context });
+    const refusal = authorizeUpload(first, { slot, context });
     if (first.done || refusal !== undefined) return refusal;
     // The agent responds again if it cannot connect or its task is gone.
-    const last = answers.next().then((answer) => admit(answer, { expected, context }));
-    const rows = await Promise.race([expected.call, last, lateCall(context, signal)]);
+    const last = responses.next().then((response) => authorizeUpload(response, { slot, context }));
+    const rows = await Promise.race([slot.upload, last, uploadTimeout(context, signal)]);
     signal.throwIfAborted();
     if (rows === undefined || "kind" in rows) return rows;
     yield { state: { kind: "live" }, items: [] };
@@ -105,27 +105,30 @@ async function* lookOnce(
       if (row.value.length > 0) yield { state: { kind: "live" }, items: row.value };
     }
   } finally {
-    over.abort(new Error("the look is over"));
-    await answers.return(undefined);
+    done.abort(new Error("the look is over"));
+    await responses.return(undefined);
   }
 }
 
 /** Authorizes the upload if the agent accepted. Otherwise returns why no lines will come. */
-function admit(
+function authorizeUpload(
   { value }: IteratorResult<Buffer | "silent">,
-  { expected, context }: { readonly expected: Expected; readonly context: RequestContext },
+  { slot, context }: { readonly slot: UploadSlot; readonly context: RequestContext },
 ): TailState | undefined {
   if (!Buffer.isBuffer(value)) return undefined;
-  const answer = readTailAnswer(value);
-  if (answer === undefined) return UNREADABLE;
-  if ("why" in answer) return refusedState(answer, context);
-  expected.admit(answer.secretHash);
+  const response = readTailAnswer(value);
+  if (response === undefined) return UNREADABLE;
+  if ("why" in response) return refusedState(response, context);
+  slot.authorize(response.secretHash);
   return undefined;
 }
 
 /** Times out if the agent died after responding, or if a proxy buffers the whole request. */
-async function lateCall({ clock, advertisedUrl }: RequestContext, signal: AbortSignal): Promise<TailState> {
-  await sleepUnlessAborted(clock, CALL_MS_MAX, { signal });
+async function uploadTimeout(
+  { clock, advertisedUrl }: RequestContext,
+  signal: AbortSignal,
+): Promise<TailState> {
+  await sleepUnlessAborted(clock, CONNECT_MS_MAX, { signal });
   return refusedState(
     {
       why: "unreachable",
@@ -143,7 +146,7 @@ async function isAlive({ client, prefix, signal }: RequestContext, id: string): 
 
 const ADVERTISE = "--advertise-url of logctl console, or --advertise-console-url of logstore";
 
-const NEXT: ReadonlyMap<string, string> = new Map([
+const ADVICE: ReadonlyMap<string, string> = new Map([
   ["off", "Set liveTail.enabled: true there, and restart the agent."],
   [
     "address",
@@ -164,7 +167,7 @@ export function refusedState(
 ): TailState {
   // No `liveTail.hosts` setting lets an agent reach another machine's loopback address.
   const isLocal = /^https?:\/\/(?:localhost\b|127\.|0\.0\.0\.0|\[::1?\])/.test(advertisedUrl);
-  const next = NEXT.get(why === "address" && isLocal ? "unreachable" : why);
+  const next = ADVICE.get(why === "address" && isLocal ? "unreachable" : why);
   return { kind: "stuck", problem: `${reason}.`, next: next ?? "The agent's log has more about it." };
 }
 
@@ -188,7 +191,7 @@ export function silentState({ isAlive }: { readonly isAlive: boolean }): TailSta
       };
 }
 
-export function noRightToLines({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
+export function linesDenied({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
   const grant = `logctl role grant-permission ROLE read ${linesRightKey(prefix, id)}`;
   return new ApiError(
     "denied",
@@ -196,7 +199,7 @@ export function noRightToLines({ prefix, id }: { readonly prefix: string; readon
   );
 }
 
-export function noRightToAsk(folder: string): ApiError {
+export function queryDenied(folder: string): ApiError {
   const grant = `logctl role grant-permission ROLE --prefix readwrite ${folder}`;
   return new ApiError(
     "denied",

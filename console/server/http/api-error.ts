@@ -39,7 +39,7 @@ export function isUnexpected(error: unknown): boolean {
   return ![CodedError, ZodError, UsageError, CommandFailed].some((kind) => error instanceof kind);
 }
 
-export function isStoreAway(error: unknown): boolean {
+export function isStoreUnavailable(error: unknown): boolean {
   return (
     error instanceof ClientError &&
     (error.retryable || ["Unreachable", "DeadlineExceeded"].includes(error.code))
@@ -49,5 +49,5 @@ export function isStoreAway(error: unknown): boolean {
 function storeProblem(error: ClientError): Problem {
   if (isDenied(error))
     return { code: "denied", message: `This login has no right to that. ${error.message}` };
-  return { code: isStoreAway(error) ? "store-away" : "failed", message: error.message };
+  return { code: isStoreUnavailable(error) ? "store-away" : "failed", message: error.message };
 }

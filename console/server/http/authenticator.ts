@@ -5,7 +5,7 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import { ApiError, isStoreAway } from "./api-error.ts";
+import { ApiError, isStoreUnavailable } from "./api-error.ts";
 import { LoginBrake } from "./login-brake.ts";
 import { type Requester, requesterOf } from "./requester.ts";
 import { hasHash } from "./secrets.ts";
@@ -33,9 +33,9 @@ const loginSchema = z.union([
   z.strictObject({ secret: z.string() }),
 ]);
 
-const NOBODY: Identity = { name: undefined, credentials: undefined };
+const ANONYMOUS: Identity = { name: undefined, credentials: undefined };
 
-const WORDS = {
+const MESSAGES = {
   login: "Log in with a user of the store.",
   wrong: "The name or the password is wrong.",
   secret:
@@ -59,9 +59,9 @@ export class Authenticator {
   readonly secret: string | undefined;
   readonly #options: AuthOptions;
   readonly #users: Users;
-  readonly #brake: LoginBrake;
+  readonly #throttle: LoginBrake;
   /** Caches that auth is enabled. Otherwise every anonymous request would open a new connection to the store. */
-  #hasUsersUntilMs = Number.NEGATIVE_INFINITY;
+  #authEnabledUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(users: Users, options: AuthOptions) {
     const hasOwn = options.store.credentials !== undefined || options.certificateName !== undefined;
@@ -69,16 +69,16 @@ export class Authenticator {
     this.secret = hasLink ? newSecret() : undefined;
     this.#options = options;
     this.#users = users;
-    this.#brake = new LoginBrake(options.clock);
+    this.#throttle = new LoginBrake(options.clock);
   }
 
   /** Throws ApiError or ClientError. */
   async authenticate(request: IncomingMessage): Promise<Principal> {
     const requester = requesterOf(request);
     const session = requester.isPrivate ? this.#users.sessions.find(request.headers) : undefined;
-    if (session === undefined && this.#options.clock.monotonicMs() < this.#hasUsersUntilMs)
-      throw loginWanted(requester);
-    const user = session?.user ?? this.#users.of(NOBODY);
+    if (session === undefined && this.#options.clock.monotonicMs() < this.#authEnabledUntilMs)
+      throw loginRequired(requester);
+    const user = session?.user ?? this.#users.of(ANONYMOUS);
     using held = new DisposableStack();
     held.use(user.hold());
     if (session === undefined) await this.#authenticateAnonymous(user, requester);
@@ -89,7 +89,7 @@ export class Authenticator {
         session.seenMs = this.#options.clock.monotonicMs();
       });
       // The store may have disabled auth. The session has then ended, and the request counts as anonymous.
-      if (!(await user.stillCounts())) return await this.authenticate(request);
+      if (!(await user.isStillValid())) return await this.authenticate(request);
     }
     return Object.assign(held.move(), { user, session });
   }
@@ -97,23 +97,23 @@ export class Authenticator {
   /** Returns the Set-Cookie value. Throws ApiError or ClientError. */
   async logIn(request: IncomingMessage, body: unknown, { signal }: Abortable): Promise<string> {
     const { address, hasTls, isPrivate } = requesterOf(request);
-    if (!isPrivate) throw new ApiError("refused", WORDS.plain);
+    if (!isPrivate) throw new ApiError("refused", MESSAGES.plain);
     const login = loginSchema.safeParse(body).data;
     if (login === undefined) throw new ApiError("invalid", "Give a name and a password.");
     const attempt = { address, name: "user" in login ? login.user : "", signal };
-    const identity = await this.#brake.try(attempt, async () =>
+    const identity = await this.#throttle.try(attempt, async () =>
       "user" in login ? this.#byPassword(login, { signal }) : this.#bySecret(login.secret),
     );
     if (identity === undefined) {
       // Don't log the name: it may be a password typed into the wrong field.
       this.#options.log.warn({ address }, "a login was refused");
-      throw "user" in login ? new ApiError("login", WORDS.wrong) : new ApiError("secret", WORDS.secret);
+      throw "user" in login ? new ApiError("login", MESSAGES.wrong) : new ApiError("secret", MESSAGES.secret);
     }
     const user = this.#users.of(identity);
     using _held = user.hold();
-    if (!(await user.stillCounts())) {
-      if (identity === NOBODY) throw new ApiError("login", WORDS.login);
-      throw new ApiError("refused", "user" in login ? WORDS.wrong : WORDS.ownRefused);
+    if (!(await user.isStillValid())) {
+      if (identity === ANONYMOUS) throw new ApiError("login", MESSAGES.login);
+      throw new ApiError("refused", "user" in login ? MESSAGES.wrong : MESSAGES.ownRefused);
     }
     this.#options.log.info({ address, user: user.name }, "logged in");
     return sessionCookie(request.headers, { id: this.#users.sessions.begin(user), hasTls });
@@ -126,19 +126,19 @@ export class Authenticator {
     return sessionCookie(request.headers, { id: undefined, hasTls: requesterOf(request).hasTls });
   }
 
-  async #authenticateAnonymous(nobody: StoreUser, requester: Requester): Promise<void> {
+  async #authenticateAnonymous(anonymous: StoreUser, requester: Requester): Promise<void> {
     const { store, certificateName, clock } = this.#options;
-    if (store.credentials !== undefined) throw new ApiError("secret", WORDS.secret);
+    if (store.credentials !== undefined) throw new ApiError("secret", MESSAGES.secret);
     const hasCertificate = certificateName !== undefined;
     // No need to confirm that auth is disabled: this console has no credentials to lend, so the store decides.
     const isTrusted = requester.isLocal && !hasCertificate && this.secret === undefined;
-    if (isTrusted && (await nobody.stillCounts())) return;
-    if (await hasUsers(nobody, hasCertificate)) {
-      this.#hasUsersUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
-      throw loginWanted(requester);
+    if (isTrusted && (await anonymous.isStillValid())) return;
+    if (await isAuthEnabled(anonymous, hasCertificate)) {
+      this.#authEnabledUntilMs = clock.monotonicMs() + CHECK_EVERY_MS;
+      throw loginRequired(requester);
     }
-    if (this.secret !== undefined) throw new ApiError("secret", WORDS.secret);
-    throw new ApiError("refused", hasCertificate ? WORDS.noUsers : WORDS.notLocal);
+    if (this.secret !== undefined) throw new ApiError("secret", MESSAGES.secret);
+    throw new ApiError("refused", hasCertificate ? MESSAGES.noUsers : MESSAGES.notLocal);
   }
 
   /** Uses a new client, because one that already has a token wouldn't send the password. */
@@ -153,7 +153,7 @@ export class Authenticator {
       await client.get(prefix, { serializable: true, signal });
     } catch (error) {
       if (error instanceof ClientError && error.detail === NOT_ENABLED)
-        throw new ApiError("refused", WORDS.nobodyToLogIn);
+        throw new ApiError("refused", MESSAGES.nobodyToLogIn);
       if (isLoginRefused(error)) return undefined;
       if (!isDenied(error)) throw error;
     }
@@ -167,23 +167,23 @@ export class Authenticator {
       certificateName,
     } = this.#options;
     if (credentials === undefined)
-      return certificateName === undefined ? NOBODY : { name: certificateName, credentials };
+      return certificateName === undefined ? ANONYMOUS : { name: certificateName, credentials };
     return { name: "user" in credentials ? credentials.user : undefined, credentials };
   }
 }
 
-function loginWanted({ isPrivate }: Requester): ApiError {
-  return isPrivate ? new ApiError("login", WORDS.login) : new ApiError("refused", WORDS.plain);
+function loginRequired({ isPrivate }: Requester): ApiError {
+  return isPrivate ? new ApiError("login", MESSAGES.login) : new ApiError("refused", MESSAGES.plain);
 }
 
 /** Whether auth is enabled. Rejects if the store is unavailable. */
-async function hasUsers(nobody: StoreUser, hasCertificate: boolean): Promise<boolean> {
+async function isAuthEnabled(anonymous: StoreUser, hasCertificate: boolean): Promise<boolean> {
   try {
-    await nobody.check();
+    await anonymous.check();
     // A client certificate passes that check either way, so ask for the auth status.
-    return hasCertificate && (await nobody.client.auth.status(nobody)).enabled;
+    return hasCertificate && (await anonymous.client.auth.status(anonymous)).enabled;
   } catch (error) {
-    if (isStoreAway(error) && !nobody.signal.aborted) throw error;
+    if (isStoreUnavailable(error) && !anonymous.signal.aborted) throw error;
     // The store requires a login, or is an older etcd without AuthStatus. A login attempt will show which.
     return true;
   }

@@ -11,7 +11,7 @@ import { CommandFailed, UsageError } from "../../../ctl/errors.ts";
 
 export const CONNECTIONS_MAX = 2_048;
 const CERTIFICATE_READ_EVERY_MS = 10_000;
-const TIMES = {
+const TIMEOUTS = {
   headersTimeout: 20_000,
   handshakeTimeout: 10_000,
   // A live tail is one request from the agent that lasts as long as the page is open.
@@ -21,11 +21,11 @@ const TIMES = {
 };
 const ALL_ADDRESSES = ["0.0.0.0", "::"];
 
-export type Place = HostPort & { readonly isSecure: boolean };
+export type ListenAddress = HostPort & { readonly isSecure: boolean };
 
 export interface ListenOptions {
   /** Port 0 picks a free port. */
-  readonly listen: readonly Place[];
+  readonly listen: readonly ListenAddress[];
   /** Paths of the PEM files for the TLS addresses. */
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;
   readonly clock: Clock;
@@ -34,9 +34,9 @@ export interface ListenOptions {
 
 export interface Listeners extends Disposable {
   /** For a browser on this machine. */
-  readonly ownUrl: string;
+  readonly localUrl: string;
   /** For other machines. A loopback URL if the console listens on nothing else. */
-  readonly outerUrl: string;
+  readonly externalUrl: string;
 }
 
 /** Throws UsageError or CommandFailed. */
@@ -44,29 +44,29 @@ export async function listen(options: ListenOptions, serve: RequestListener): Pr
   const files = options.listen.some(({ isSecure }) => isSecure) ? await readCertificate(options) : undefined;
   using open = new DisposableStack();
   const closed = open.adopt(new AbortController(), (controller) => controller.abort());
-  const [servers, places]: [Server[], Place[]] = [[], []];
-  for (const place of options.listen) {
-    const server = place.isSecure
-      ? createSecureServer({ ...TIMES, ...files }, serve)
-      : createServer(TIMES, serve);
+  const [servers, addresses]: [Server[], ListenAddress[]] = [[], []];
+  for (const address of options.listen) {
+    const server = address.isSecure
+      ? createSecureServer({ ...TIMEOUTS, ...files }, serve)
+      : createServer(TIMEOUTS, serve);
     server.maxConnections = CONNECTIONS_MAX;
     servers.push(open.adopt(server, () => server.close().closeAllConnections()));
-    const port = await listenOn(server, place).catch((error) => {
-      throw new CommandFailed(`cannot listen on ${urlOf(place)}: ${whyNotListening(error, place)}`);
+    const port = await listenOn(server, address).catch((error) => {
+      throw new CommandFailed(`cannot listen on ${urlOf(address)}: ${whyNotListening(error, address)}`);
     });
-    places.push({ ...place, port });
+    addresses.push({ ...address, port });
   }
   if (files !== undefined) void renewCertificate(servers, { ...options, files, signal: closed.signal });
-  const [first] = places;
+  const [first] = addresses;
   if (first === undefined)
     throw new UsageError("--listen names no URL, expected one such as http://127.0.0.1:2382");
-  const outer = places.find(({ host }) => !isLoopback(host)) ?? first;
-  const own = places.find(({ host }) => isLoopback(host)) ?? first;
+  const outer = addresses.find(({ host }) => !isLoopback(host)) ?? first;
+  const own = addresses.find(({ host }) => isLoopback(host)) ?? first;
   return Object.assign(open.move(), { ownUrl: urlOf(own, "127.0.0.1"), outerUrl: urlOf(outer, hostname()) });
 }
 
 /** `instead` replaces a wildcard address. */
-function urlOf({ isSecure, host, port }: Place, instead = host): string {
+function urlOf({ isSecure, host, port }: ListenAddress, instead = host): string {
   return `${isSecure ? "https" : "http"}://${hostPortText({ host: ALL_ADDRESSES.includes(host) ? instead : host, port })}`;
 }
 
@@ -84,7 +84,7 @@ async function renewCertificate(
   options: ListenOptions & { readonly files: TlsFiles; readonly signal: AbortSignal },
 ): Promise<void> {
   const { clock, log, signal } = options;
-  let [inUse, told] = [String(options.files.cert), ""];
+  let [inUse, lastError] = [String(options.files.cert), ""];
   for (;;) {
     await sleepUnlessAborted(clock, CERTIFICATE_READ_EVERY_MS, { signal });
     if (signal.aborted) return;
@@ -92,12 +92,12 @@ async function renewCertificate(
       const files = await readCertificate(options);
       if (String(files.cert) === inUse) continue;
       for (const server of servers) if (server instanceof SecureServer) server.setSecureContext(files);
-      [inUse, told] = [String(files.cert), ""];
+      [inUse, lastError] = [String(files.cert), ""];
       log.info("the console has a new certificate");
     } catch (error) {
-      if (errorMessage(error) !== told)
+      if (errorMessage(error) !== lastError)
         log.error({ reason: errorMessage(error) }, "the console keeps its earlier certificate");
-      told = errorMessage(error);
+      lastError = errorMessage(error);
     }
   }
 }

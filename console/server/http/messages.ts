@@ -17,7 +17,7 @@ const POLICY = [
 ];
 
 /** Set on every response. */
-export const GUARDING_HEADERS: ReadonlyMap<string, string> = new Map([
+export const SECURITY_HEADERS: ReadonlyMap<string, string> = new Map([
   ["content-security-policy", POLICY.join("; ")],
   ["x-content-type-options", "nosniff"],
   ["cross-origin-resource-policy", "same-origin"],
@@ -54,7 +54,7 @@ export async function readJson(
   }
 }
 
-export function takesGzip(request: IncomingMessage): boolean {
+export function acceptsGzip(request: IncomingMessage): boolean {
   return /\bgzip\b(?!\s*;\s*q=0(?![.\d]*[1-9]))/.test(String(request.headers["accept-encoding"]));
 }
 

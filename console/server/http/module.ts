@@ -25,9 +25,9 @@ export interface RequestContext {
   /** The fleet's keys, shared by all of the user's pages: don't dispose of them. Rejects like `LiveKeys.open()`. */
   readonly fleet: () => Promise<LiveKeys>;
   /** Why the store is unavailable, if it is. */
-  readonly storeAway: () => string | undefined;
+  readonly storeOutage: () => string | undefined;
   /** Returns a context that outlives the request. Its signal aborts when the console stops or the user is dropped. */
-  readonly keep: () => RequestContext & Disposable;
+  readonly detach: () => RequestContext & Disposable;
   /** No trailing slash. */
   readonly prefix: string;
   /** The store's endpoints. */

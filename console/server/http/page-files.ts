@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import path from "node:path";
 import { gzipSync } from "node:zlib";
 import type { BuiltPage } from "./built-page.ts";
-import { takesGzip } from "./messages.ts";
+import { acceptsGzip } from "./messages.ts";
 
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html",
@@ -33,12 +33,12 @@ function pageFile({ name, text, digest }: Readonly<Record<"name" | "text" | "dig
     etag: `W/"${digest}"`,
     vary: "accept-encoding",
   };
-  let packed: Buffer | undefined;
+  let compressed: Buffer | undefined;
   return (request, response) => {
     if (request.headers["if-none-match"]?.includes(digest))
       return void response.writeHead(304, headers).end();
-    if (!takesGzip(request)) return void response.writeHead(200, headers).end(text);
-    packed ??= gzipSync(text);
-    response.writeHead(200, { ...headers, "content-encoding": "gzip" }).end(packed);
+    if (!acceptsGzip(request)) return void response.writeHead(200, headers).end(text);
+    compressed ??= gzipSync(text);
+    response.writeHead(200, { ...headers, "content-encoding": "gzip" }).end(compressed);
   };
 }

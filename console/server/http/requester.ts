@@ -12,10 +12,10 @@ export interface Requester {
   /** Passwords and cookies cannot be read on the network. */
   readonly isPrivate: boolean;
   /** A page of another origin made the request. */
-  readonly isForeign: boolean;
+  readonly isCrossOrigin: boolean;
 }
 
-export interface Arrival {
+export interface RawRequest {
   readonly headers: IncomingHttpHeaders;
   readonly httpVersion: string;
   readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
@@ -24,9 +24,9 @@ export interface Arrival {
 /** Only the presence of these headers matters, since a client can forge their values. */
 const PROXY_HEADER = /^(?:via|forwarded|x-forwarded-.*|x-real-ip)$/;
 
-export function requesterOf({ headers, httpVersion, socket }: Arrival): Requester {
+export function requesterOf({ headers, httpVersion, socket }: RawRequest): Requester {
   const peer = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
-  const isNear = isLoopback(peer);
+  const isLoopbackPeer = isLoopback(peer);
   const origin = URL.parse(headers.origin ?? "");
   const scheme = origin?.protocol ?? `${listOf(headers["x-forwarded-proto"])[0]}:`;
   // Check the name, not what it resolves to, to prevent DNS rebinding.
@@ -36,16 +36,16 @@ export function requesterOf({ headers, httpVersion, socket }: Arrival): Requeste
   // No browser speaks HTTP/1.0, but a bare nginx `proxy_pass` does, and it adds no header.
   const isProxied = httpVersion === "1.0" || Object.keys(headers).some((name) => PROXY_HEADER.test(name));
   return {
-    address: (isNear && listOf(headers["x-forwarded-for"]).at(-1)) || peer,
-    isLocal: isNear && isCalledLocal && !isProxied,
+    address: (isLoopbackPeer && listOf(headers["x-forwarded-for"]).at(-1)) || peer,
+    isLocal: isLoopbackPeer && isCalledLocal && !isProxied,
     hasTls: socket.encrypted === true || scheme === "https:",
-    isPrivate: (socket.encrypted === true || isNear) && !isPlainOnNetwork,
-    isForeign: isForeign(headers),
+    isPrivate: (socket.encrypted === true || isLoopbackPeer) && !isPlainOnNetwork,
+    isCrossOrigin: isCrossOrigin(headers),
   };
 }
 
 /** Prefers Sec-Fetch-Site, which stays valid behind a proxy that rewrites Host. */
-function isForeign(headers: IncomingHttpHeaders): boolean {
+function isCrossOrigin(headers: IncomingHttpHeaders): boolean {
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site !== "same-origin" && site !== "none";
   if (headers.origin === undefined) return false;

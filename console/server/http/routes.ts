@@ -4,7 +4,7 @@ import { ACTIONS_PATH, HEADER_FEED, LOGIN_PATH, LOGOUT_PATH, STREAM_PATH } from 
 import { ApiError, isUnexpected, problemOf, STATUS_OF } from "./api-error.ts";
 import type { Authenticator, Principal } from "./authenticator.ts";
 import type { BuiltPage } from "./built-page.ts";
-import { BodyBudget, GUARDING_HEADERS, readJson, sendJson } from "./messages.ts";
+import { BodyBudget, readJson, SECURITY_HEADERS, sendJson } from "./messages.ts";
 import type { Action, AgentEndpoint, ConsoleModule, Feed, RequestContext } from "./module.ts";
 import { type PageFile, pageFiles } from "./page-files.ts";
 import { requesterOf } from "./requester.ts";
@@ -33,23 +33,25 @@ export class Routes {
   readonly #feeds: ReadonlyMap<string, Feed>;
   readonly #actions: ReadonlyMap<string, Action>;
   readonly #agentEndpoints: ReadonlyMap<string, AgentEndpoint>;
-  readonly #underWay = new Map<ServerResponse, StoreUser>();
+  readonly #inFlight = new Map<ServerResponse, StoreUser>();
   readonly #bodies = new BodyBudget();
 
   constructor(options: RoutesOptions) {
     const { page, modules } = options;
     this.#options = options;
     this.#files = pageFiles(page);
-    this.#feeds = new Map(modules.flatMap((part) => Object.entries(part.feeds ?? {})));
-    this.#actions = new Map(modules.flatMap((part) => Object.entries(part.actions ?? {})));
-    this.#agentEndpoints = new Map(modules.flatMap((part) => Object.entries(part.agentEndpoints ?? {})));
+    this.#feeds = new Map(modules.flatMap((segment) => Object.entries(segment.feeds ?? {})));
+    this.#actions = new Map(modules.flatMap((segment) => Object.entries(segment.actions ?? {})));
+    this.#agentEndpoints = new Map(
+      modules.flatMap((segment) => Object.entries(segment.agentEndpoints ?? {})),
+    );
   }
 
   /** Never rejects. */
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
     response.once("close", () => gone.abort(new ApiError("failed", "The page has gone.")));
-    for (const [name, value] of GUARDING_HEADERS) response.setHeader(name, value);
+    for (const [name, value] of SECURITY_HEADERS) response.setHeader(name, value);
     try {
       await this.#route(request, response, gone.signal);
     } catch (error) {
@@ -72,7 +74,8 @@ export class Routes {
 
     const file = this.#files.get(path);
     if (file !== undefined && ["GET", "HEAD"].includes(request.method ?? "")) return file(request, response);
-    if (requesterOf(request).isForeign) throw new ApiError("refused", "Another site has made this request.");
+    if (requesterOf(request).isCrossOrigin)
+      throw new ApiError("refused", "Another site has made this request.");
     const door = this.#agentEndpoints.get(below(AGENT_ENDPOINTS_PATH).split("/")[0] ?? "");
     if (door !== undefined && isPost) return door(request, response);
 
@@ -99,13 +102,13 @@ export class Routes {
         "The console has no such address. A proxy must take its own path off the front.",
       );
     const [view = "", ...rest] = below(STREAM_PATH).split("/").map(decoded);
-    const followed = {
+    const subscription = {
       feeds: this.#feedsOf(view),
       params: { path: rest, query: url.searchParams },
       page: page.digest,
     };
     return this.#withContext({ request, response, gone }, (context) =>
-      serveStream(response, context, followed),
+      serveStream(response, context, subscription),
     );
   }
 
@@ -118,14 +121,14 @@ export class Routes {
     serve: (context: RequestContext) => Promise<void>,
   ): Promise<void> {
     using principal = await this.#options.authenticator.authenticate(request);
-    const own = [...this.#underWay.values()].filter((user) => user === principal.user);
-    if (own.length >= REQUESTS_MAX.ofUser || this.#underWay.size >= REQUESTS_MAX.ofAll)
+    const own = [...this.#inFlight.values()].filter((user) => user === principal.user);
+    if (own.length >= REQUESTS_MAX.ofUser || this.#inFlight.size >= REQUESTS_MAX.ofAll)
       throw new ApiError("busy", "Too many pages of this console are open. Close some, and try again.");
-    this.#underWay.set(response, principal.user);
+    this.#inFlight.set(response, principal.user);
     try {
       await serve(this.#options.contextOf(principal, gone));
     } finally {
-      this.#underWay.delete(response);
+      this.#inFlight.delete(response);
     }
   }
 
@@ -140,9 +143,9 @@ function noSuchView(): never {
   throw new ApiError("missing", "The console has no such view.");
 }
 
-function decoded(part: string): string {
+function decoded(segment: string): string {
   try {
-    return decodeURIComponent(part);
+    return decodeURIComponent(segment);
   } catch {
     throw new ApiError("invalid", "The address has a % that stands for no character.");
   }

@@ -11,8 +11,8 @@ import { Routes } from "./routes.ts";
 import { Users } from "./users.ts";
 
 /** How long requests get at shutdown to delete their keys from the store. The rest expire with their leases. */
-const FAREWELL_MS_MAX = 2_000;
-const FAREWELL_LOOK_EVERY_MS = 20;
+const SHUTDOWN_MS_MAX = 2_000;
+const SHUTDOWN_POLL_MS = 20;
 
 export interface ServerOptions extends AuthOptions, ListenOptions {
   /** The URL at which agents reach the console. Defaults to a listen address. */
@@ -45,32 +45,36 @@ export async function startServer(options: ServerOptions): Promise<RunningConsol
       user: user.name,
       hasSession: session !== undefined,
       fleet: () => untilAborted(users.fleetOf(user), { signal }),
-      storeAway: () => user.storeAway,
-      keep: () => {
+      storeOutage: () => user.storeOutage,
+      detach: () => {
         const hold = user.hold();
         return { ...contextUntil(principal, []), [Symbol.dispose]: () => hold[Symbol.dispose]() };
       },
       endpoints: store.endpoints,
-      advertisedUrl: options.advertiseUrl ?? listeners.outerUrl,
+      advertisedUrl: options.advertiseUrl ?? listeners.externalUrl,
     };
   };
   const contextOf = (principal: Principal, gone: AbortSignal) => {
     const { user, session } = principal;
-    return contextUntil(principal, [gone, user.rightsChanged, ...(session ? [session.ended.signal] : [])]);
+    return contextUntil(principal, [
+      gone,
+      user.permissionsChanged,
+      ...(session ? [session.ended.signal] : []),
+    ]);
   };
 
   const routes = new Routes({ ...options, authenticator, contextOf });
   const listeners = await listen(options, (request, response) => void routes.serve(request, response));
-  const lookingAfter = users.lookAfter(stopping.signal);
+  const monitoring = users.monitor(stopping.signal);
   return {
-    url: `${listeners.ownUrl}/${authenticator.secret === undefined ? "" : `#secret=${authenticator.secret}`}`,
+    url: `${listeners.localUrl}/${authenticator.secret === undefined ? "" : `#secret=${authenticator.secret}`}`,
     [Symbol.asyncDispose]: async () => {
       stopping.abort(new ApiError("failed", "The console stops."));
       listeners[Symbol.dispose]();
-      for (let ms = 0; users.isAnyHeld && ms < FAREWELL_MS_MAX; ms += FAREWELL_LOOK_EVERY_MS)
-        await clock.sleep(FAREWELL_LOOK_EVERY_MS);
+      for (let ms = 0; users.isAnyHeld && ms < SHUTDOWN_MS_MAX; ms += SHUTDOWN_POLL_MS)
+        await clock.sleep(SHUTDOWN_POLL_MS);
       users[Symbol.dispose]();
-      await lookingAfter;
+      await monitoring;
     },
   };
 }

@@ -10,11 +10,11 @@ import type { RequestContext } from "./module.ts";
 /** Fractions of the quota. Stats requests write constantly and stop first. A live tail writes only when it starts. */
 export const SHARE_IN_USE_MAX = { figures: 0.5, lines: QUOTA_SHARE_MAX } as const;
 export const MEASURE_EVERY_MS = 30_000;
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 /** etcd's default, for older versions that don't report their quota. */
-const USUAL_QUOTA_BYTES = 2 * 1024 ** 3;
+const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;
 
-interface Measurer extends Pick<RequestContext, "endpoints" | "clock" | "signal"> {
+interface Context extends Pick<RequestContext, "endpoints" | "clock" | "signal"> {
   readonly client: Pick<StoreClient, "status">;
 }
 
@@ -24,10 +24,10 @@ interface Gauge {
 }
 
 /** Keyed by client, so that a user's pages share one measurement. */
-const gauges = new WeakMap<Measurer["client"], Gauge>();
+const gauges = new WeakMap<Context["client"], Gauge>();
 
 /** Why the console must not write for this purpose (no final period). Uses the last measurement and never waits. */
-export function lackOfRoom(context: Measurer, purpose: keyof typeof SHARE_IN_USE_MAX): string | undefined {
+export function checkQuota(context: Context, purpose: keyof typeof SHARE_IN_USE_MAX): string | undefined {
   const { client, clock } = context;
   const gauge = gauges.get(client) ?? { share: 0, dueAtMs: Number.NEGATIVE_INFINITY };
   gauges.set(client, gauge);
@@ -47,12 +47,12 @@ export function lackOfRoom(context: Measurer, purpose: keyof typeof SHARE_IN_USE
 }
 
 /** All members hold the same data, so the first response will do. Space freed by compaction counts as free. */
-async function shareInUse({ client, endpoints, signal: gone }: Measurer): Promise<number> {
+async function shareInUse({ client, endpoints, signal: gone }: Context): Promise<number> {
   const done = new AbortController();
-  const signal = AbortSignal.any([gone, done.signal, AbortSignal.timeout(ANSWER_MS_MAX)]);
+  const signal = AbortSignal.any([gone, done.signal, AbortSignal.timeout(RESPONSE_MS_MAX)]);
   try {
     const status = await Promise.any(endpoints.map((endpoint) => client.status(endpoint, { signal })));
-    return status.dbSizeInUse / (status.dbSizeQuota > 0 ? status.dbSizeQuota : USUAL_QUOTA_BYTES);
+    return status.dbSizeInUse / (status.dbSizeQuota > 0 ? status.dbSizeQuota : DEFAULT_QUOTA_BYTES);
   } finally {
     done.abort(new Error("another member has answered"));
   }

@@ -4,7 +4,7 @@ import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient, type StoreClientOptions } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
-import { ApiError, isStoreAway } from "./api-error.ts";
+import { ApiError, isStoreUnavailable } from "./api-error.ts";
 
 /** How long the fleet watch stays open after the user's last page closes. */
 export const LINGER_MS = 5 * 60_000;
@@ -23,14 +23,14 @@ export class StoreUser implements Disposable {
   readonly name: string | undefined;
   readonly client: StoreClient;
   /** Why the store is unavailable, if it is. */
-  storeAway: string | undefined;
+  storeOutage: string | undefined;
   readonly #options: StoreUserOptions;
   readonly #ended = new AbortController();
   readonly #fleet: SharedPromise<LiveKeys>;
   readonly #checking = new SharedPromise(() => this.#check());
-  #rightsChanged = new AbortController();
-  #rights: { readonly text: string; readonly readMs: number } | undefined;
-  #wentAway: PromiseWithResolvers<void> | undefined;
+  #permissionsChanged = new AbortController();
+  #permissions: { readonly text: string; readonly readMs: number } | undefined;
+  #disconnected: PromiseWithResolvers<void> | undefined;
   #holders = 0;
   /** When the fleet was last used. Undefined if it isn't being watched. */
   #usedMs: number | undefined;
@@ -42,8 +42,8 @@ export class StoreUser implements Disposable {
     this.client = StoreClient.create({
       ...store,
       onConnectionState: (state) => {
-        this.storeAway = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
-        if (this.storeAway !== undefined) this.#wentAway?.resolve();
+        this.storeOutage = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
+        if (this.storeOutage !== undefined) this.#disconnected?.resolve();
       },
     });
     this.#fleet = new SharedPromise(() =>
@@ -57,15 +57,15 @@ export class StoreUser implements Disposable {
   }
 
   /** Aborted when the user's permissions change. etcd doesn't cancel a watch that loses access, so streams must restart. */
-  get rightsChanged(): AbortSignal {
-    return this.#rightsChanged.signal;
+  get permissionsChanged(): AbortSignal {
+    return this.#permissionsChanged.signal;
   }
 
   get isHeld(): boolean {
     return this.#holders > 0;
   }
 
-  get followsFleet(): boolean {
+  get watchesFleet(): boolean {
     return this.#usedMs !== undefined;
   }
 
@@ -74,7 +74,7 @@ export class StoreUser implements Disposable {
     const hold = new DisposableStack();
     hold.defer(() => {
       this.#holders -= 1;
-      if (this.followsFleet) this.#usedMs = this.#options.clock.monotonicMs();
+      if (this.watchesFleet) this.#usedMs = this.#options.clock.monotonicMs();
     });
     return hold;
   }
@@ -95,7 +95,7 @@ export class StoreUser implements Disposable {
   }
 
   /** Rejects with the store's error if the user may not read the fleet. Transfers no keys. */
-  async checkFleetRight(): Promise<void> {
+  async checkFleetPermission(): Promise<void> {
     await this.#count(`${this.#options.prefix}/`, { prefix: true });
   }
 
@@ -111,11 +111,11 @@ export class StoreUser implements Disposable {
   }
 
   /** Like `check()`, but if the store is unavailable, the last result holds so that pages can show cached data. */
-  async stillCounts(): Promise<boolean> {
+  async isStillValid(): Promise<boolean> {
     try {
-      if (this.storeAway === undefined) await Promise.race([this.check(), this.#wentAway?.promise]);
+      if (this.storeOutage === undefined) await Promise.race([this.check(), this.#disconnected?.promise]);
     } catch (error) {
-      if (!this.signal.aborted && !isStoreAway(error)) throw error;
+      if (!this.signal.aborted && !isStoreUnavailable(error)) throw error;
     }
     return !this.signal.aborted;
   }
@@ -128,12 +128,12 @@ export class StoreUser implements Disposable {
 
   async #check(): Promise<void> {
     const { store, prefix, clock } = this.#options;
-    this.#wentAway = Promise.withResolvers();
+    this.#disconnected = Promise.withResolvers();
     try {
       await this.#mayRead(prefix, { prefix: false });
-      const isSomebody = this.name !== undefined || store.credentials !== undefined;
-      const ageMs = clock.monotonicMs() - (this.#rights?.readMs ?? Number.NEGATIVE_INFINITY);
-      if (isSomebody && ageMs >= CHECK_EVERY_MS) await this.#compareRights();
+      const isAuthenticated = this.name !== undefined || store.credentials !== undefined;
+      const ageMs = clock.monotonicMs() - (this.#permissions?.readMs ?? Number.NEGATIVE_INFINITY);
+      if (isAuthenticated && ageMs >= CHECK_EVERY_MS) await this.#comparePermissions();
     } catch (error) {
       if (isLoginRefused(error)) this[Symbol.dispose]();
       throw error;
@@ -142,21 +142,23 @@ export class StoreUser implements Disposable {
     }
   }
 
-  async #compareRights(): Promise<void> {
+  async #comparePermissions(): Promise<void> {
     const readMs = this.#options.clock.monotonicMs();
-    const reading = this.name === undefined ? this.#probeRights() : this.#readRights(this.name);
-    const [text, isOver] = await Promise.all([reading, this.#areUsersGone()]);
+    const reading = this.name === undefined ? this.#probePermissions() : this.#readPermissions(this.name);
+    const [text, isOver] = await Promise.all([reading, this.#isAuthDisabled()]);
     if (isOver) return this[Symbol.dispose]();
-    if (this.#rights !== undefined && text !== this.#rights.text) {
+    if (this.#permissions !== undefined && text !== this.#permissions.text) {
       if (!(await this.#mayRead(`${this.#options.prefix}/`, { prefix: true }))) this.#forgetFleet();
-      this.#rightsChanged.abort(new ApiError("denied", "The rights of this login have changed. Try again."));
-      this.#rightsChanged = new AbortController();
+      this.#permissionsChanged.abort(
+        new ApiError("denied", "The rights of this login have changed. Try again."),
+      );
+      this.#permissionsChanged = new AbortController();
     }
-    this.#rights = { text, readMs };
+    this.#permissions = { text, readMs };
   }
 
   /** With auth disabled, the store accepts any token. Over the console's certificate, that would grant full access. */
-  async #areUsersGone(): Promise<boolean> {
+  async #isAuthDisabled(): Promise<boolean> {
     const { credentials } = this.#options.store;
     if (credentials === undefined || "token" in credentials || !credentials.needsUsers) return false;
     // Older etcd versions lack AuthStatus, or allow it only for root while auth is enabled.
@@ -164,7 +166,7 @@ export class StoreUser implements Disposable {
   }
 
   /** In every etcd version, users may read their own roles. */
-  async #readRights(name: string): Promise<string> {
+  async #readPermissions(name: string): Promise<string> {
     const { auth } = this.client;
     try {
       const { names } = await auth.userGet(name, this);
@@ -173,17 +175,17 @@ export class StoreUser implements Disposable {
       );
       return JSON.stringify([names, roles.map((role) => role?.permissions)]);
     } catch (error) {
-      if (!(error instanceof ClientError) || isStoreAway(error) || isLoginRefused(error)) throw error;
+      if (!(error instanceof ClientError) || isStoreUnavailable(error) || isLoginRefused(error)) throw error;
       // A certificate's common name need not be a user.
       return error.detail;
     }
   }
 
   /** A token has no user name to look up, so this uses the auth revision, if readable, and read access to the fleet. */
-  async #probeRights(): Promise<string> {
+  async #probePermissions(): Promise<string> {
     const mayReadFleet = await this.#mayRead(`${this.#options.prefix}/`, { prefix: true });
     const status = await this.client.auth.status(this).catch((error: unknown) => {
-      if (isStoreAway(error) || isLoginRefused(error)) throw error;
+      if (isStoreUnavailable(error) || isLoginRefused(error)) throw error;
     });
     return `${mayReadFleet} ${status?.authRevision}`;
   }

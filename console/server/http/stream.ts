@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { BEAT_EVERY_MS, type Frame } from "../../protocol/api.ts";
+import { type Frame, HEARTBEAT_INTERVAL_MS } from "../../protocol/api.ts";
 import { isUnexpected, problemOf } from "./api-error.ts";
 import type { Feed, RequestContext, ViewParams } from "./module.ts";
 
@@ -9,7 +9,7 @@ import type { Feed, RequestContext, ViewParams } from "./module.ts";
 const STALL_MS_MAX = 30_000;
 export const RESTART_AFTER_MS = 3_000;
 
-export interface Followed {
+export interface Subscription {
   readonly feeds: ReadonlyMap<string, Feed>;
   readonly params: ViewParams;
   /** The digest of the page's build. */
@@ -20,7 +20,7 @@ export interface Followed {
 export async function serveStream(
   response: ServerResponse,
   context: RequestContext,
-  followed: Followed,
+  subscription: Subscription,
 ): Promise<void> {
   response.writeHead(200, {
     "content-type": "text/event-stream",
@@ -29,11 +29,11 @@ export async function serveStream(
     "x-accel-buffering": "no",
   });
   const send = (frame: Frame) => sendFrame(response, context, frame);
-  await send({ kind: "hello", page: followed.page });
-  const { feeds, params } = followed;
+  await send({ kind: "hello", page: subscription.page });
+  const { feeds, params } = subscription;
   await Promise.all([
-    beat(context, send),
-    ...Array.from(feeds, ([name, feed]) => follow({ name, feed, params }, context, send)),
+    sendHeartbeats(context, send),
+    ...Array.from(feeds, ([name, feed]) => runFeed({ name, feed, params }, context, send)),
   ]);
   // Data that a stalled page hasn't read would keep the connection open forever.
   if (response.writableLength > 0) response.destroy();
@@ -42,13 +42,13 @@ export async function serveStream(
 
 type Send = (frame: Frame) => Promise<void>;
 
-async function follow(
+async function runFeed(
   { name, feed, params }: { readonly name: string; readonly feed: Feed; readonly params: ViewParams },
   context: RequestContext,
   send: Send,
 ): Promise<void> {
   const { clock, log, signal } = context;
-  for (let told = ""; !signal.aborted; await sleepUnlessAborted(clock, RESTART_AFTER_MS, { signal })) {
+  for (let lastError = ""; !signal.aborted; await sleepUnlessAborted(clock, RESTART_AFTER_MS, { signal })) {
     try {
       for await (const message of feed(context, params)) {
         await send({ kind: "message", topic: name, message });
@@ -58,17 +58,17 @@ async function follow(
     } catch (error) {
       if (signal.aborted) return;
       const problem = problemOf(error);
-      if (isUnexpected(error) && problem.message !== told)
+      if (isUnexpected(error) && problem.message !== lastError)
         log.error({ err: error, topic: name }, "a view has failed");
-      told = problem.message;
+      lastError = problem.message;
       await send({ kind: "problem", topic: name, problem });
     }
   }
 }
 
-async function beat({ clock, signal }: RequestContext, send: Send): Promise<void> {
+async function sendHeartbeats({ clock, signal }: RequestContext, send: Send): Promise<void> {
   while (!signal.aborted) {
-    await sleepUnlessAborted(clock, BEAT_EVERY_MS, { signal });
+    await sleepUnlessAborted(clock, HEARTBEAT_INTERVAL_MS, { signal });
     await send({ kind: "beat" });
   }
 }

@@ -68,9 +68,9 @@ export class Users implements Disposable {
   /** Throws ApiError or ClientError. */
   async fleetOf(user: StoreUser): Promise<LiveKeys> {
     // A user who may read only some hosts must not evict another user's fleet watch.
-    if (!user.followsFleet) await user.checkFleetRight();
+    if (!user.watchesFleet) await user.checkFleetPermission();
     const isFull = () =>
-      !user.followsFleet && [...this.#users.values()].filter((one) => one.followsFleet).length >= FLEETS_MAX;
+      !user.watchesFleet && [...this.#users.values()].filter((one) => one.watchesFleet).length >= FLEETS_MAX;
     for (const other of this.#users.values()) if (isFull()) other.forgetIdleFleet(0);
     if (isFull())
       throw new ApiError(
@@ -81,14 +81,14 @@ export class Users implements Disposable {
   }
 
   /** Checks active users against the store and drops idle ones, until the signal aborts. */
-  async lookAfter(signal: AbortSignal): Promise<void> {
+  async monitor(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    const tell = (error: unknown) => {
+    const report = (error: unknown) => {
       if (isUnexpected(error)) log.error({ err: error }, "a login could not be checked");
     };
     while (!signal.aborted) {
       this.#sweep();
-      for (const user of this.#users.values()) if (user.isHeld) user.check().catch(tell);
+      for (const user of this.#users.values()) if (user.isHeld) user.check().catch(report);
       await sleepUnlessAborted(clock, CHECK_EVERY_MS, { signal });
     }
   }
@@ -102,7 +102,7 @@ export class Users implements Disposable {
     this.sessions.sweep();
     for (const [key, user] of this.#users) {
       user.forgetIdleFleet(LINGER_MS);
-      if (!user.isHeld && !user.followsFleet && this.sessions.of(user).length === 0) user[Symbol.dispose]();
+      if (!user.isHeld && !user.watchesFleet && this.sessions.of(user).length === 0) user[Symbol.dispose]();
       if (user.signal.aborted) this.#users.delete(key);
     }
   }

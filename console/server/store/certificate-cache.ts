@@ -7,18 +7,18 @@ import { clientContext } from "../../../base/net/tls-client.ts";
 import type { CertificateFacts } from "./store-health.ts";
 
 /** Long, because a member may log every handshake without a client certificate. */
-export const ASK_AGAIN_MS = 300_000;
-export const ASK_SILENT_AGAIN_MS = 30_000;
+export const REFRESH_MS = 300_000;
+export const RETRY_MS = 30_000;
 
-interface Shown {
+interface CachedChain {
   readonly chain: readonly X509Certificate[];
-  readonly askAtMs: number;
+  readonly refreshAtMs: number;
 }
 
 /** Caches the certificate chains that `https://` URLs present. */
-export class ShownCertificates {
+export class CertificateCache {
   readonly #clock: Clock;
-  #byUrl = new Map<string, Shown>();
+  #byUrl = new Map<string, CachedChain>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -27,7 +27,7 @@ export class ShownCertificates {
   /** Lists each certificate once. An unreachable URL keeps its last chain, since expiry may be why it is down. */
   async at(urls: readonly string[], signal: AbortSignal): Promise<CertificateFacts[]> {
     this.#byUrl = new Map(
-      await Promise.all(urls.map(async (url) => [url, await this.#ask(url, signal)] as const)),
+      await Promise.all(urls.map(async (url) => [url, await this.#fetch(url, signal)] as const)),
     );
     const facts = new Map<string, CertificateFacts>();
     for (const [url, { chain }] of this.#byUrl) {
@@ -39,13 +39,13 @@ export class ShownCertificates {
     return [...facts.values()];
   }
 
-  async #ask(url: string, signal: AbortSignal): Promise<Shown> {
+  async #fetch(url: string, signal: AbortSignal): Promise<CachedChain> {
     const known = this.#byUrl.get(url);
     const nowMs = this.#clock.monotonicMs();
-    if (known !== undefined && nowMs < known.askAtMs) return known;
+    if (known !== undefined && nowMs < known.refreshAtMs) return known;
     return chainAt(url, signal).then(
-      (chain) => ({ chain, askAtMs: nowMs + ASK_AGAIN_MS }),
-      () => ({ chain: known?.chain ?? [], askAtMs: nowMs + ASK_SILENT_AGAIN_MS }),
+      (chain) => ({ chain, askAtMs: nowMs + REFRESH_MS }),
+      () => ({ chain: known?.chain ?? [], askAtMs: nowMs + RETRY_MS }),
     );
   }
 }

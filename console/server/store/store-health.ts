@@ -9,7 +9,7 @@ import {
   type MemberRow,
   QUOTA_SHARE_MAX,
   type StoreMessage,
-  type StoreTrouble,
+  type StoreProblem,
 } from "../../protocol/store.ts";
 
 export interface StoreFacts {
@@ -34,10 +34,10 @@ export interface CertificateFacts {
   readonly toMs: number;
 }
 
-const MAKE_ROOM =
+const FREE_SPACE_ADVICE =
   "Run logctl compaction REVISION and logctl defrag --cluster, or raise --quota-backend-bytes.";
 
-export function judgeStore(facts: StoreFacts): StoreMessage {
+export function evaluateStore(facts: StoreFacts): StoreMessage {
   const { nowMs, hasTls } = facts;
   const leader = leaderOf(facts.members);
   const members = facts.members
@@ -46,14 +46,14 @@ export function judgeStore(facts: StoreFacts): StoreMessage {
   const certificates = facts.certificates
     .map((certificate) => certificateRow(certificate, nowMs))
     .sort((a, b) => a.expiresAtMs - b.expiresAtMs);
-  const troubles = [
-    ...outageTroubles(facts),
-    ...leaderTroubles(facts.members),
-    ...alarmTroubles(facts.alarms, members),
-    ...members.flatMap(memberTroubles),
-    ...certificates.flatMap(certificateTroubles),
+  const problems = [
+    ...outageProblems(facts),
+    ...leaderProblems(facts.members),
+    ...alarmProblems(facts.alarms, members),
+    ...members.flatMap(memberProblems),
+    ...certificates.flatMap(certificateProblems),
   ].sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent));
-  return { nowMs, troubles, members, certificates, hasTls };
+  return { nowMs, troubles: problems, members, certificates, hasTls };
 }
 
 /** A partitioned leader briefly keeps claiming leadership, so the highest term wins. */
@@ -93,14 +93,14 @@ function certificateRow(certificate: CertificateFacts, nowMs: number): Certifica
   return { name, urls, expiresAtMs: toMs, state: toMs < nowMs ? "expired" : unexpired };
 }
 
-function outageTroubles({ members, endpoints }: StoreFacts): StoreTrouble[] {
+function outageProblems({ members, endpoints }: StoreFacts): StoreProblem[] {
   if (members.length > 0) return [];
   const next = `See whether they run, and whether the console's machine reaches ${endpoints.join(", ")}.`;
   return [{ isUrgent: true, problem: "No member of the store answers", next }];
 }
 
 /** The leader may be unreachable from the console, so any member that reports a leader is believed. */
-function leaderTroubles(members: readonly MemberFacts[]): StoreTrouble[] {
+function leaderProblems(members: readonly MemberFacts[]): StoreProblem[] {
   const statuses = statusesOf(members);
   if (statuses.length === 0 || statuses.some(({ leader }) => leader !== 0n)) return [];
   const voters = members.filter(({ isLearner }) => !isLearner).length;
@@ -108,13 +108,13 @@ function leaderTroubles(members: readonly MemberFacts[]): StoreTrouble[] {
   return [{ isUrgent: true, problem: "The store has no leader, so nothing can be changed", next }];
 }
 
-function alarmTroubles(alarms: readonly Alarm[], members: readonly MemberRow[]): StoreTrouble[] {
+function alarmProblems(alarms: readonly Alarm[], members: readonly MemberRow[]): StoreProblem[] {
   return [...Map.groupBy(alarms, ({ type }) => type)].map(([type, raised]) => {
     const ids = raised.map(({ memberId }) => memberId.toString(16));
     const names = ids.map((id) => members.find((member) => member.id === id)?.name ?? id).join(", ");
     const [what, next] =
       type === "NOSPACE"
-        ? ["the store is full, and takes no writes", MAKE_ROOM]
+        ? ["the store is full, and takes no writes", FREE_SPACE_ADVICE]
         : [
             "members hold different data",
             "Keep the data folder of the member that differs, and replace that member.",
@@ -127,7 +127,7 @@ function alarmTroubles(alarms: readonly Alarm[], members: readonly MemberRow[]):
   });
 }
 
-function memberTroubles({ id, name, url, role, figures }: MemberRow): StoreTrouble[] {
+function memberProblems({ id, name, url, role, figures }: MemberRow): StoreProblem[] {
   if (role === "silent") {
     const next = `See whether it runs, and whether the console's machine reaches ${url}.`;
     return [{ isUrgent: true, problem: `Member ${name} does not answer`, next }];
@@ -138,19 +138,19 @@ function memberTroubles({ id, name, url, role, figures }: MemberRow): StoreTroub
   }
   const { lag = 0, sizeBytes = 0, quotaBytes = Number.POSITIVE_INFINITY } = figures ?? {};
   const share = sizeBytes / quotaBytes;
-  const troubles: StoreTrouble[] = [];
+  const problems: StoreProblem[] = [];
   if (share >= QUOTA_SHARE_MAX) {
     const problem = `The file of member ${name} has grown to ${Math.floor(share * 100)}% of its quota`;
-    troubles.push({ isUrgent: false, problem, next: MAKE_ROOM });
+    problems.push({ isUrgent: false, problem, next: FREE_SPACE_ADVICE });
   }
   if (lag > LAG_MAX) {
     const next = "If that does not shrink, look at its disk, and at its network to the leader.";
-    troubles.push({ isUrgent: false, problem: `Member ${name} is ${lag} changes behind the leader`, next });
+    problems.push({ isUrgent: false, problem: `Member ${name} is ${lag} changes behind the leader`, next });
   }
-  return troubles;
+  return problems;
 }
 
-function certificateTroubles({ name, urls, state }: CertificateRow): StoreTrouble[] {
+function certificateProblems({ name, urls, state }: CertificateRow): StoreProblem[] {
   if (state === "valid") return [];
   const problem = `Certificate ${name} ${state === "due" ? "expires soon" : "has expired"}`;
   const next = `Have its authority sign a new one for ${urls.join(", ")}.`;

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { Applied, Apply } from "../../protocol/change.ts";
+import type { ApplyRequest, ApplyResult } from "../../protocol/change.ts";
 import { Notice } from "../components/basic.tsx";
 import { countedText, sentence } from "../components/format.ts";
 import { ProblemNotice } from "../components/problem.tsx";
@@ -11,7 +11,7 @@ const STEPS_FROM_HOSTS = 10;
 const USUAL_PACE = { steps: "1%, 10%, 50%, 100%", bake: "2m" };
 
 interface Props {
-  readonly draft: Omit<Apply, "pace">;
+  readonly draft: Omit<ApplyRequest, "pace">;
   /** Changes whenever the store does, which allows the same draft to be submitted again. */
   readonly against: string;
   readonly livingHosts: number;
@@ -21,10 +21,10 @@ interface Props {
 }
 
 export function ApplyForm({ draft, against, livingHosts, obstacle, onReason }: Props) {
-  const apply = useAction<Apply, Applied>("change/apply");
+  const apply = useAction<ApplyRequest, ApplyResult>("change/apply");
   const [choice, choose] = useState<boolean>();
   const [pace, setPace] = useState(USUAL_PACE);
-  const [sent, setSent] = useState<Applied & { readonly mark: string }>();
+  const [sent, setSent] = useState<ApplyResult & { readonly mark: string }>();
   const isInSteps = choice ?? livingHosts >= STEPS_FROM_HOSTS;
   const mark = `${against} ${draft.text}`;
   const isBlocked = obstacle !== undefined || apply.isBusy || sent?.mark === mark;

@@ -1,5 +1,5 @@
 import { printable } from "../../../base/text/printable.ts";
-import type { ChangeMessage, Moment } from "../../protocol/change.ts";
+import type { ChangeMessage, HistoryEntry } from "../../protocol/change.ts";
 import { Badge, Card, Empty } from "../components/basic.tsx";
 import { countedText, dateText, sentence } from "../components/format.ts";
 import { Difference } from "./diff.tsx";
@@ -10,7 +10,7 @@ const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as c
 interface Props {
   readonly history: ChangeMessage["history"];
   /** Set in an editor: loads an old value as the draft. */
-  readonly onDraft?: ((moment: Moment) => void) | undefined;
+  readonly onDraft?: ((moment: HistoryEntry) => void) | undefined;
 }
 
 export function History({ history, onDraft }: Props) {
@@ -36,7 +36,7 @@ export function History({ history, onDraft }: Props) {
   );
 }
 
-function Past({ moment, onDraft }: Pick<Props, "onDraft"> & { readonly moment: Moment }) {
+function Past({ moment, onDraft }: Pick<Props, "onDraft"> & { readonly moment: HistoryEntry }) {
   const { revision, time, user, outcome, what, reason, why, target, draft } = moment;
   return (
     <details class="past">

@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import { printable } from "../../../base/text/printable.ts";
-import type { Hosts, Target } from "../../protocol/change.ts";
+import type { HostSummary, Target } from "../../protocol/change.ts";
 import { countText } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
 
@@ -17,7 +17,7 @@ export function HostLinks({
   hosts,
   below = ["host"],
 }: {
-  readonly hosts: Hosts;
+  readonly hosts: HostSummary;
   readonly below?: readonly string[];
 }) {
   const { count, names } = hosts;

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import type { Target, Version } from "../../protocol/change.ts";
+import type { StoredValue, Target } from "../../protocol/change.ts";
 
 export interface KeptDraft {
   readonly text: string;
   /** The digest of the stored value that the draft is based on. */
-  readonly seen: Version["digest"];
+  readonly seen: StoredValue["digest"];
   readonly reason: string;
 }
 
@@ -19,7 +19,7 @@ export function useDraft({
 }: {
   readonly user: string;
   readonly target: Target;
-  readonly stored: Version;
+  readonly stored: StoredValue;
 }) {
   // The key includes the path, because a proxy may serve several fleets' consoles from one origin.
   const key = `logagent-draft ${JSON.stringify([location.pathname, user, target.kind, target.name])}`;

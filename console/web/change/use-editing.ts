@@ -1,5 +1,11 @@
 import { useEffect, useRef } from "preact/hooks";
-import type { ChangeMessage, Moment, Rights, Target, Version } from "../../protocol/change.ts";
+import type {
+  ApplyPermission,
+  ChangeMessage,
+  HistoryEntry,
+  StoredValue,
+  Target,
+} from "../../protocol/change.ts";
 import { replaceAll } from "./text-commands.ts";
 import { useDraft } from "./use-draft.ts";
 import { useAnswer } from "./use-query.ts";
@@ -15,7 +21,7 @@ const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
 
 export type Edited = ChangeMessage & {
   readonly target: Target;
-  readonly stored: Version;
+  readonly stored: StoredValue;
   readonly user: string;
 };
 
@@ -32,13 +38,13 @@ export function useEditing(props: Edited) {
   // Keep the draft until the store matches it, so that it survives a rollback.
   const isDone = isOvertaken && (isBlank || judgement.verdict === "same");
   // Keep the conflict notice while the next keystroke is validated, or the editor below it would jump.
-  const toldOf = useRef<Version["digest"] | undefined>(undefined);
+  const toldOf = useRef<StoredValue["digest"] | undefined>(undefined);
   if (isOvertaken && judgement.differs) toldOf.current = stored.digest;
   useEffect(() => void (isDone && discard()), [isDone]);
   const edit = (how: (area: HTMLTextAreaElement) => void) => {
     if (area.current !== null && !isLocked) how(area.current);
   };
-  const takeOld = ({ draft: text, outcome, revision, reason }: Moment) => {
+  const takeOld = ({ draft: text, outcome, revision, reason }: HistoryEntry) => {
     edit((box) => replaceAll(box, text ?? ""));
     const back = `back to before ${revision === null ? "the deletion by hand" : `revision ${revision}`}`;
     change({ text: text ?? "", reason: outcome === "taken back" ? (reason ?? "") : back });
@@ -48,7 +54,7 @@ export function useEditing(props: Edited) {
     discard();
   };
   const showsOther = isOvertaken && !isLocked && toldOf.current === stored.digest;
-  const lack = useAnswer<Rights>("change/rights", { user: props.user }, 0).value?.lack;
+  const lack = useAnswer<ApplyPermission>("change/rights", { user: props.user }, 0).value?.lack;
   const obstacle = lack ?? obstacleOf(judgement, { isLocked, isOvertaken, showsOther });
   const state = { draft, isKept, isSaved, isLocked, showsOther, against, judgement, obstacle };
   return { ...state, area, change, edit, takeOld, drop };

@@ -1,5 +1,5 @@
 import type { Problem } from "../../protocol/api.ts";
-import type { Checked, Draft, FileMatches, Finding, Review } from "../../protocol/change.ts";
+import type { CheckResult, Draft, FileMatches, Finding, Review } from "../../protocol/change.ts";
 import { useAnswer } from "./use-query.ts";
 
 /** Debounce delays. Each stage costs more than the previous one and starts after it, so it needs a longer pause. */
@@ -12,7 +12,7 @@ export interface Judgement {
   readonly differs: boolean;
   readonly mistakes: readonly Finding[];
   readonly warnings: readonly Finding[];
-  readonly difference: Checked["difference"];
+  readonly difference: CheckResult["difference"];
   readonly review: Review | undefined;
   /** Undefined until the hosts respond. */
   readonly matches: FileMatches | undefined;
@@ -22,7 +22,7 @@ export interface Judgement {
 /** Validates a draft on the server. `against` changes with the store, which triggers a new validation. */
 export function useJudgement(draft: Draft | undefined, against: string): Judgement {
   const input = draft && { ...draft, against };
-  const check = useAnswer<Checked>("change/check", input, AFTER_MS.check);
+  const check = useAnswer<CheckResult>("change/check", input, AFTER_MS.check);
   const checked = draft && check.value;
   const mayPass = checked?.mistakes.length === 0 && checked.difference?.length !== 0;
   const reviewed = useAnswer<Review>(

@@ -1,11 +1,11 @@
 /** Three fleet-wide stats, each with a sparkline. */
 import { useMemo, useState } from "preact/hooks";
-import { SAMPLE_EVERY_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
+import { SAMPLE_INTERVAL_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
 import { Chart, type Series } from "../components/chart.tsx";
 import { bytesText, durationText, rateText, timeText } from "../components/format.ts";
 
 /** Samples further apart aren't joined: no page was open in between, or the store was unavailable. */
-const GAP_MS = 5 * SAMPLE_EVERY_MS;
+const GAP_MS = 5 * SAMPLE_INTERVAL_MS;
 
 const TRENDS = [
   { figure: "linesPerSecond", label: "Lines a second", text: rateText, least: 1 },
@@ -50,7 +50,7 @@ function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sam
 
 function seriesOf(samples: readonly Sample[], figure: keyof Sample): Series {
   const series: Series = { timesMs: [], values: [] };
-  const fromMs = (samples.at(-1)?.atMs ?? 0) - SAMPLES_MAX * SAMPLE_EVERY_MS;
+  const fromMs = (samples.at(-1)?.atMs ?? 0) - SAMPLES_MAX * SAMPLE_INTERVAL_MS;
   const add = (atMs: number, value: number | null) => {
     series.timesMs.push(atMs);
     series.values.push(value);

@@ -1,7 +1,13 @@
 /** The page's single event stream. It carries the header and the current view's feed. */
 
 import type { Header } from "../../protocol/api.ts";
-import { BEAT_EVERY_MS, type Frame, HEADER_FEED, type Problem, STREAM_PATH } from "../../protocol/api.ts";
+import {
+  type Frame,
+  HEADER_FEED,
+  HEARTBEAT_INTERVAL_MS,
+  type Problem,
+  STREAM_PATH,
+} from "../../protocol/api.ts";
 import { Cell } from "./cell.ts";
 import { FrameReader } from "./frames.ts";
 import { problemIn } from "./post.ts";
@@ -22,7 +28,7 @@ export type Link =
 const RETRY = { firstMs: 250, maxMs: 5_000 } as const;
 /** A stream that recovers on the first retry isn't reported as broken. */
 const QUIET_TRIES = 1;
-const SILENCE_MS_MAX = 3 * BEAT_EVERY_MS;
+const SILENCE_MS_MAX = 3 * HEARTBEAT_INTERVAL_MS;
 /** Hidden tabs disconnect: all tabs share six connections per server, and an open stream makes hosts report faster. */
 const HIDDEN_MS_MAX = 5_000;
 const OPEN: Link = { kind: "open" };

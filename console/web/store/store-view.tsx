@@ -3,8 +3,8 @@ import { printable } from "../../../base/text/printable.ts";
 import {
   type CertificateRow,
   LAG_MAX,
-  type MemberFigures,
   type MemberRow,
+  type MemberStats,
   QUOTA_SHARE_MAX,
   type StoreMessage,
 } from "../../protocol/store.ts";
@@ -110,7 +110,7 @@ function Member({ id, name, url, role, figures }: MemberRow) {
   );
 }
 
-function Size({ sizeBytes, usedBytes, quotaBytes }: MemberFigures) {
+function Size({ sizeBytes, usedBytes, quotaBytes }: MemberStats) {
   const share = quotaBytes && sizeBytes / quotaBytes;
   return (
     <div class="size">

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
 import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
-import { Asker } from "../../../console/server/host/agent-query.ts";
+import { AgentQueryClient } from "../../../console/server/host/agent-query.ts";
 import type { RequestContext } from "../../../console/server/http/module.ts";
-import { lackOfRoom, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
+import { checkQuota, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import { startLogstore } from "../../compat/etcd/logstore.ts";
 import { openClient } from "../../support/harness.ts";
@@ -36,10 +36,10 @@ function harness() {
 test("Asker.ask() asks again when an answer was lost, and keeps one question in the store", async () => {
   using world = harness();
   const { clock, context, questions, answer } = world;
-  await using asker = new Asker(context, "a");
+  await using queries = new AgentQueryClient(context, "a");
   const heard: string[] = [];
   const listening = (async () => {
-    for await (const value of asker.ask(TASKS_QUESTION, call.signal))
+    for await (const value of queries.send(TASKS_QUESTION, call.signal))
       if (heard.push(String(value)) === 2) return;
   })();
   const keys = new Set<string>();
@@ -66,12 +66,12 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
   renewals.mockImplementationOnce(() =>
     Promise.reject(new ClientError("Rejected", "no leader", { detail: "no leader", retryable: true })),
   );
-  await using asker = new Asker(context, "c");
+  await using queries = new AgentQueryClient(context, "c");
   await eventually(() => {
     clock.advance(5_000);
     assert.equal(grants.callCount(), 2);
   }, PATIENT);
-  const answers = asker.ask(TASKS_QUESTION, call.signal);
+  const answers = queries.send(TASKS_QUESTION, call.signal);
   const first = answers.next();
   mayGrant.resolve();
   assert.equal(String((await Promise.all([first, answer("c")]))[0].value), "an answer");
@@ -84,11 +84,11 @@ test("Asker.ask() asks for no figures while half of the store's quota is in use,
   const hasRoom = (expected: boolean) =>
     eventually(() => {
       clock.advance(MEASURE_EVERY_MS);
-      assert.equal(lackOfRoom(context, "figures") === undefined, expected);
+      assert.equal(checkQuota(context, "figures") === undefined, expected);
     }, PATIENT);
   const firstAnswer = async (question: string) => {
-    await using asker = new Asker(context, "b");
-    for await (const value of asker.ask(question, call.signal)) return String(value);
+    await using queries = new AgentQueryClient(context, "b");
+    for await (const value of queries.send(question, call.signal)) return String(value);
     return undefined;
   };
   for (let count = 0; count < 6; count++) await client.put("history", "x".repeat(QUOTA_BYTES / 10), call);

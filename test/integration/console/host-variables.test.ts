@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
-import { Boards } from "../../../console/server/fleet/fleet-cache.ts";
+import { FleetCaches } from "../../../console/server/fleet/fleet-cache.ts";
 import { hostRow } from "../../../console/server/fleet/host-table.ts";
 import { hostModule } from "../../../console/server/host/host-module.ts";
 import { fleetReport } from "../../../ctl/fleet/agents/report.ts";
@@ -27,7 +27,7 @@ test("a host goes by its machineName, and an entry with variables is one row who
   ];
   await client.put(`${PREFIX}/web/collect_config`, JSON.stringify(list), call);
 
-  const { topics = {}, agentEndpoints = {} } = hostModule(new Boards());
+  const { topics = {}, agentEndpoints = {} } = hostModule(new FleetCaches());
   using door = await serve((request, response) => void agentEndpoints.lines?.(request, response));
   const as = { client, advertisedUrl: door.url };
   await using host = new Viewer<HostView>(topics.host ?? assert.fail(), as, "web");

@@ -6,7 +6,7 @@ import { after, suite, test } from "node:test";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { linesRightKey } from "../../../conf/fleet/tail-query.ts";
 import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
-import { Boards } from "../../../console/server/fleet/fleet-cache.ts";
+import { FleetCaches } from "../../../console/server/fleet/fleet-cache.ts";
 import { fleetModule } from "../../../console/server/fleet/fleet-module.ts";
 import { hostModule } from "../../../console/server/host/host-module.ts";
 import { ApiError } from "../../../console/server/http/api-error.ts";
@@ -100,8 +100,8 @@ const db = stack.use(
 await put("old/collect_config", [{ path: slow, topic: "slow" }]);
 await put("old/status", statusOf({ ip: "old" }));
 
-const boards = new Boards();
-const { topics = {}, agentEndpoints = {} } = hostModule(boards);
+const caches = new FleetCaches();
+const { topics = {}, agentEndpoints = {} } = hostModule(caches);
 const door = stack.use(await serve((request, response) => void agentEndpoints.lines?.(request, response)));
 const as = (client = root, advertisedUrl = door.url) => ({ client, advertisedUrl });
 const host = (id: string, who = as()) => new Viewer<HostView>(topics.host ?? assert.fail(), who, id);
@@ -172,7 +172,7 @@ suite("hostTopic()", { concurrency: true }, () => {
 
   test("says at once that a host is gone which Fleet remembers as down", async () => {
     await put("short/status", statusOf({ ip: "short", instance: { id: "b2", host: "short", pid: 7 } }));
-    await using fleet = new Viewer(fleetModule(boards).topics?.fleet ?? assert.fail(), as(), "");
+    await using fleet = new Viewer(fleetModule(caches).topics?.fleet ?? assert.fail(), as(), "");
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"short"/));
     await root.delete(`${PREFIX}/short/status`, call);
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"id":"short"[^}]*"isGone":true/));

@@ -97,7 +97,7 @@ suite("a console before a store without users", () => {
 
   test("shares one fleet, which goes when nobody has kept or used it for a while", async () => {
     const kept: (RequestContext & Disposable)[] = [];
-    const part: ConsoleModule = { actions: { keep: async (context) => kept.push(context.keep()) } };
+    const part: ConsoleModule = { actions: { keep: async (context) => kept.push(context.detach()) } };
     await using served = await serve(store.endpoint, { modules: [part] });
     for (const _ of [1, 2]) await new Caller(served.url).post("actions/keep", {});
     const [fleet, other] = await Promise.all(kept.map((context) => context.fleet()));

@@ -2,11 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServer } from "node:tls";
 import { listenOn } from "../../../base/net/listen.ts";
-import {
-  ASK_AGAIN_MS,
-  ASK_SILENT_AGAIN_MS,
-  ShownCertificates,
-} from "../../../console/server/store/certificate-cache.ts";
+import { CertificateCache, REFRESH_MS, RETRY_MS } from "../../../console/server/store/certificate-cache.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { freePort } from "../../support/process.ts";
 import { Authority } from "../../unit/store/tls/tls-fixture.ts";
@@ -21,7 +17,7 @@ test("ShownCertificates.at() names a certificate once for its addresses, also wh
     [first, second].map((one) => listenOn(one, { host: "127.0.0.1", port: 0 })),
   );
   const urls = [...ports, await freePort()].map((port) => `https://127.0.0.1:${port}`);
-  const [own, authority, ...more] = await new ShownCertificates(new ManualClock()).at(
+  const [own, authority, ...more] = await new CertificateCache(new ManualClock()).at(
     urls,
     new AbortController().signal,
   );
@@ -33,14 +29,14 @@ test("ShownCertificates.at() keeps what an address has shown when a look times o
   await using server = createServer(files);
   const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
   const clock = new ManualClock();
-  const shown = new ShownCertificates(clock);
+  const shown = new CertificateCache(clock);
   const { signal } = new AbortController();
   assert.deepEqual(await shown.at(urls, AbortSignal.abort()), []);
   assert.deepEqual(await shown.at(urls, signal), []);
-  clock.advance(ASK_SILENT_AGAIN_MS);
+  clock.advance(RETRY_MS);
   const known = await shown.at(urls, signal);
   assert.equal(known[0]?.name, "CN=logstore-member");
-  clock.advance(ASK_AGAIN_MS);
+  clock.advance(REFRESH_MS);
   assert.deepEqual(await shown.at(urls, AbortSignal.abort()), known);
   assert.deepEqual(await shown.at([], signal), []);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noteOf, withPageTimes } from "../../../../console/server/change/format.ts";
+import { noteOf, reformatDurations } from "../../../../console/server/change/format.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import { nextAction, type RolloutHost } from "../../../../ctl/fleet/rollout/gates/step-or-roll-back.ts";
 
@@ -33,5 +33,5 @@ test("noteOf() tells why a change is taken back, else the phase where nobody wai
 });
 
 test("withPageTimes() leaves a person's text and paths alone", () => {
-  assert.equal(withPageTimes("/log/2m0s hung for 5m0s"), "/log/2m0s hung for 5m0s");
+  assert.equal(reformatDurations("/log/2m0s hung for 5m0s"), "/log/2m0s hung for 5m0s");
 });

@@ -23,7 +23,7 @@ function check(text: string, target = WEB, keys = KEYS) {
 }
 
 function review(text: string, target = WEB) {
-  const { sound, checked } = check(text, target);
+  const { valid: sound, checked } = check(text, target);
   assert.ok(sound, JSON.stringify(checked));
   return reviewDraft(sound, fleetOf(KEYS));
 }
@@ -40,7 +40,7 @@ for (const [what, text, line, words] of [
   ["a text of comments alone", "# nothing\n", null, /write \[\] to ship nothing/],
 ] as const) {
   test(`checkDraft() names the line of ${what}`, () => {
-    const { checked, sound } = check(text);
+    const { checked, valid: sound } = check(text);
     assert.equal(sound, undefined);
     assert.equal(checked.mistakes[0]?.line, line, JSON.stringify(checked));
     assert.match(checked.mistakes[0]?.text ?? "", words);
@@ -72,7 +72,7 @@ test("a list that is opened and not edited is no change, whatever its texts are"
 test("a value that is no JSON is shown as it is, and can be replaced", () => {
   const broken = '[{"path": "/var/log/a.log", "topic": "a"';
   assert.equal(draftText(WEB, broken), broken);
-  const { checked, sound } = check(A, WEB, { "groups/web/collect_config": broken });
+  const { checked, valid: sound } = check(A, WEB, { "groups/web/collect_config": broken });
   assert.match(checked.difference?.[0] ?? "", /a value that cannot be read/);
   assert.equal(sound?.change.after, JSON.stringify([entry("a")]));
 });
@@ -96,7 +96,7 @@ test("reviewDraft() names the hosts that a list reaches, and the line that one w
 
 test("a draft of a host's groups takes away and reorders, and touches no other key", () => {
   const target: Target = { kind: "groups", name: "10.0.0.1" };
-  const written = (text: string) => check(text, target).sound?.change.after;
+  const written = (text: string) => check(text, target).valid?.change.after;
   assert.deepEqual(["db\nweb\n", "db", ""].map(written), ['["db","web"]', '["db"]', undefined]);
   assert.deepEqual(check("", target).checked.difference, ["- web", "- db"]);
   assert.match(review("web\nbd", target).warnings[0]?.text ?? "", /group bd has no list/);

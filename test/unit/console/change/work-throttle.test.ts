@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { Breather, WAITING_MAX } from "../../../../console/server/change/work-throttle.ts";
+import { WAITING_MAX, WorkThrottle } from "../../../../console/server/change/work-throttle.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 test("Breather.run() rests three times as long as it has worked, and drops work that nobody waits for", async () => {
@@ -10,26 +10,26 @@ test("Breather.run() rests three times as long as it has worked, and drops work 
     nowMs += ms;
   };
   const clock = { monotonicMs: () => nowMs, sleep } as unknown as Clock;
-  const breather = new Breather();
+  const throttle = new WorkThrottle();
   const starts: number[] = [];
   const work = () => {
     starts.push(nowMs);
     nowMs += 100;
   };
   const { signal } = new AbortController();
-  await breather.run({ clock, signal }, work);
-  await assert.rejects(breather.run({ clock, signal: AbortSignal.abort() }, work));
-  await breather.run({ clock, signal }, work);
+  await throttle.run({ clock, signal }, work);
+  await assert.rejects(throttle.run({ clock, signal: AbortSignal.abort() }, work));
+  await throttle.run({ clock, signal }, work);
   assert.deepEqual(starts, [0, 400]);
 });
 
 test("Breather.run() keeps the order, refuses beyond its limit, and frees the place of who has gone", async () => {
   const clock = new ManualClock();
-  const breather = new Breather();
+  const throttle = new WorkThrottle();
   const done: number[] = [];
   const run = (id: number, { signal } = new AbortController()) =>
-    breather.run({ clock, signal }, () => done.push(id));
-  await breather.run({ clock, signal: new AbortController().signal }, () => clock.advance(100));
+    throttle.run({ clock, signal }, () => done.push(id));
+  await throttle.run({ clock, signal: new AbortController().signal }, () => clock.advance(100));
   const ids = Array.from({ length: WAITING_MAX }, (_, id) => id);
   const waiting = ids.map((id) => run(id));
   const leaving = new AbortController();

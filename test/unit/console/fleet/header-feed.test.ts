@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { pino } from "pino";
-import { type Board, LOOK_EVERY_MS } from "../../../../console/server/fleet/fleet-cache.ts";
+import { type FleetCache, UPDATE_INTERVAL_MS } from "../../../../console/server/fleet/fleet-cache.ts";
 import { headerFeed, WARN_AGAIN_MS } from "../../../../console/server/fleet/header-feed.ts";
 import type { RequestContext } from "../../../../console/server/http/module.ts";
 import { MEASURE_EVERY_MS } from "../../../../console/server/http/store-quota.ts";
@@ -11,18 +11,18 @@ import { SettlingClock } from "../../../support/settling-clock.ts";
 /** Two pages of one user, with a fleet of one host. */
 function twoPages(failure?: Error) {
   const [clock, closing] = [new SettlingClock(), new AbortController()];
-  const world = { percentInUse: 0, wishes: 0, logged: [] as string[] };
+  const world = { percentInUse: 0, renewals: 0, logged: [] as string[] };
   const context = {
-    ...{ clock, signal: closing.signal, endpoints: ["member"], storeAway: () => undefined },
+    ...{ clock, signal: closing.signal, endpoints: ["member"], storeOutage: () => undefined },
     log: pino({}, { write: (line) => world.logged.push(line) }),
     client: { status: async () => ({ dbSizeInUse: world.percentInUse, dbSizeQuota: 100 }) },
     fleet: async () => (failure ? Promise.reject(failure) : { current: { prefix: "/p", keys: new Map() } }),
   } as unknown as RequestContext;
-  const board = {
-    look: () => ({ rows: new Map([["a", {}]]), counts: { down: 0, failing: 0 } }),
-    wish: { keep: async () => world.wishes++ },
-  } as unknown as Board;
-  const pages = [1, 2].map(() => Readable.from(headerFeed(context, board)).toArray());
+  const cache = {
+    snapshot: () => ({ rows: new Map([["a", {}]]), counts: { down: 0, failing: 0 } }),
+    statsRequester: { maintain: async () => world.renewals++ },
+  } as unknown as FleetCache;
+  const pages = [1, 2].map(() => Readable.from(headerFeed(context, cache)).toArray());
   const close = async () => {
     closing.abort(new Error("the pages have gone"));
     await Promise.all(pages);
@@ -35,10 +35,10 @@ test("headerTopic() asks for no fresh figures while half of the store's quota is
   const { clock, world } = pages;
   const asksAt = async (percentInUse: number) => {
     world.percentInUse = percentInUse;
-    await clock.advance(MEASURE_EVERY_MS + 2 * LOOK_EVERY_MS);
-    world.wishes = 0;
-    await clock.advance(4 * LOOK_EVERY_MS);
-    return world.wishes > 0;
+    await clock.advance(MEASURE_EVERY_MS + 2 * UPDATE_INTERVAL_MS);
+    world.renewals = 0;
+    await clock.advance(4 * UPDATE_INTERVAL_MS);
+    return world.renewals > 0;
   };
   assert.deepEqual([await asksAt(49), await asksAt(50), await asksAt(10)], [true, false, true]);
 });

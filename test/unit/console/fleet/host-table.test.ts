@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentStatus, StatusTask } from "../../../../conf/diagnostics/agent-status.ts";
-import { hostRow, Roster } from "../../../../console/server/fleet/host-table.ts";
+import { HostTable, hostRow } from "../../../../console/server/fleet/host-table.ts";
 import { fleetReport } from "../../../../ctl/fleet/agents/report.ts";
 import { keyValue, NOW_MS, statusOf } from "../../ctl/fleet-keys.ts";
 
@@ -81,49 +81,49 @@ suite("hostRow()", () => {
 
 suite("Roster", () => {
   const status = statusOf({ groups: ["web"] });
-  const after = (roster: Roster, keys: Record<string, unknown>) => {
-    roster.take(reports({ "groups/web/collect_config": [], ...keys }));
-    return [...roster.rows.values()].map(
+  const after = (table: HostTable, keys: Record<string, unknown>) => {
+    table.update(reports({ "groups/web/collect_config": [], ...keys }));
+    return [...table.rows.values()].map(
       (row) => `${row.key} ${row.name} ${row.groups} ${row.health === "down"}`,
     );
   };
 
   test("keeps a host whose only key was its status as down, until it is back or forgotten", () => {
-    const roster = new Roster();
-    after(roster, { "a/status": status });
-    assert.deepEqual([after(roster, {}), after(roster, {})], [["a web-1 web true"], ["a web-1 web true"]]);
-    assert.deepEqual(after(roster, { "a/status": status }), ["a web-1 web false"]);
-    roster.forget(["a"]);
-    assert.deepEqual(after(roster, {}), ["a web-1 web true"]);
-    roster.forget(["a"]);
-    assert.deepEqual(after(roster, {}), []);
+    const table = new HostTable();
+    after(table, { "a/status": status });
+    assert.deepEqual([after(table, {}), after(table, {})], [["a web-1 web true"], ["a web-1 web true"]]);
+    assert.deepEqual(after(table, { "a/status": status }), ["a web-1 web false"]);
+    table.forget(["a"]);
+    assert.deepEqual(after(table, {}), ["a web-1 web true"]);
+    table.forget(["a"]);
+    assert.deepEqual(after(table, {}), []);
   });
 
   test("keeps the name and the groups of a dead host that has a list, and lets it go with that list", () => {
-    const roster = new Roster();
-    after(roster, { "a/status": status, "a/collect_config": [] });
-    assert.deepEqual(after(roster, { "a/collect_config": [] }), ["a web-1 web true"]);
-    assert.deepEqual(after(roster, {}), []);
+    const table = new HostTable();
+    after(table, { "a/status": status, "a/collect_config": [] });
+    assert.deepEqual(after(table, { "a/collect_config": [] }), ["a web-1 web true"]);
+    assert.deepEqual(after(table, {}), []);
   });
 
   test("misses an agent whose status it could not read", () => {
-    const roster = new Roster();
-    after(roster, { "a/status": "{" });
-    assert.deepEqual(after(roster, {}), ["a undefined  true"]);
+    const table = new HostTable();
+    after(table, { "a/status": "{" });
+    assert.deepEqual(after(table, {}), ["a undefined  true"]);
   });
 
   test("takes neither a new identity nor the end of a duplicate for a death", () => {
-    const roster = new Roster();
+    const table = new HostTable();
     const rival = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
-    assert.equal(after(roster, { "a/status": status, "a/status/b2": rival }).length, 2);
-    assert.deepEqual(after(roster, { "b/status": status }), ["b web-1 web false"]);
+    assert.equal(after(table, { "a/status": status, "a/status/b2": rival }).length, 2);
+    assert.deepEqual(after(table, { "b/status": status }), ["b web-1 web false"]);
   });
 
   test("keeps the object of a row that has not changed, so that no page is sent it again", () => {
-    const roster = new Roster();
-    after(roster, { "a/status": status });
-    const row = roster.rows.get("a");
-    after(roster, { "a/status": status });
-    assert.equal(roster.rows.get("a"), row);
+    const table = new HostTable();
+    after(table, { "a/status": status });
+    const row = table.rows.get("a");
+    after(table, { "a/status": status });
+    assert.equal(table.rows.get("a"), row);
   });
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { figuresKey } from "../../../../conf/fleet/keys.ts";
-import { WishKeeper } from "../../../../console/server/fleet/stats-requester.ts";
+import { StatsRequester } from "../../../../console/server/fleet/stats-requester.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../../store/client/types.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
@@ -10,7 +10,7 @@ import { keyValue } from "../../ctl/fleet-keys.ts";
 function fixture({ mayWrite = true } = {}) {
   const [clock, keys, calls] = [new SettlingClock(), new Map<string, KeyValue>(), [] as string[]];
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
-  const client: Parameters<WishKeeper["keep"]>[0]["client"] = {
+  const client: Parameters<StatsRequester["maintain"]>[0]["client"] = {
     leaseGrant: async (ttlSeconds) => ({ header, id: BigInt(calls.length + 1), ttlSeconds }),
     leaseKeepAlive: async (id) => {
       calls.push("renew");
@@ -28,10 +28,10 @@ function fixture({ mayWrite = true } = {}) {
     },
   };
   /** Two pages look, and five seconds pass. */
-  const look = async (keeper: WishKeeper, hosts: number) => {
+  const look = async (keeper: StatsRequester, hosts: number) => {
     const context = { client, clock, signal: new AbortController().signal };
     const wish = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
-    await Promise.all([keeper.keep(context, wish), keeper.keep(context, wish)]);
+    await Promise.all([keeper.maintain(context, wish), keeper.maintain(context, wish)]);
     await clock.advance(5_000);
   };
   return { keys, calls, look };
@@ -39,14 +39,14 @@ function fixture({ mayWrite = true } = {}) {
 
 suite("WishKeeper.keep()", () => {
   test("puts the key once, and again only when the fleet has grown by a tenth", async () => {
-    const [{ calls, look }, keeper] = [fixture(), new WishKeeper()];
+    const [{ calls, look }, keeper] = [fixture(), new StatsRequester()];
     for (const hosts of [0, 1_000, 1_001, 1_090, 2_000]) await look(keeper, hosts);
     assert.deepEqual(calls, ['{"everyMs":55000}', "renew", "renew", '{"everyMs":110000}']);
   });
 
   test("leaves the key of another console alone, and takes over when that is gone", async () => {
-    const [{ keys, calls, look }, keeper] = [fixture(), new WishKeeper()];
-    await look(new WishKeeper(), 5);
+    const [{ keys, calls, look }, keeper] = [fixture(), new StatsRequester()];
+    await look(new StatsRequester(), 5);
     await look(keeper, 5);
     assert.equal(calls.length, 1);
     keys.delete(figuresKey("/p"));
@@ -55,7 +55,7 @@ suite("WishKeeper.keep()", () => {
   });
 
   test("tries once a minute for a login that may not write", async () => {
-    const [{ calls, look }, keeper] = [fixture({ mayWrite: false }), new WishKeeper()];
+    const [{ calls, look }, keeper] = [fixture({ mayWrite: false }), new StatsRequester()];
     for (let turn = 0; turn < 13; turn += 1) await look(keeper, 5);
     assert.equal(calls.length, 2);
   });

@@ -62,8 +62,8 @@ export class Viewer<Message> implements AsyncDisposable {
     const store = { client, prefix: PREFIX, signal: this.#closing.signal };
     const fleet = () => (this.#fleet ??= LiveKeys.open(store));
     const world = { clock: systemClock, random: systemRandom, log: pino({ level: "silent" }) };
-    const storeAway: RequestContext["storeAway"] = () => undefined;
-    return { ...store, ...world, advertisedUrl, fleet, storeAway } as RequestContext;
+    const storeOutage: RequestContext["storeAway"] = () => undefined;
+    return { ...store, ...world, advertisedUrl, fleet, storeOutage } as RequestContext;
   }
 
   async #pull(messages: AsyncIterable<Message>): Promise<void> {

@@ -9,13 +9,13 @@ import { serve } from "./fixture.ts";
 async function harness() {
   const door = new TailEndpoint();
   const server = await serve((request, response) => void door.serve(request, response));
-  const expected = door.expect();
-  const admit = () => expected.admit(createHash("sha256").update("right").digest("hex"));
+  const expected = door.reserve();
+  const admit = () => expected.authorize(createHash("sha256").update("right").digest("hex"));
   const post = async ({ secret = "right", id = expected.id, body = "" }) => {
     const headers = { authorization: `Bearer ${secret}` };
     return (await fetch(`${server.url}/agents/lines/${id}`, { method: "POST", headers, body })).status;
   };
-  const rows = async () => Readable.from(await expected.call).toArray();
+  const rows = async () => Readable.from(await expected.upload).toArray();
   return { ...server, admit, post, rows };
 }
 

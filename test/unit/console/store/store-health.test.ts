@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  judgeStore,
+  evaluateStore,
   type MemberFacts,
   type StoreFacts,
 } from "../../../../console/server/store/store-health.ts";
@@ -19,7 +19,7 @@ function member(id: bigint, told: Partial<StatusResult> | "silent" = {}): Member
 }
 
 const judged = (facts: Partial<StoreFacts>) =>
-  judgeStore({
+  evaluateStore({
     members: [member(1n)],
     alarms: [],
     certificates: [],
