@@ -1,9 +1,9 @@
 /** Prints the usage, and returns the exit code: 0 for `--help`, 2 for a usage error. */
-export function answerUsage(asked: "help" | { readonly problem: string }, usage: string): number {
-  if (asked === "help") {
+export function printUsage(parsed: "help" | { readonly problem: string }, usage: string): number {
+  if (parsed === "help") {
     process.stdout.write(usage);
     return 0;
   }
-  process.stderr.write(`${asked.problem}\n${usage}`);
+  process.stderr.write(`${parsed.problem}\n${usage}`);
   return 2;
 }

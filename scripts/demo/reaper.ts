@@ -18,24 +18,24 @@ for p in $pids; do kill -9 "$p"; done
 `;
 
 let watchdog: ChildProcess | undefined;
-const leashed = new Set<number>();
+const watched = new Set<number>();
 
 /** Ensures that a process does not outlive this one. */
 export function killOnExit(pid: number): void {
-  if (leashed.size === 0) process.once("exit", killAll);
-  leashed.add(pid);
-  tell(`add ${pid}\n`);
+  if (watched.size === 0) process.once("exit", killAll);
+  watched.add(pid);
+  sendToWatchdog(`add ${pid}\n`);
 }
 
 /** Call this when the process has exited, because its pid may be reused. */
 export function cancelKillOnExit(pid: number): void {
-  if (!leashed.delete(pid)) return;
-  tell(`drop ${pid}\n`);
-  if (leashed.size === 0) process.removeListener("exit", killAll);
+  if (!watched.delete(pid)) return;
+  sendToWatchdog(`drop ${pid}\n`);
+  if (watched.size === 0) process.removeListener("exit", killAll);
 }
 
 function killAll(): void {
-  for (const pid of leashed) {
+  for (const pid of watched) {
     try {
       process.kill(pid, "SIGKILL");
     } catch (error) {
@@ -45,7 +45,7 @@ function killAll(): void {
   }
 }
 
-function tell(line: string): void {
+function sendToWatchdog(line: string): void {
   if (watchdog === undefined) {
     // A separate session, so that Ctrl-C does not reach the watchdog.
     watchdog = spawn("sh", ["-c", SCRIPT], { stdio: ["pipe", "ignore", "ignore"], detached: true });

@@ -2,7 +2,7 @@ const PARENT_POLL_MS = 500;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Aborts on a stop signal, when stdout is closed, or when the parent npm is gone (npm cannot forward SIGKILL). */
-export function stopRequest(): AbortController {
+export function abortOnStop(): AbortController {
   const stopping = new AbortController();
   const parent = process.ppid;
   if (process.env.npm_lifecycle_event !== undefined) {

@@ -24,27 +24,27 @@ export interface BundleOptions {
 }
 
 /** Required only by code that we never run: gRPC's channelz, and LMDB's own encodings. */
-const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "cbor-x"];
+const EXCLUDED_MODULES = ["@grpc/proto-loader", "msgpackr-extract", "cbor-x"];
 /** Matches the synchronous lazy loading that modules use where they cannot await `import()`. */
-const LATE_REQUIRE = /createRequire\(import\.meta\.url\)\(["']([^"']+)["']\)/g;
+const LAZY_REQUIRE = /createRequire\(import\.meta\.url\)\(["']([^"']+)["']\)/g;
 
 export async function bundleCommand(
   command: CommandName,
   { source, version }: BundleOptions,
 ): Promise<Bundle> {
-  const late = new Map<string, string>();
-  if (command === "logctl") late.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
+  const lazy = new Map<string, string>();
+  if (command === "logctl") lazy.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
   for (const worker of WORKERS[SOURCES[command]] ?? [])
-    late.set(worker, path.join(source, SOURCES[command], `${worker}.ts`));
+    lazy.set(worker, path.join(source, SOURCES[command], `${worker}.ts`));
   const pageSources: string[] = [];
-  const plugins = [standIns(version), pageInside(source, pageSources), lateLibraries(late)];
+  const plugins = [replaceModules(version), pageInside(source, pageSources), lazyLibraries(lazy)];
   const options = bundleOptions(source, SOURCES[command]);
   const chunks = await chunksOf({ ...options, plugins });
-  for (const [name, file] of late) {
+  for (const [name, file] of lazy) {
     const output = { ...options.output, codeSplitting: false };
     chunks.push(...(await chunksOf({ ...options, plugins, input: { [name]: file }, output })));
   }
-  refuseImportsFromOutside(chunks);
+  assertSelfContained(chunks);
   const files = chunks.flatMap((chunk) => chunk.moduleIds);
   const natives = Object.entries(NATIVES)
     .filter(([, { loader }]) => files.some((file) => loader.test(file)))
@@ -57,7 +57,7 @@ async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
   const { output } = await build({
     ...options,
     external: (id) =>
-      id === "launcher" || LEFT_OUT.includes(id) || /^\.\/(late-[\w-]+\.cjs|\w+\.node)$/.test(id),
+      id === "launcher" || EXCLUDED_MODULES.includes(id) || /^\.\/(late-[\w-]+\.cjs|\w+\.node)$/.test(id),
     makeAbsoluteExternalsRelative: false,
     // LMDB's key encoding uses `eval`. The store uses binary keys, so that code never runs.
     checks: { ...options.checks, eval: false },
@@ -69,7 +69,7 @@ async function chunksOf(options: BuildOptions): Promise<OutputChunk[]> {
 }
 
 /** Replaces the modules that locate files on disk: addon loaders, the version, and the paths of logctl and the worker. */
-function standIns(version: string): Plugin {
+function replaceModules(version: string): Plugin {
   return {
     name: "stand-ins",
     load(file) {
@@ -83,22 +83,22 @@ export const logctlCommand = () => [path.join(__dirname, "..", "launch.cjs"), "l
       if (file.endsWith("/logagent/start-rule-worker.ts"))
         return `export const startRuleWorker = () => require("launcher").startWorker("./rule-worker.cjs");`;
       const native = Object.entries(NATIVES).find(([, { loader }]) => loader.test(file));
-      return native?.[1].standIn(`require("./${native[0]}")`);
+      return native?.[1].replacement(`require("./${native[0]}")`);
     },
   };
 }
 
 /** Turns each lazily required library into a separate module, and adds its name and file to `late`. */
-function lateLibraries(late: Map<string, string>): Plugin {
+function lazyLibraries(lazy: Map<string, string>): Plugin {
   return {
     name: "late-libraries",
     transform: {
       filter: { code: "createRequire(" },
       handler: (code, importer) =>
-        code.replace(LATE_REQUIRE, (_call, id: string) => {
-          if (isBuiltin(id) || LEFT_OUT.includes(id)) return `require("${id}")`;
+        code.replace(LAZY_REQUIRE, (_call, id: string) => {
+          if (isBuiltin(id) || EXCLUDED_MODULES.includes(id)) return `require("${id}")`;
           const name = `late-${id.replace(/^@/, "").replace(/\W/g, "-")}`;
-          late.set(name, createRequire(importer).resolve(id));
+          lazy.set(name, createRequire(importer).resolve(id));
           return `require("./${name}.cjs")`;
         }),
     },
@@ -106,11 +106,11 @@ function lateLibraries(late: Map<string, string>): Plugin {
 }
 
 /** rolldown only warns about an unresolved import. The program would fail on a server, perhaps weeks after startup. */
-function refuseImportsFromOutside(chunks: readonly OutputChunk[]): void {
+function assertSelfContained(chunks: readonly OutputChunk[]): void {
   const inside = new Set([
     ...chunks.map((chunk) => chunk.fileName),
     ...Object.keys(NATIVES),
-    ...LEFT_OUT,
+    ...EXCLUDED_MODULES,
     "launcher",
   ]);
   for (const chunk of chunks)

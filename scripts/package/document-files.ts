@@ -6,7 +6,7 @@ import { licencesOf } from "./licences.ts";
 import { bashCompletion } from "./manuals/completion.ts";
 import { commandPage, configPage } from "./manuals/man-pages.ts";
 import { describeCommand } from "./manuals/verbs.ts";
-import type { PackedFile } from "./packed-file.ts";
+import type { PackageFile } from "./packed-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import type { Target } from "./target.ts";
 
@@ -28,7 +28,7 @@ const SHARED_FOLDERS = [
 const GZIP_SYSTEM = { at: 9, unix: 3 };
 
 /** Man pages, shell completion, the manual, and the licences of the npm packages in `libraries`. */
-export async function documentFiles(target: Target, libraries: readonly string[]): Promise<PackedFile[]> {
+export async function documentFiles(target: Target, libraries: readonly string[]): Promise<PackageFile[]> {
   const files = [...manualFiles(target), ...licenceFiles(target, libraries)];
   if (target.format === "rpm") files.push(...SHARED_FOLDERS.map((folder) => ({ path: folder, mode: 0o755 })));
   for (const name of PROGRAMS[target.name].commands) {
@@ -43,13 +43,13 @@ export async function documentFiles(target: Target, libraries: readonly string[]
   return files;
 }
 
-function manPage(place: string, roff: string): PackedFile {
+function manPage(place: string, roff: string): PackageFile {
   const content = gzipSync(roff, { level: 9 });
   content[GZIP_SYSTEM.at] = GZIP_SYSTEM.unix;
   return { path: `/usr/share/man/${place}.gz`, content, mode: 0o644, kind: "doc" };
 }
 
-export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
+export function manualFiles({ name }: Pick<Target, "name">): PackageFile[] {
   const top = `/usr/share/doc/${name}`;
   const files = globSync(MANUAL, { cwd: root }).filter((file) => statSync(path.join(root, file)).isFile());
   const folders = files.flatMap((file) =>
@@ -57,7 +57,7 @@ export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
   );
   return [
     ...[...new Set(folders)].sort().map((folder) => ({ path: folder, mode: 0o755 })),
-    ...files.sort().map((file): PackedFile => {
+    ...files.sort().map((file): PackageFile => {
       const content = readFileSync(path.join(root, file));
       const isScript = content.toString("latin1", 0, 2) === "#!";
       return { path: `${top}/${file}`, content, mode: isScript ? 0o755 : 0o644, kind: "doc" };
@@ -66,7 +66,7 @@ export function manualFiles({ name }: Pick<Target, "name">): PackedFile[] {
 }
 
 /** Installed where minimal images keep them, even if they exclude documentation. */
-function licenceFiles({ name, format }: Target, libraries: readonly string[]): PackedFile[] {
+function licenceFiles({ name, format }: Target, libraries: readonly string[]): PackageFile[] {
   const others = licencesOf(libraries);
   if (format === "deb") {
     const own = `Copyright the logagent maintainers. The licence of ${name} is Apache-2.0: see\n/usr/share/common-licenses/Apache-2.0. The package also holds what follows.\n\n`;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import type { PackedFile } from "./packed-file.ts";
+import type { PackageFile } from "./packed-file.ts";
 import type { ProgramName } from "./programs.ts";
 
 const CONFIGS = { logagent: "agent.yaml", logstore: "logstore.env" } as const;
@@ -10,7 +10,7 @@ const HOOKS = ["preinstall", "postinstall", "preremove", "postremove", "posttran
 export type Hook = (typeof HOOKS)[number];
 
 /** The files that make a program a service: its config, and the systemd unit from the `source` checkout. */
-export function hostFiles(name: ProgramName, { source }: { readonly source: string }): PackedFile[] {
+export function serviceFiles(name: ProgramName, { source }: { readonly source: string }): PackageFile[] {
   return [
     {
       path: `/usr/lib/systemd/system/${name}.service`,

@@ -8,20 +8,20 @@ import { DependencyError, root } from "../build/dependency-cache.js";
 import { type Bundle, bundleCommand } from "./bundle.ts";
 import { documentFiles } from "./document-files.ts";
 import { ensureLocked, ensureNode, ensurePackers } from "./fetched.ts";
-import { hostFiles } from "./host-files.ts";
-import { type Needs, needsOf } from "./needs.ts";
+import { serviceFiles } from "./host-files.ts";
+import { type ElfRequirements, elfRequirements } from "./needs.ts";
 import { packWithNfpm } from "./nfpm.ts";
 import type { PackageOptions } from "./options.ts";
-import type { PackedFile } from "./packed-file.ts";
-import { type MachineCode, nativesOf, programFiles } from "./program-files.ts";
+import type { PackageFile } from "./packed-file.ts";
+import { type Binaries, nativesOf, programFiles } from "./program-files.ts";
 import { PROGRAMS } from "./programs.ts";
 import { TarballWriter } from "./tarball.ts";
 import { fileNameOf, type Target } from "./target.ts";
 
 interface Job {
   readonly target: Target;
-  readonly files: readonly PackedFile[];
-  readonly needs: Needs;
+  readonly files: readonly PackageFile[];
+  readonly requirements: ElfRequirements;
 }
 
 /** Each packer uses a few hundred MB of memory. */
@@ -50,19 +50,19 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
     for (const arch of arches) {
       const nodeFolder = await ensureNode(arch);
       const libraries = [nodeFolder, ...bundles.flatMap((bundle) => bundle.libraries)];
-      const code: MachineCode = {
+      const binaries: Binaries = {
         node: path.join(nodeFolder, "bin", "node"),
         natives: await nativesOf(bundles, arch, (locked) => ensureLocked(locked, source)),
       };
-      const needs = needsOf([code.node, ...code.natives.values()]);
+      const requirements = elfRequirements([binaries.node, ...binaries.natives.values()]);
       for (const format of formats) {
         const target = { name, arch, format, version, timeSeconds, isFast };
         const files = [
-          ...programFiles(name, bundles, { ...code, isMovable: format === "tar" }),
-          ...hostFiles(name, { source }),
+          ...programFiles(name, bundles, { ...binaries, isRelocatable: format === "tar" }),
+          ...serviceFiles(name, { source }),
           ...(await documentFiles(target, libraries)),
         ];
-        jobs.push({ target, files, needs });
+        jobs.push({ target, files, requirements });
       }
     }
   }
@@ -70,13 +70,17 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
 }
 
 /** Writes to a temporary name, and renames the package once it is complete. */
-async function pack({ target, files, needs }: Job, folder: string, tarballs: TarballWriter): Promise<string> {
+async function pack(
+  { target, files, requirements }: Job,
+  folder: string,
+  tarballs: TarballWriter,
+): Promise<string> {
   const file = path.join(folder, fileNameOf(target));
   const out = `${file}.part`;
   const { format } = target;
   try {
     if (format === "tar") await tarballs.write(target, { files, out });
-    else await packWithNfpm({ ...target, format }, { files, needs, out });
+    else await packWithNfpm({ ...target, format }, { files, requirements, out });
     renameSync(out, file);
   } finally {
     rmSync(out, { force: true });
@@ -86,13 +90,13 @@ async function pack({ target, files, needs }: Job, folder: string, tarballs: Tar
 
 /** https://reproducible-builds.org/specs/source-date-epoch/ */
 function timeOfCommit(): number {
-  const text = process.env.SOURCE_DATE_EPOCH || askGit();
+  const text = process.env.SOURCE_DATE_EPOCH || commitTimeFromGit();
   if (!/^[1-9]\d*$/.test(text))
     throw new DependencyError(`SOURCE_DATE_EPOCH is "${text}", expected the seconds since 1970.`);
   return Number(text);
 }
 
-function askGit(): string {
+function commitTimeFromGit(): string {
   try {
     const args = ["log", "-1", "--no-show-signature", "--format=%ct"];
     return execFileSync("git", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();

@@ -7,7 +7,7 @@ export interface Native {
   /** Matches the path of the library's loader. */
   readonly loader: RegExp;
   /** Source of the module that replaces the loader. `load` is an expression for the addon's exports. */
-  readonly standIn: (load: string) => string;
+  readonly replacement: (load: string) => string;
 }
 
 /** By installed file name. */
@@ -15,21 +15,21 @@ export const NATIVES: Readonly<Record<string, Native>> = {
   "crc32.node": {
     origin: (arch) => ({ name: `@node-rs/crc32-linux-${arch}-gnu`, file: `crc32.linux-${arch}-gnu.node` }),
     loader: /\/@node-rs\/crc32\/index\.js$/,
-    standIn: (load) => `export const { crc32, crc32c } = ${load};`,
+    replacement: (load) => `export const { crc32, crc32c } = ${load};`,
   },
   "bcrypt.node": {
     origin: (arch) => ({ name: `@node-rs/bcrypt-linux-${arch}-gnu`, file: `bcrypt.linux-${arch}-gnu.node` }),
     loader: /\/@node-rs\/bcrypt\/binding\.js$/,
-    standIn: (load) => `module.exports = ${load};`,
+    replacement: (load) => `module.exports = ${load};`,
   },
   "koffi.node": {
     origin: (arch) => ({ name: `@koromix/koffi-linux-${arch}`, file: `linux_${arch}/koffi.node` }),
     loader: /\/koffi\/src\/koffi\/src\/static\.c?js$/,
-    standIn: (load) => `export const loadStatic = () => ${load};`,
+    replacement: (load) => `export const loadStatic = () => ${load};`,
   },
   "lmdb.node": {
     origin: (arch) => ({ name: `@lmdb/lmdb-linux-${arch}`, file: "node.napi.glibc.node" }),
     loader: /\/node-gyp-build-optional-packages\/index\.js$/,
-    standIn: (load) => `module.exports = () => ${load};`,
+    replacement: (load) => `module.exports = () => ${load};`,
   },
 };

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 
 /** Shared library → the symbol versions that our binaries require from it. */
-export type Needs = ReadonlyMap<string, ReadonlySet<string>>;
+export type ElfRequirements = ReadonlyMap<string, ReadonlySet<string>>;
 
 const SECTION_OF_VERSION_NEEDS = 0x6ffffffe;
 /** The first GCC release whose libstdc++ has each symbol version (libstdc++ manual, "ABI Policy and Guidelines"). */
@@ -15,36 +15,36 @@ const GCC_OF_GLIBCXX: Readonly<Record<string, string>> = {
 const GCC_MIN = "7";
 
 /** Reads them from the binaries, so that the declared dependencies follow upgrades of Node and the addons. */
-export function needsOf(files: readonly string[]): Needs {
-  const needs = new Map<string, Set<string>>();
+export function elfRequirements(files: readonly string[]): ElfRequirements {
+  const requirements = new Map<string, Set<string>>();
   for (const file of files)
     for (const [library, version] of versionNeeds(readFileSync(file)))
-      needs.set(library, (needs.get(library) ?? new Set()).add(version));
-  return needs;
+      requirements.set(library, (requirements.get(library) ?? new Set()).add(version));
+  return requirements;
 }
 
-export function debDepends(needs: Needs): string[] {
-  const glibcxx = newest(needs, "GLIBCXX");
+export function debDepends(requirements: ElfRequirements): string[] {
+  const glibcxx = newest(requirements, "GLIBCXX");
   const gcc = GCC_OF_GLIBCXX[glibcxx];
   if (gcc === undefined)
     throw new Error(`Cannot tell which libstdc++6 has GLIBCXX_${glibcxx}: add it to needs.ts`);
   return [
-    `libc6 (>= ${newest(needs, "GLIBC")})`,
+    `libc6 (>= ${newest(requirements, "GLIBC")})`,
     `libstdc++6 (>= ${[gcc, GCC_MIN].sort(byVersion).at(-1)})`,
     "libgcc-s1 | libgcc1",
   ];
 }
 
 /** In rpmbuild's format, which does not depend on a distribution's package names. */
-export function rpmRequires(needs: Needs): string[] {
-  return Array.from(needs)
+export function rpmRequires(requirements: ElfRequirements): string[] {
+  return Array.from(requirements)
     .flatMap(([library, versions]) => Array.from(versions, (version) => `${library}(${version})(64bit)`))
     .sort();
 }
 
 /** The newest required version in a symbol family, such as "2.28" for GLIBC. */
-export function newest(needs: Needs, family: "GLIBC" | "GLIBCXX"): string {
-  const versions = Array.from(needs.values(), (set) => [...set]).flat();
+export function newest(requirements: ElfRequirements, family: "GLIBC" | "GLIBCXX"): string {
+  const versions = Array.from(requirements.values(), (set) => [...set]).flat();
   const numbers = versions
     .filter((name) => name.startsWith(`${family}_`))
     .map((name) => name.slice(family.length + 1));

@@ -4,8 +4,8 @@ import path from "node:path";
 import { runWithProgress } from "../build/progress.js";
 import { ensurePackers } from "./fetched.ts";
 import { maintainerScripts } from "./host-files.ts";
-import { debDepends, type Needs, rpmRequires } from "./needs.ts";
-import { type PackedFile, writeFiles } from "./packed-file.ts";
+import { debDepends, type ElfRequirements, rpmRequires } from "./needs.ts";
+import { type PackageFile, writeFiles } from "./packed-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import { fileNameOf, type Target } from "./target.ts";
 
@@ -23,9 +23,9 @@ export async function packWithNfpm(
   target: SystemTarget,
   {
     files,
-    needs,
+    requirements,
     out,
-  }: { readonly files: readonly PackedFile[]; readonly needs: Needs; readonly out: string },
+  }: { readonly files: readonly PackageFile[]; readonly requirements: ElfRequirements; readonly out: string },
 ): Promise<void> {
   const { nfpm } = await ensurePackers();
   const folder = mkdtempSync(path.join(os.tmpdir(), "logagent-nfpm-"));
@@ -35,7 +35,7 @@ export async function packWithNfpm(
     for (const [hook, text] of scripts) writeFileSync(path.join(folder, hook), text);
     writeFileSync(
       path.join(folder, "nfpm.yaml"),
-      JSON.stringify(configOf(target, files, needs, [...scripts.keys()])),
+      JSON.stringify(configOf(target, files, requirements, [...scripts.keys()])),
     );
     await runWithProgress(
       fileNameOf(target),
@@ -54,8 +54,8 @@ export async function packWithNfpm(
 /** https://nfpm.goreleaser.com/docs/configuration/ */
 function configOf(
   target: SystemTarget,
-  files: readonly PackedFile[],
-  needs: Needs,
+  files: readonly PackageFile[],
+  requirements: ElfRequirements,
   hooks: readonly string[],
 ) {
   const { name, format, arch, version, timeSeconds, isFast } = target;
@@ -75,7 +75,8 @@ function configOf(
     maintainer: MAINTAINER,
     license: "Apache-2.0",
     description: (format === "deb" ? [summary, ...description] : description).join("\n"),
-    depends: format === "deb" ? debDepends(needs) : [...rpmRequires(needs), "/usr/sbin/useradd"],
+    depends:
+      format === "deb" ? debDepends(requirements) : [...rpmRequires(requirements), "/usr/sbin/useradd"],
     disable_globbing: true,
     contents: files.map((file) => ({
       dst: file.path,
@@ -98,7 +99,7 @@ function configOf(
   };
 }
 
-function typeOf({ content, kind }: PackedFile, format: "deb" | "rpm"): string {
+function typeOf({ content, kind }: PackageFile, format: "deb" | "rpm"): string {
   if (content === undefined) return "dir";
   if (kind === "config") return "config|noreplace";
   // nfpm would omit files of these types from a .deb.

@@ -2,7 +2,7 @@ import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
 /** A file or folder in a package. It inherits nothing from the build machine: no umask, owner or mtime. */
-export interface PackedFile {
+export interface PackageFile {
   /** The installed path, such as /usr/bin/logagent. */
   readonly path: string;
   /** Absent for a folder. */
@@ -16,7 +16,7 @@ export interface PackedFile {
 }
 
 /** Writes the files below `folder`, owned by the current user. */
-export function writeFiles(files: readonly PackedFile[], folder: string): void {
+export function writeFiles(files: readonly PackageFile[], folder: string): void {
   for (const { path: place, content, mode } of files) {
     const target = path.join(folder, place);
     mkdirSync(content === undefined ? target : path.dirname(target), { recursive: true });

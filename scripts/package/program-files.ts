@@ -1,11 +1,11 @@
 import path from "node:path";
 import type { Bundle } from "./bundle.ts";
 import { NATIVES } from "./natives.ts";
-import type { PackedFile } from "./packed-file.ts";
+import type { PackageFile } from "./packed-file.ts";
 import type { Arch, CommandName, ProgramName } from "./programs.ts";
 
 /** The binaries of a package, as paths on the build machine. */
-export interface MachineCode {
+export interface Binaries {
   readonly node: string;
   /** By installed file name. */
   readonly natives: ReadonlyMap<string, string>;
@@ -28,8 +28,8 @@ const FOREIGN_VARIABLES = [
 export function programFiles(
   name: ProgramName,
   bundles: readonly Bundle[],
-  { node, natives, isMovable }: MachineCode & { readonly isMovable: boolean },
-): PackedFile[] {
+  { node, natives, isRelocatable }: Binaries & { readonly isRelocatable: boolean },
+): PackageFile[] {
   const lib = `/usr/lib/${name}`;
   return [
     { path: lib, mode: 0o755 },
@@ -46,7 +46,7 @@ export function programFiles(
     })),
     ...bundles.flatMap(({ command, bytes }) => [
       { path: `${lib}/${command}.bundle`, content: bytes, mode: 0o644 },
-      { path: `/usr/bin/${command}`, content: commandScript(name, command, isMovable), mode: 0o755 },
+      { path: `/usr/bin/${command}`, content: commandScript(name, command, isRelocatable), mode: 0o755 },
     ]),
   ];
 }
@@ -56,7 +56,7 @@ export async function nativesOf(
   bundles: readonly Bundle[],
   arch: Arch,
   folderOf: (name: string) => Promise<string> | string,
-): Promise<MachineCode["natives"]> {
+): Promise<Binaries["natives"]> {
   const natives = new Map<string, string>();
   for (const [native, { origin }] of Object.entries(NATIVES)) {
     if (!bundles.some((bundle) => bundle.natives.includes(native))) continue;
@@ -66,8 +66,8 @@ export async function nativesOf(
   return natives;
 }
 
-function commandScript(name: ProgramName, command: CommandName, isMovable: boolean): string {
-  const lib = isMovable
+function commandScript(name: ProgramName, command: CommandName, isRelocatable: boolean): string {
+  const lib = isRelocatable
     ? `self=$(command -p readlink -f -- "$0") || exit\nlib=\${self%/*/*}/lib/${name}`
     : `lib=/usr/lib/${name}`;
   return `#!/bin/sh

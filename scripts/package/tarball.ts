@@ -4,7 +4,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ensurePackers } from "./fetched.ts";
-import type { PackedFile } from "./packed-file.ts";
+import type { PackageFile } from "./packed-file.ts";
 import { fileNameOf, folderNameOf, type Target } from "./target.ts";
 
 const BLOCK_BYTES = 512;
@@ -21,7 +21,7 @@ export class TarballWriter {
   /** The package's /usr is at the top level of the tarball, so that it can be copied to /usr/local. */
   async write(
     target: Target,
-    { files, out }: { readonly files: readonly PackedFile[]; readonly out: string },
+    { files, out }: { readonly files: readonly PackageFile[]; readonly out: string },
   ) {
     console.error(`${fileNameOf(target)} …`);
     const compress = target.isFast ? gzipFast : xz;
@@ -49,7 +49,7 @@ export class TarballWriter {
 }
 
 /** The install script. It shares the maintainer scripts' functions for creating the user and restarting the unit. */
-async function installer({ name }: Target): Promise<PackedFile> {
+async function installer({ name }: Target): Promise<PackageFile> {
   const read = (file: string) => readFile(path.join(import.meta.dirname, file), "utf8");
   const shared = `name=${name}\n${await read("scripts/common.sh")}`;
   const content = (await read("install.sh")).replace("@SHARED@", () => shared);
@@ -57,8 +57,8 @@ async function installer({ name }: Target): Promise<PackedFile> {
 }
 
 /** The files under their archive paths, sorted, each after its parent folders. */
-function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
-  const all = new Map<string, PackedFile>();
+function withFolders(files: readonly PackageFile[], top: string): PackageFile[] {
+  const all = new Map<string, PackageFile>();
   for (const file of files) {
     const name = path.join(top, file.path.replace(/^\/usr\//, ""));
     // The config is only a template here. It has no secrets, and its group does not exist yet.
@@ -69,7 +69,7 @@ function withFolders(files: readonly PackedFile[], top: string): PackedFile[] {
   return [...all.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-async function bytesOf(content: PackedFile["content"]): Promise<Buffer | undefined> {
+async function bytesOf(content: PackageFile["content"]): Promise<Buffer | undefined> {
   if (typeof content === "string") return Buffer.from(content);
   return content === undefined || Buffer.isBuffer(content) ? content : readFile(content.file);
 }

@@ -2,7 +2,7 @@ import { symlinkSync } from "node:fs";
 import path from "node:path";
 import { packageVersion } from "../../base/version.ts";
 import { bundleCommand } from "../../scripts/package/bundle.ts";
-import { type PackedFile, writeFiles } from "../../scripts/package/packed-file.ts";
+import { type PackageFile, writeFiles } from "../../scripts/package/packed-file.ts";
 import { nativesOf, programFiles } from "../../scripts/package/program-files.ts";
 import {
   ARCHES,
@@ -31,7 +31,7 @@ export async function builtPackage(): Promise<string> {
       commands.map((command) => bundleCommand(command, { source: root, version: packageVersion() })),
     );
     const natives = await nativesOf(bundles, arch, (library) => path.join(root, "node_modules", library));
-    const files = programFiles(name, bundles, { node: process.execPath, natives, isMovable: true });
+    const files = programFiles(name, bundles, { node: process.execPath, natives, isRelocatable: true });
     const node = `/usr/lib/${name}/node`;
     writeFiles(
       [...files.filter((file) => file.path !== node), ...commands.map((command) => binScript(name, command))],
@@ -44,7 +44,7 @@ export async function builtPackage(): Promise<string> {
   return folder;
 }
 
-function binScript(name: ProgramName, command: CommandName): PackedFile {
+function binScript(name: ProgramName, command: CommandName): PackageFile {
   return {
     path: `${SOURCES[command]}/bin.js`,
     content: `#!/usr/bin/env node\nprocess.argv.splice(2, 0, "${command}");\nrequire("../usr/lib/${name}/launch.cjs");\n`,

@@ -24,21 +24,21 @@ export interface ClusterFolder {
  */
 export async function openClusterFolder(
   folder: string,
-  { size, keeps }: { readonly size: number; readonly keeps: boolean },
+  { size, keep }: { readonly size: number; readonly keep: boolean },
 ): Promise<ClusterFolder> {
   const lock = await lockFolder(folder);
   try {
-    return { lock, addresses: await addressesIn(folder, size, keeps) };
+    return { lock, addresses: await addressesIn(folder, size, keep) };
   } catch (error) {
     await lock.release();
     throw error;
   }
 }
 
-async function addressesIn(folder: string, size: number, keeps: boolean): Promise<readonly MemberAddress[]> {
+async function addressesIn(folder: string, size: number, keep: boolean): Promise<readonly MemberAddress[]> {
   const path = join(folder, FILE);
   const present = await readAddresses(path);
-  if (present !== undefined && keeps) {
+  if (present !== undefined && keep) {
     if (present.length === size) return present;
     throw new CodedError(
       "EFOLDER",
@@ -48,7 +48,7 @@ async function addressesIn(folder: string, size: number, keeps: boolean): Promis
   const addresses = await localAddresses({ size, preferDefaults: true });
   for (const { name } of [...(present ?? []), ...addresses]) {
     const memberFolder = join(folder, name);
-    if (!keeps) await rm(memberFolder, { recursive: true, force: true });
+    if (!keep) await rm(memberFolder, { recursive: true, force: true });
     else if (existsSync(memberFolder)) {
       throw new CodedError(
         "EFOLDER",

@@ -26,7 +26,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     help: "every member, as it answers for itself",
     run: (cluster) => statusTable(cluster),
   },
-  leader: { takes: "nothing", help: "who leads", run: sayLeader },
+  leader: { takes: "nothing", help: "who leads", run: describeLeader },
   kill: {
     takes: "member",
     help: "SIGKILL: as a crash, or the loss of its machine",
@@ -74,7 +74,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     run: moveLeader,
   },
 };
-const ENDING = ["quit", "exit"];
+const QUIT_VERBS = ["quit", "exit"];
 const VERBS = [...Object.keys(COMMANDS), "help", "quit"];
 
 /**
@@ -85,7 +85,7 @@ export async function runCommand(line: string, cluster: LocalCluster): Promise<s
   const [verb = "", name, ...rest] = line.trim().split(/\s+/);
   if (verb === "") return "";
   if (verb === "help") return helpText(cluster);
-  if (ENDING.includes(verb)) return "quit";
+  if (QUIT_VERBS.includes(verb)) return "quit";
   const command = Object.hasOwn(COMMANDS, verb) ? COMMANDS[verb] : undefined;
   if (command === undefined) throw new CommandProblem(`Unknown command "${verb}"${nearestHint(verb, VERBS)}`);
   const surplus = command.takes === "nothing" && name !== undefined ? name : rest[0];
@@ -104,7 +104,7 @@ async function memberOf(
   if (takes === "nothing" && first !== undefined) return first;
   if (name === undefined) throw new CommandProblem(`${verb} needs a member: ${names.join(", ")}, or leader`);
   const member =
-    name === "leader" ? await leaderSoon(cluster) : cluster.members.find((one) => one.name === name);
+    name === "leader" ? await awaitLeader(cluster) : cluster.members.find((one) => one.name === name);
   if (member !== undefined) return member;
   throw new CommandProblem(
     name === "leader"
@@ -125,30 +125,30 @@ async function restart(cluster: LocalCluster, member: LocalMember): Promise<stri
   await member.stop();
   member.spawn();
   const started = `${member.name} runs again, as process ${member.pid}`;
-  if (!mayHaveLeader(cluster)) return `${started}; nobody can lead before more than half of the members run`;
+  if (!hasQuorum(cluster)) return `${started}; nobody can lead before more than half of the members run`;
   await member.ready();
   return started;
 }
 
-function mayHaveLeader({ members }: LocalCluster): boolean {
+function hasQuorum({ members }: LocalCluster): boolean {
   return members.filter(({ state }) => state === "running").length * 2 > members.length;
 }
 
 /** Waits for an election in progress, if a quorum is running. */
-async function leaderSoon(cluster: LocalCluster): Promise<LocalMember | undefined> {
-  if (!mayHaveLeader(cluster)) return undefined;
+async function awaitLeader(cluster: LocalCluster): Promise<LocalMember | undefined> {
+  if (!hasQuorum(cluster)) return undefined;
   return cluster.waitForLeader({ timeoutMs: ELECTION_WAIT_MS }).catch(() => undefined);
 }
 
-async function sayLeader(cluster: LocalCluster): Promise<string> {
-  const leader = await leaderSoon(cluster);
+async function describeLeader(cluster: LocalCluster): Promise<string> {
+  const leader = await awaitLeader(cluster);
   if (leader !== undefined) return `${leader.name} leads (${leader.clientUrl})`;
   const running = cluster.members.filter(({ state }) => state === "running").length;
   return `There is no leader: ${running} of ${cluster.members.length} members run, and more than half are needed`;
 }
 
 async function moveLeader(cluster: LocalCluster, member: LocalMember): Promise<string> {
-  const [leader, target] = [await leaderSoon(cluster), await member.status()];
+  const [leader, target] = [await awaitLeader(cluster), await member.status()];
   if (leader === undefined) throw new CommandProblem("There is no leader that could be moved");
   if (target === undefined) throw new CommandProblem(`${member.name} does not answer`);
   if (leader === member) return `${member.name} leads already`;

@@ -79,15 +79,15 @@ export class LocalCluster implements AsyncDisposable {
 
   /** The member that reports itself as leader, if a majority agrees in the same term. */
   async leader(): Promise<LocalMember | undefined> {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       this.members.map(async (member) => ({ member, status: await member.status() })),
     );
-    const named = (id: bigint, term: number) =>
-      answers.filter(({ status }) => status?.leader === id && status.raftTerm === term).length;
-    const found = answers.find(({ status }) => {
+    const votesFor = (id: bigint, term: number) =>
+      responses.filter(({ status }) => status?.leader === id && status.raftTerm === term).length;
+    const found = responses.find(({ status }) => {
       if (status === undefined || status.leader === 0n || status.leader !== status.header.memberId)
         return false;
-      return named(status.leader, status.raftTerm) * 2 > this.members.length;
+      return votesFor(status.leader, status.raftTerm) * 2 > this.members.length;
     });
     return found?.member;
   }

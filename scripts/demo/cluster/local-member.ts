@@ -169,7 +169,7 @@ export class LocalMember {
 
 /** Polls until `probe` returns a value. On timeout, throws with the message from `otherwise`. */
 export async function until<T>(
-  ask: () => Promise<T | undefined>,
+  probe: () => Promise<T | undefined>,
   options: {
     readonly timeoutMs: number;
     readonly intervalMs: number;
@@ -180,8 +180,8 @@ export async function until<T>(
   const deadline = performance.now() + options.timeoutMs;
   for (;;) {
     options.signal?.throwIfAborted();
-    const answer = await ask();
-    if (answer !== undefined) return answer;
+    const result = await probe();
+    if (result !== undefined) return result;
     if (performance.now() >= deadline) throw new Error(options.otherwise());
     await sleep(options.intervalMs, undefined, { signal: options.signal });
   }

@@ -2,8 +2,8 @@ import { join, relative, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { answerUsage } from "../answer-usage.ts";
-import { stopRequest } from "../stop-request.ts";
+import { printUsage } from "../answer-usage.ts";
+import { abortOnStop } from "../stop-request.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
 import { type ClusterOptions, readClusterOptions, USAGE } from "./cluster-options.ts";
 import { CommandProblem, runCommand } from "./commands.ts";
@@ -25,10 +25,10 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readClusterOptions(argv);
-  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
+  if (options === "help" || "problem" in options) return printUsage(options, USAGE);
   const path = resolve(options.folder ?? join(root, DEFAULT_FOLDER));
   try {
-    const folder = await openClusterFolder(path, { size: options.size, keeps: options.folder !== undefined });
+    const folder = await openClusterFolder(path, { size: options.size, keep: options.folder !== undefined });
     await using _lock = folder.lock;
     return await run(options, folder);
   } catch (error) {
@@ -42,19 +42,19 @@ async function run(options: ClusterOptions, { lock, addresses }: ClusterFolder):
   const cluster = new LocalCluster({ folder: lock.folder, addresses, args: options.storeFlags });
   const screen = new Screen(cluster.members.map(({ name }) => name));
   const follower = follow(cluster, screen);
-  const stopping = stopRequest();
+  const stopping = abortOnStop();
   // Create the iterator now, because readline drops lines that arrive without a listener.
   const input = openInput(screen, stopping);
   const lines = input[Symbol.asyncIterator]();
   try {
-    introduce(cluster, lock.folder, screen);
+    printMembers(cluster, lock.folder, screen);
     if (!(await startUnlessStopped(cluster, stopping.signal, screen))) return stopping.signal.aborted ? 0 : 1;
     screen.plain(`export ETCDCTL_ENDPOINTS=${cluster.endpoints.join(",")}`);
-    screen.say("Commands: help lists them, quit stops everything.");
+    screen.info("Commands: help lists them, quit stops everything.");
     screen.prompt = process.stdout.isTTY && process.stdin.isTTY ? input : undefined;
-    await obey(lines, cluster, screen, stopping.signal);
+    await runCommands(lines, cluster, screen, stopping.signal);
     screen.prompt = undefined;
-    screen.say("Stopping all members.");
+    screen.info("Stopping all members.");
     return 0;
   } finally {
     screen.prompt = undefined;
@@ -72,7 +72,7 @@ async function startUnlessStopped(
 ): Promise<boolean> {
   try {
     const leader = await untilAborted(cluster.start(), { signal });
-    screen.say(`All ${cluster.members.length} members serve; ${leader.name} leads.`);
+    screen.info(`All ${cluster.members.length} members serve; ${leader.name} leads.`);
     return true;
   } catch (error) {
     if (!signal.aborted) screen.problem(`The cluster did not start: ${errorMessage(error)}`);
@@ -81,7 +81,7 @@ async function startUnlessStopped(
 }
 
 /** Runs commands until `quit`, EOF or an abort. */
-async function obey(
+async function runCommands(
   lines: AsyncIterator<string>,
   cluster: LocalCluster,
   screen: Screen,
@@ -91,9 +91,9 @@ async function obey(
     try {
       const next = await untilAborted(lines.next(), { signal });
       if (next.done === true) return;
-      const answer = await untilAborted(runCommand(next.value, cluster), { signal });
-      if (answer === "quit") return;
-      if (answer !== "") screen.plain(answer);
+      const output = await untilAborted(runCommand(next.value, cluster), { signal });
+      if (output === "quit") return;
+      if (output !== "") screen.plain(output);
     } catch (error) {
       if (signal.aborted) return;
       screen.problem(error instanceof CommandProblem ? error.message : `It failed: ${errorMessage(error)}`);
@@ -101,9 +101,9 @@ async function obey(
   }
 }
 
-function introduce(cluster: LocalCluster, folder: string, screen: Screen): void {
+function printMembers(cluster: LocalCluster, folder: string, screen: Screen): void {
   const shown = relative(process.cwd(), folder);
-  screen.say(`${cluster.members.length} members, in ${shown.startsWith("..") ? folder : shown}/:`);
+  screen.info(`${cluster.members.length} members, in ${shown.startsWith("..") ? folder : shown}/:`);
   for (const { name, clientUrl, peerUrl } of cluster.members) {
     screen.plain(`  ${name}  clients ${clientUrl}  peers ${peerUrl}`);
   }
@@ -117,7 +117,7 @@ function follow(cluster: LocalCluster, screen: Screen): LogFollower {
       const how = exit.signal ?? `exit code ${exit.code}`;
       screen.problem(`${member.name} ended by itself (${how}). The end of its log:`);
       for (const line of lastLines) screen.log(member.name, readableLine(line));
-      screen.say(`restart ${member.name} starts it again.`);
+      screen.info(`restart ${member.name} starts it again.`);
     };
   }
   return follower;

@@ -25,7 +25,7 @@ export class Screen {
     for (const line of text.split("\n")) this.#print(`${prefix} ${line}`);
   }
 
-  say(text: string): void {
+  info(text: string): void {
     this.#print(styleText("bold", text));
   }
 

@@ -3,7 +3,7 @@ import { errorMessage } from "../../../base/errors.ts";
 
 export interface FleetOptions {
   readonly agents: number;
-  readonly keeps: boolean;
+  readonly keep: boolean;
   /** Undefined selects the default folder. */
   readonly folder: string | undefined;
 }
@@ -35,7 +35,7 @@ export function readFleetOptions(
     if (!Number.isInteger(agents) || agents < AGENTS.min || agents > AGENTS.max)
       return { problem: `--agents is "${values.agents}", expected ${AGENTS.min} to ${AGENTS.max}` };
     if (values.folder === "") return { problem: "--folder is empty, expected a path" };
-    return { agents, keeps: values.keep, folder: values.folder };
+    return { agents, keep: values.keep, folder: values.folder };
   } catch (error) {
     return { problem: errorMessage(error) };
   }

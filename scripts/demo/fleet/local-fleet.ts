@@ -5,7 +5,13 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePort } from "../free-port.ts";
 import { cancelKillOnExit, killOnExit } from "../reaper.ts";
-import { type Actor, type Cue, consoleCue, ownEnvironment, start } from "../tour/stage.ts";
+import {
+  cleanEnvironment,
+  consoleSpec,
+  type DemoProcess,
+  type SpawnSpec,
+  startProcess,
+} from "../tour/stage.ts";
 
 const LOGCTL = join(import.meta.dirname, "../../../ctl/bin.js");
 /** A process uses as much memory as a hundred agents in it, so add one only per hundred agents and per core. */
@@ -17,9 +23,9 @@ export class LocalFleet implements AsyncDisposable {
   readonly endpoint: string;
   /** The console's URL. */
   readonly url: string;
-  readonly #stores: Actor[] = [];
-  readonly #consoles: Actor[] = [];
-  readonly #crowds: Actor[] = [];
+  readonly #stores: DemoProcess[] = [];
+  readonly #consoles: DemoProcess[] = [];
+  readonly #agents: DemoProcess[] = [];
   readonly #failed = new AbortController();
 
   private constructor({ folder, endpoint, url }: Pick<LocalFleet, "folder" | "endpoint" | "url">) {
@@ -49,12 +55,12 @@ export class LocalFleet implements AsyncDisposable {
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=default=${peer}`,
     ];
-    const cue = { script: "store/bin.js", args, log: join(this.folder, "store.log") };
-    this.#stores.push(await this.#start({ ...cue, readyText: "ready to serve client requests" }));
+    const spec = { script: "store/bin.js", args, log: join(this.folder, "store.log") };
+    this.#stores.push(await this.#start({ ...spec, readyText: "ready to serve client requests" }));
   }
 
   async startConsole(): Promise<void> {
-    this.#consoles.push(await this.#start(consoleCue(this)));
+    this.#consoles.push(await this.#start(consoleSpec(this)));
   }
 
   /** Returns the number of processes. The agents are not ready yet. */
@@ -64,7 +70,7 @@ export class LocalFleet implements AsyncDisposable {
     for (let i = 0; i < count; i += 1) {
       const args = [this.folder, this.endpoint, edge(i), edge(i + 1)];
       const log = join(this.folder, `agents-${i + 1}.log`);
-      this.#crowds.push(await this.#start({ script: "scripts/demo/fleet/crowd.ts", args, log }));
+      this.#agents.push(await this.#start({ script: "scripts/demo/fleet/crowd.ts", args, log }));
     }
     return count;
   }
@@ -75,7 +81,7 @@ export class LocalFleet implements AsyncDisposable {
     { onLine, signal }: { readonly onLine: (line: string) => void; readonly signal: AbortSignal },
   ): Promise<number> {
     signal.throwIfAborted();
-    const env = { ...ownEnvironment(), ETCDCTL_ENDPOINTS: this.endpoint };
+    const env = { ...cleanEnvironment(), ETCDCTL_ENDPOINTS: this.endpoint };
     const options = { cwd: this.folder, env, signal, killSignal: "SIGKILL" } as const;
     const child = spawn(process.execPath, [LOGCTL, ...args], {
       ...options,
@@ -94,13 +100,13 @@ export class LocalFleet implements AsyncDisposable {
 
   /** Stops the agents first, because they remove their status keys from the store. */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const actors of [this.#crowds, this.#consoles, this.#stores])
-      await Promise.all(actors.map((actor) => actor.end("SIGTERM")));
+    for (const children of [this.#agents, this.#consoles, this.#stores])
+      await Promise.all(children.map((child) => child.end("SIGTERM")));
   }
 
-  async #start(cue: Cue): Promise<Actor> {
-    const actor = await start(cue);
-    void actor.ended.then(() => this.#failed.abort(new Error(`${cue.script} has ended; see ${cue.log}`)));
-    return actor;
+  async #start(spec: SpawnSpec): Promise<DemoProcess> {
+    const child = await startProcess(spec);
+    void child.ended.then(() => this.#failed.abort(new Error(`${spec.script} has ended; see ${spec.log}`)));
+    return child;
   }
 }

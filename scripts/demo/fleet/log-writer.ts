@@ -50,10 +50,9 @@ export class LogWriter implements Disposable {
       if (existsSync(path)) for await (const line of createInterface(createReadStream(path))) tally.add(line);
       accounts.push(tally.account(host.ip, (this.#rounds.get(host) ?? 0) * MESSAGES[name].length));
     }
-    const sum = (figure: Exclude<keyof Account, "name">) =>
-      accounts.reduce((all, one) => all + one[figure], 0);
-    const figures = { written: sum("written"), delivered: sum("delivered"), lost: sum("lost") };
-    return { name, ...figures, duplicated: sum("duplicated"), outOfOrder: sum("outOfOrder") };
+    const sum = (field: Exclude<keyof Account, "name">) => accounts.reduce((all, one) => all + one[field], 0);
+    const totals = { written: sum("written"), delivered: sum("delivered"), lost: sum("lost") };
+    return { name, ...totals, duplicated: sum("duplicated"), outOfOrder: sum("outOfOrder") };
   }
 
   [Symbol.dispose](): void {

@@ -1,14 +1,14 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
-import { answerUsage } from "../answer-usage.ts";
-import { stopRequest } from "../stop-request.ts";
-import { takeFolder } from "../tour/own-folder.ts";
+import { printUsage } from "../answer-usage.ts";
+import { abortOnStop } from "../stop-request.ts";
+import { lockWorkFolder } from "../tour/own-folder.ts";
 import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
 import { hostsOf } from "./hosts.ts";
 import { LocalFleet } from "./local-fleet.ts";
 import { LogWriter } from "./log-writer.ts";
-import { invite, sayEnd, tellScenario } from "./scenario.ts";
+import { printEnd, printNextSteps, runScenario } from "./scenario.ts";
 
 /**
  * `npm run fleet`: runs a store and hundreds of local agents, and rolls out three changes. Leaves no process behind.
@@ -20,10 +20,10 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readFleetOptions(argv);
-  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
-  const stop = stopRequest().signal;
+  if (options === "help" || "problem" in options) return printUsage(options, USAGE);
+  const stop = abortOnStop().signal;
   try {
-    await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });
+    await using lock = await lockWorkFolder({ given: options.folder, defaultFolder: DEFAULT_FOLDER });
     await run(options, { folder: lock.folder, stop });
     return 0;
   } catch (error) {
@@ -40,18 +40,18 @@ async function run(
   const hosts = hostsOf(folder, options.agents);
   using writer = new LogWriter(hosts);
   const signal = AbortSignal.any([stop, fleet.failed]);
-  const stage = { fleet, hosts, writer, signal };
+  const demo = { fleet, hosts, writer, signal };
   try {
-    await tellScenario(stage);
+    await runScenario(demo);
   } catch (error) {
     signal.throwIfAborted();
     throw new Error(`${errorMessage(error)}\nThe logs of the store and the agents are in ${folder}.`, {
       cause: error,
     });
   }
-  if (!options.keeps) return sayEnd();
+  if (!options.keep) return printEnd();
   writer.start();
-  invite(stage);
+  printNextSteps(demo);
   if (!signal.aborted) await once(signal, "abort");
   if (!stop.aborted) signal.throwIfAborted();
 }

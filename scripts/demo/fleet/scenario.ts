@@ -6,12 +6,12 @@ import { fleetHosts, listsOf, outcomeOf } from "../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { heading, say, showAccounts, showCommand, showConsole, showOutput } from "../tour/narrator.ts";
-import { shown } from "../tour/own-folder.ts";
+import { displayPath } from "../tour/own-folder.ts";
 import { type Host, logOnEachHost } from "./hosts.ts";
 import type { LocalFleet } from "./local-fleet.ts";
 import { LOGS, type LogName, type LogWriter } from "./log-writer.ts";
 
-export interface Stage {
+export interface Demo {
   readonly fleet: LocalFleet;
   readonly hosts: readonly Host[];
   readonly writer: LogWriter;
@@ -29,39 +29,39 @@ const DELIVERY_LIMIT_MS = 60_000;
 const POLL_MS = 250;
 
 /** Throws if a step does not have the expected result. */
-export async function tellScenario(stage: Stage): Promise<void> {
-  const { fleet, hosts, signal } = stage;
+export async function runScenario(demo: Demo): Promise<void> {
+  const { fleet, hosts, signal } = demo;
   heading(`1. A store and ${hosts.length} agents start`);
   await fleet.startStore();
   await fleet.startConsole();
   showConsole("Watch the scenario in the console:", fleet.url);
   using client = StoreClient.create({ endpoints: [fleet.endpoint] });
   await using live = await LiveKeys.open({ client, prefix: "/logagent", signal });
-  stage.writer.start();
+  demo.writer.start();
   const processes = await fleet.startAgents(hosts.length);
   say(
     `The store is at ${fleet.endpoint}. The agents share ${processes === 1 ? "one process" : `${processes} processes`}.`,
   );
   say(
-    `Each has its own connection, and a folder in ${shown(fleet.folder)}/hosts with two logs that grow. Its sink writes files there.`,
+    `Each has its own connection, and a folder in ${displayPath(fleet.folder)}/hosts with two logs that grow. Its sink writes files there.`,
   );
-  await until(stage, "All agents show themselves", () => fleetHosts(live.current).length === hosts.length);
+  await until(demo, "All agents show themselves", () => fleetHosts(live.current).length === hosts.length);
 
-  await makeGroup(stage);
-  await changeInSteps(stage);
-  const good = await digestOfAll(stage, live);
-  await takeBack(stage);
-  if ((await digestOfAll(stage, live)) !== good)
+  await makeGroup(demo);
+  await changeInSteps(demo);
+  const good = await digestOfAll(demo, live);
+  await rollBack(demo);
+  if ((await digestOfAll(demo, live)) !== good)
     throw new Error("The hosts do not run the list from before the typo.");
   say("All hosts run the list from before the typo.");
-  await logctl(stage, ["rollout", "history", "web"]);
-  await account(stage);
+  await logctl(demo, ["rollout", "history", "web"]);
+  await account(demo);
 }
 
 /** Prints commands to try while the fleet keeps running. */
-export function invite({ fleet, hosts }: Stage): void {
+export function printNextSteps({ fleet, hosts }: Demo): void {
   heading("All of it stays up until Ctrl-C. In another terminal:");
-  const file = join(shown(fleet.folder), FILE);
+  const file = join(displayPath(fleet.folder), FILE);
   showCommand(["export", `ETCDCTL_ENDPOINTS=${fleet.endpoint}`]);
   for (const words of [
     ["agents", "--watch"],
@@ -74,39 +74,39 @@ export function invite({ fleet, hosts }: Stage): void {
   showConsole("The console is at", fleet.url);
 }
 
-export function sayEnd(): void {
+export function printEnd(): void {
   say("All of it ends now, the console too. To keep it up: npm run fleet -- --keep");
 }
 
-async function makeGroup(stage: Stage): Promise<void> {
+async function makeGroup(demo: Demo): Promise<void> {
   heading("2. One file makes a group of them, and gives it a list");
-  await writeFleetFile(stage, { access: GOOD.access });
+  await writeFleetFile(demo, { access: GOOD.access });
   say(`${FILE} has the group web, with all hosts and one entry.`);
-  await logctl(stage, ["apply", "-f", FILE, "--wait", "--message", "ship the access logs"]);
-  await logctl(stage, ["explain", stage.hosts[0]?.ip ?? ""]);
+  await logctl(demo, ["apply", "-f", FILE, "--wait", "--message", "ship the access logs"]);
+  await logctl(demo, ["explain", demo.hosts[0]?.ip ?? ""]);
 }
 
-async function changeInSteps(stage: Stage): Promise<void> {
+async function changeInSteps(demo: Demo): Promise<void> {
   heading("3. A change goes out in steps");
-  await writeFleetFile(stage, GOOD);
+  await writeFleetFile(demo, GOOD);
   say(`${FILE} gets a second entry. The plan asks some agents what it matches.`);
-  await logctl(stage, ["plan", "-f", FILE]);
-  await logctl(stage, inSteps({ bake: BAKE.good, message: "ship the error logs too" }));
+  await logctl(demo, ["plan", "-f", FILE]);
+  await logctl(demo, inSteps({ bake: BAKE.good, message: "ship the error logs too" }));
 }
 
-async function takeBack(stage: Stage): Promise<void> {
+async function rollBack(demo: Demo): Promise<void> {
   heading("4. A bad change takes itself back");
-  for (const { delivered } of stage.hosts) await mkdir(join(delivered, `${TYPO}.log`), { recursive: true });
-  await writeFleetFile(stage, { ...GOOD, access: TYPO });
+  for (const { delivered } of demo.hosts) await mkdir(join(delivered, `${TYPO}.log`), { recursive: true });
+  await writeFleetFile(demo, { ...GOOD, access: TYPO });
   say(
     `A topic is now "${TYPO}". The list is valid, so no plan can see the typo. Kafka would not have that topic.`,
   );
   say("Here a folder stands where the sink would write its file.");
-  await logctl(stage, inSteps({ bake: BAKE.bad, message: "tidy up the topics" }), { code: 1 });
-  await writeFleetFile(stage, GOOD);
+  await logctl(demo, inSteps({ bake: BAKE.bad, message: "tidy up the topics" }), { code: 1 });
+  await writeFleetFile(demo, GOOD);
 }
 
-async function account({ writer, signal }: Stage): Promise<void> {
+async function account({ writer, signal }: Demo): Promise<void> {
   heading("5. The logs stop growing, and every line is looked for");
   writer.stop();
   const endMs = performance.now() + DELIVERY_LIMIT_MS;
@@ -127,7 +127,7 @@ function inSteps({ bake, message }: Readonly<Record<"bake" | "message", string>>
 
 /** `topics` maps each log to ship to its topic. */
 async function writeFleetFile(
-  { fleet, hosts }: Stage,
+  { fleet, hosts }: Demo,
   topics: Partial<Record<LogName, string>>,
 ): Promise<void> {
   const collect = Object.entries(topics).map(([name, topic]) => ({
@@ -138,7 +138,7 @@ async function writeFleetFile(
   await writeFile(join(fleet.folder, FILE), stringify({ groups: { web } }));
 }
 
-async function logctl({ fleet, signal }: Stage, args: readonly string[], { code = 0 } = {}): Promise<void> {
+async function logctl({ fleet, signal }: Demo, args: readonly string[], { code = 0 } = {}): Promise<void> {
   showCommand(["logctl", ...args]);
   const limited = AbortSignal.any([signal, AbortSignal.timeout(WAIT_LIMIT_MS)]);
   const ended = await fleet.logctl(args, { onLine: showOutput, signal: limited });
@@ -147,15 +147,15 @@ async function logctl({ fleet, signal }: Stage, args: readonly string[], { code 
 }
 
 /** Waits until every host has applied the current lists, and returns their digests. */
-async function digestOfAll(stage: Stage, live: LiveKeys): Promise<string> {
+async function digestOfAll(demo: Demo, live: LiveKeys): Promise<string> {
   const hosts = () => fleetHosts(live.current);
-  await until(stage, "All hosts run what the keys say", () =>
+  await until(demo, "All hosts run what the keys say", () =>
     hosts().every((host) => outcomeOf(host, listsOf(host, live.current)) === "applied"),
   );
   return [...new Set(hosts().map(({ status }) => status?.config.digest))].join();
 }
 
-async function until({ signal }: Stage, what: string, holds: () => boolean): Promise<void> {
+async function until({ signal }: Demo, what: string, holds: () => boolean): Promise<void> {
   const endMs = performance.now() + WAIT_LIMIT_MS;
   while (!holds()) {
     if (performance.now() > endMs)

@@ -4,20 +4,20 @@ import { stringify } from "yaml";
 import { type CommandName, SOURCES } from "../../package/programs.ts";
 import { freePort } from "../free-port.ts";
 import { showCommand, showLine } from "./narrator.ts";
-import { shown } from "./own-folder.ts";
-import { type Actor, type Cue, choosePort, consoleCue, start } from "./stage.ts";
+import { displayPath } from "./own-folder.ts";
+import { choosePort, consoleSpec, type DemoProcess, type SpawnSpec, startProcess } from "./stage.ts";
 
 const IDENTITY = "127.0.0.1";
 export const CONFIG_KEY = `/logagent/${IDENTITY}/collect_config`;
-export const USUAL_CONSOLE_PORT = 2382;
+export const DEFAULT_CONSOLE_PORT = 2382;
 
 export type List = readonly { readonly path: string; readonly topic: string }[];
 
-interface Setting {
+interface LocalHostOptions {
   readonly folder: string;
   readonly isInstalled: boolean;
   /** Use the default ports if they are free. */
-  readonly hasUsualPorts: boolean;
+  readonly useDefaultPorts: boolean;
   /** The `sink:` section of the agent's config. */
   readonly sink: Readonly<Record<string, unknown>>;
 }
@@ -28,29 +28,30 @@ type Addresses = Readonly<Record<"endpoint" | "peer" | "http" | "url", string>>;
 /** The processes of the tour. Prints the command line of each product process. None outlives this process. */
 export class LocalHost implements AsyncDisposable {
   readonly addresses: Addresses;
-  readonly #setting: Setting;
-  readonly #cast: Actor[] = [];
+  readonly #options: LocalHostOptions;
+  readonly #children: DemoProcess[] = [];
   /** The revision of the last `logctl put`. */
   #putRevision = 0;
 
-  private constructor(setting: Setting, addresses: Addresses) {
-    this.#setting = setting;
+  private constructor(options: LocalHostOptions, addresses: Addresses) {
+    this.#options = options;
     this.addresses = addresses;
   }
 
   /** Starts nothing yet. */
-  static async open(setting: Setting): Promise<LocalHost> {
-    const { folder, hasUsualPorts, sink } = setting;
-    const at = async (usual: number) => `127.0.0.1:${await (hasUsualPorts ? choosePort(usual) : freePort())}`;
+  static async open(options: LocalHostOptions): Promise<LocalHost> {
+    const { folder, useDefaultPorts, sink } = options;
+    const at = async (preferred: number) =>
+      `127.0.0.1:${await (useDefaultPorts ? choosePort(preferred) : freePort())}`;
     const [endpoint, peer] = [`http://${await at(2379)}`, `http://${await at(2380)}`];
-    const [http, url] = [await at(2381), `http://${await at(USUAL_CONSOLE_PORT)}`];
+    const [http, url] = [await at(2381), `http://${await at(DEFAULT_CONSOLE_PORT)}`];
     await mkdir(join(folder, "logs"));
     const own = { dataDir: join(folder, "agent"), allow: [join(folder, "logs", "**")], http };
     await writeFile(
       join(folder, "agent.yaml"),
       stringify({ ip: IDENTITY, store: { endpoints: [endpoint] }, sink, ...own }),
     );
-    return new LocalHost(setting, { endpoint, peer, http, url });
+    return new LocalHost(options, { endpoint, peer, http, url });
   }
 
   /** The log file of the writer with this name. */
@@ -63,8 +64,14 @@ export class LocalHost implements AsyncDisposable {
     const args = ["--data-dir", this.#file("store"), "--listen-client-urls", endpoint];
     args.push("--advertise-client-urls", endpoint, "--listen-peer-urls", peer);
     args.push("--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`);
-    showCommand(["logstore", "--data-dir", shown(this.#file("store")), "--listen-client-urls", endpoint]);
-    await this.#enter({
+    showCommand([
+      "logstore",
+      "--data-dir",
+      displayPath(this.#file("store")),
+      "--listen-client-urls",
+      endpoint,
+    ]);
+    await this.#spawn({
       ...this.#program("logstore"),
       args,
       log: this.#file("store.log"),
@@ -73,16 +80,16 @@ export class LocalHost implements AsyncDisposable {
   }
 
   async startConsole(): Promise<void> {
-    const cue = consoleCue({ ...this.addresses, folder: this.#setting.folder });
-    showCommand(["logctl", ...cue.args]);
-    await this.#enter({ ...cue, ...this.#program("logctl") });
+    const spec = consoleSpec({ ...this.addresses, folder: this.#options.folder });
+    showCommand(["logctl", ...spec.args]);
+    await this.#spawn({ ...spec, ...this.#program("logctl") });
   }
 
-  startAgent(): Promise<Actor> {
+  startAgent(): Promise<DemoProcess> {
     const config = this.#file("agent.yaml");
-    showCommand(["logagent", "run", "--config", shown(config)]);
+    showCommand(["logagent", "run", "--config", displayPath(config)]);
     const args = ["run", "--config", config];
-    return this.#enter({
+    return this.#spawn({
       ...this.#program("logagent"),
       args,
       log: this.#file("agent.log"),
@@ -90,9 +97,9 @@ export class LocalHost implements AsyncDisposable {
     });
   }
 
-  startWriter(name: string, linesPerSecond: number): Promise<Actor> {
+  startWriter(name: string, linesPerSecond: number): Promise<DemoProcess> {
     const args = [this.log(name), name, String(linesPerSecond)];
-    return this.#enter({
+    return this.#spawn({
       script: "scripts/demo/tour/writer.ts",
       args,
       log: this.#file(`${name}-writer.log`),
@@ -101,10 +108,10 @@ export class LocalHost implements AsyncDisposable {
 
   async put(list: List): Promise<void> {
     showLine(
-      `logctl put ${CONFIG_KEY} '${JSON.stringify(list.map((entry) => ({ ...entry, path: shown(entry.path) })))}'`,
+      `logctl put ${CONFIG_KEY} '${JSON.stringify(list.map((entry) => ({ ...entry, path: displayPath(entry.path) })))}'`,
     );
-    const answer = await this.#logctl(["put", "-w", "json", CONFIG_KEY, JSON.stringify(list)]);
-    this.#putRevision = JSON.parse(answer).header.revision;
+    const output = await this.#logctl(["put", "-w", "json", CONFIG_KEY, JSON.stringify(list)]);
+    this.#putRevision = JSON.parse(output).header.revision;
   }
 
   /** Unlike a put, this adds an entry to the history that the console shows. */
@@ -114,18 +121,18 @@ export class LocalHost implements AsyncDisposable {
       file,
       stringify({ revision: this.#putRevision, hosts: { [IDENTITY]: { collect: list } } }),
     );
-    showCommand(["logctl", "apply", "-f", shown(file), "-m", message]);
+    showCommand(["logctl", "apply", "-f", displayPath(file), "-m", message]);
     await this.#logctl(["apply", "-f", file, "-m", message]);
   }
 
   /** Stops in reverse order, so that the agent can still remove its status from the store. */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const actor of this.#cast.splice(0).reverse()) await actor.end("SIGTERM");
+    for (const child of this.#children.splice(0).reverse()) await child.end("SIGTERM");
   }
 
   async #logctl(args: readonly string[]): Promise<string> {
     const log = this.#file("logctl.log");
-    const logctl = await this.#enter({
+    const logctl = await this.#spawn({
       ...this.#program("logctl"),
       args: ["--endpoints", this.addresses.endpoint, ...args],
       log,
@@ -135,17 +142,17 @@ export class LocalHost implements AsyncDisposable {
     return logctl.stdout();
   }
 
-  async #enter(cue: Cue): Promise<Actor> {
-    const actor = await start(cue);
-    this.#cast.push(actor);
-    return actor;
+  async #spawn(spec: SpawnSpec): Promise<DemoProcess> {
+    const child = await startProcess(spec);
+    this.#children.push(child);
+    return child;
   }
 
-  #program(name: CommandName): Pick<Cue, "script" | "installed"> {
-    return { script: `${SOURCES[name]}/bin.js`, installed: this.#setting.isInstalled ? name : undefined };
+  #program(name: CommandName): Pick<SpawnSpec, "script" | "installed"> {
+    return { script: `${SOURCES[name]}/bin.js`, installed: this.#options.isInstalled ? name : undefined };
   }
 
   #file(name: string): string {
-    return join(this.#setting.folder, name);
+    return join(this.#options.folder, name);
   }
 }

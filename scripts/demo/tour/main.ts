@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
-import { answerUsage } from "../answer-usage.ts";
-import { stopRequest } from "../stop-request.ts";
+import { printUsage } from "../answer-usage.ts";
+import { abortOnStop } from "../stop-request.ts";
 import { type Destination, fileDestination } from "./destination.ts";
-import { LocalHost, USUAL_CONSOLE_PORT } from "./local-host.ts";
+import { DEFAULT_CONSOLE_PORT, LocalHost } from "./local-host.ts";
 import { heading, say } from "./narrator.ts";
-import { takeFolder } from "./own-folder.ts";
-import { stayUp, tellScenario } from "./scenario.ts";
+import { lockWorkFolder } from "./own-folder.ts";
+import { runScenario, runUntilStopped } from "./scenario.ts";
 import { isStartedAtTerminal } from "./staying.ts";
 import { readTourOptions, type TourOptions, USAGE } from "./tour-options.ts";
 
@@ -21,18 +21,18 @@ process.exitCode = await main(process.argv.slice(2));
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = readTourOptions(argv);
-  if (options === "help" || "problem" in options) return answerUsage(options, USAGE);
-  const { signal } = stopRequest();
+  if (options === "help" || "problem" in options) return printUsage(options, USAGE);
+  const { signal } = abortOnStop();
   try {
-    await using lock = await takeFolder({ given: options.folder, usual: DEFAULT_FOLDER });
-    return await perform(options, { folder: lock.folder, signal });
+    await using lock = await lockWorkFolder({ given: options.folder, defaultFolder: DEFAULT_FOLDER });
+    return await run(options, { folder: lock.folder, signal });
   } catch (error) {
     if (!signal.aborted) process.stderr.write(`\nThe tour stopped: ${errorMessage(error)}\n`);
     return 1;
   }
 }
 
-async function perform(
+async function run(
   options: TourOptions,
   { folder, signal }: { readonly folder: string; readonly signal: AbortSignal },
 ): Promise<number> {
@@ -41,17 +41,17 @@ async function perform(
     ...options,
     folder,
     sink: destination.sink,
-    hasUsualPorts: options.folder === undefined,
+    useDefaultPorts: options.folder === undefined,
   });
-  const stage = { host, destination, signal, stays: options.keeps || isStartedAtTerminal() };
+  const demo = { host, destination, signal, stays: options.keep || isStartedAtTerminal() };
   try {
-    if ((await tellScenario(stage)) > 0) return 1;
-    if (stage.stays) await stayUp(stage);
+    if ((await runScenario(demo)) > 0) return 1;
+    if (demo.stays) await runUntilStopped(demo);
     else {
       heading("All of it ends now");
       say("No console runs now. To see one, run npm start at a terminal, or: npm start -- --keep");
       say(
-        `Then the console is at http://127.0.0.1:${USUAL_CONSOLE_PORT} (on another port, if that one is taken).`,
+        `Then the console is at http://127.0.0.1:${DEFAULT_CONSOLE_PORT} (on another port, if that one is taken).`,
       );
     }
     return 0;

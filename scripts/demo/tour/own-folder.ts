@@ -3,14 +3,14 @@ import { relative, resolve } from "node:path";
 import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
 
 /** Locks an empty folder for one run. Only the default folder is ever emptied, and not while another run uses it. */
-export async function takeFolder({
+export async function lockWorkFolder({
   given,
-  usual,
+  defaultFolder,
 }: {
   readonly given: string | undefined;
-  readonly usual: string;
+  readonly defaultFolder: string;
 }): Promise<FolderLock> {
-  const folder = resolve(given ?? usual);
+  const folder = resolve(given ?? defaultFolder);
   if (given === undefined) {
     await using _unused = await lockFolder(folder);
     await rm(folder, { recursive: true, force: true });
@@ -22,7 +22,7 @@ export async function takeFolder({
 }
 
 /** The path relative to the working directory, if it is inside it. */
-export function shown(path: string): string {
+export function displayPath(path: string): string {
   const near = relative(process.cwd(), path);
   return near === "" || near.startsWith("..") ? path : near;
 }

@@ -6,50 +6,50 @@ import type { Account } from "./account.ts";
 import type { Destination } from "./destination.ts";
 import { CONFIG_KEY, type LocalHost } from "./local-host.ts";
 import { heading, say, showAccounts, showConsole, showLine } from "./narrator.ts";
-import type { Actor } from "./stage.ts";
+import type { DemoProcess } from "./stage.ts";
 import { stay } from "./staying.ts";
 
-export interface Stage {
+export interface Demo {
   readonly host: LocalHost;
   readonly destination: Destination;
   /** Keep everything running after the scenario. The console starts only in that case. */
-  readonly stays: boolean;
+  readonly keepRunning: boolean;
   readonly signal: AbortSignal;
 }
 
 const PROGRAMS = ["app", "api"] as const;
 const LINES_PER_SECOND = 200;
 /** The rate after the scenario. It is low because the demo may be left running overnight. */
-const CALM_LINES_PER_SECOND = 10;
+const IDLE_LINES_PER_SECOND = 10;
 const DELIVERY_LIMIT_MS = 60_000;
 const SAMPLE_EVERY = 200;
 
 /** Returns the number of lines that were lost. */
-export async function tellScenario(stage: Stage): Promise<number> {
-  const { host, destination, signal } = stage;
-  const agent = await begin(stage);
+export async function runScenario(demo: Demo): Promise<number> {
+  const { host, destination, signal } = demo;
+  const agent = await begin(demo);
 
   heading("2. A put starts a tail task");
-  const writers = new Map<string, Actor>();
+  const writers = new Map<string, DemoProcess>();
   for (const name of PROGRAMS) writers.set(name, await host.startWriter(name, LINES_PER_SECOND));
   say(`Two programs write ${LINES_PER_SECOND} lines a second each, to logs/app.log and logs/api.log.`);
   const [app, api] = [entryOf(host, "app"), entryOf(host, "api")];
   using _appArrivals = showArrivals(destination, app.topic);
   await host.put([app]);
-  await arrived(stage, "app", 400);
+  await arrived(demo, "app", 400);
 
   heading("3. A second file joins, by a change that the history keeps; nothing restarts");
   using _apiArrivals = showArrivals(destination, api.topic);
   await host.apply([app, api], "api.log joins");
-  await arrived(stage, "api", 400);
+  await arrived(demo, "api", 400);
 
   heading("4. The log is rotated, as logrotate does it: renamed, and a new file in its place");
   await rotate(host, "app", writers);
-  await arrived(stage, "app", (await delivered(destination, "app")) + 400);
+  await arrived(demo, "app", (await delivered(destination, "app")) + 400);
 
   heading("5. The first file leaves the list; its task ends, the other one goes on");
   await host.apply([api], "app.log leaves");
-  await arrived(stage, "api", (await delivered(destination, "api")) + 300);
+  await arrived(demo, "api", (await delivered(destination, "api")) + 300);
 
   heading("6. The first file comes back: its task resumes where it stopped");
   await host.apply([app, api], "app.log comes back");
@@ -63,15 +63,15 @@ export async function tellScenario(stage: Stage): Promise<number> {
   await host.startAgent();
 
   heading("8. The programs end, and every line is looked for");
-  const lost = printAccount(await settle(stage, writers));
+  const lost = printAccount(await settle(demo, writers));
   await printRotated(host);
   return lost;
 }
 
 /** Runs until the user stops it. Prints the console's URL last. */
-export async function stayUp({ host, destination, signal }: Stage): Promise<void> {
+export async function runUntilStopped({ host, destination, signal }: Demo): Promise<void> {
   const { endpoint, http, url } = host.addresses;
-  for (const name of PROGRAMS) await host.startWriter(name, CALM_LINES_PER_SECOND);
+  for (const name of PROGRAMS) await host.startWriter(name, IDLE_LINES_PER_SECOND);
   await host.startWriter("try", LINES_PER_SECOND);
   using _arrivals = showArrivals(destination, "try_log");
   await stay((keys) => {
@@ -92,11 +92,11 @@ export async function stayUp({ host, destination, signal }: Stage): Promise<void
 }
 
 /** Returns the agent. */
-async function begin({ host, destination, stays }: Stage): Promise<Actor> {
+async function begin({ host, destination, keepRunning }: Demo): Promise<DemoProcess> {
   heading("1. A store and an agent start");
   await host.startStore();
   say(`The store speaks etcd's v3 API on ${host.addresses.endpoint}; etcdctl works on it too.`);
-  if (stays) {
+  if (keepRunning) {
     await host.startConsole();
     showConsole("Watch the scenario in the console:", host.addresses.url);
   }
@@ -117,7 +117,11 @@ function entryOf(host: LocalHost, name: string) {
   return { path: host.log(name), topic: topicOf(name) };
 }
 
-async function rotate(host: LocalHost, name: string, writers: ReadonlyMap<string, Actor>): Promise<void> {
+async function rotate(
+  host: LocalHost,
+  name: string,
+  writers: ReadonlyMap<string, DemoProcess>,
+): Promise<void> {
   showLine(`mv ${name}.log ${name}.log.1 && kill -HUP $(pidof ${name})`);
   await rename(host.log(name), `${host.log(name)}.1`);
   writers.get(name)?.signal("SIGHUP");
@@ -125,8 +129,8 @@ async function rotate(host: LocalHost, name: string, writers: ReadonlyMap<string
 
 /** Stops the writers, and waits until every line has arrived or the time limit has passed. */
 async function settle(
-  { destination, signal }: Stage,
-  writers: ReadonlyMap<string, Actor>,
+  { destination, signal }: Demo,
+  writers: ReadonlyMap<string, DemoProcess>,
 ): Promise<readonly Account[]> {
   for (const writer of writers.values()) await writer.end("SIGTERM");
   const deadline = performance.now() + DELIVERY_LIMIT_MS;
@@ -144,7 +148,7 @@ async function delivered(destination: Destination, name: string): Promise<number
   return (await destination.tally([topicOf(name)])).delivered(name);
 }
 
-async function arrived({ destination, signal }: Stage, name: string, lines: number): Promise<void> {
+async function arrived({ destination, signal }: Demo, name: string, lines: number): Promise<void> {
   const deadline = performance.now() + DELIVERY_LIMIT_MS;
   while ((await delivered(destination, name)) < lines) {
     if (performance.now() > deadline)

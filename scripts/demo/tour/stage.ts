@@ -11,7 +11,7 @@ const READY_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 20_000;
 
 /** A child process of a demo. Its stderr goes to a log file, and its stdout is kept in memory. */
-export interface Actor {
+export interface DemoProcess {
   readonly pid: number;
   /** Resolves with the exit code, or null after a signal, once the process has exited and its output is read. */
   readonly ended: Promise<number | null>;
@@ -21,7 +21,7 @@ export interface Actor {
   signal(signal: NodeJS.Signals): void;
 }
 
-export interface Cue {
+export interface SpawnSpec {
   /** Relative to the repository root. */
   readonly script: string;
   /** A command on the PATH to run instead of `script`. */
@@ -36,10 +36,10 @@ export interface Cue {
 }
 
 /** Starts one of the project's programs and waits until it is ready. Otherwise throws, with the end of its log. */
-export async function start(cue: Cue): Promise<Actor> {
-  const args = cue.installed === undefined ? [join(root, cue.script), ...cue.args] : cue.args;
-  const child = spawn(cue.installed ?? process.execPath, args, {
-    env: ownEnvironment(),
+export async function startProcess(spec: SpawnSpec): Promise<DemoProcess> {
+  const args = spec.installed === undefined ? [join(root, spec.script), ...spec.args] : spec.args;
+  const child = spawn(spec.installed ?? process.execPath, args, {
+    env: cleanEnvironment(),
     stdio: ["ignore", "pipe", "pipe"],
   });
   const ended = once(child, "close").then(([code]) => code);
@@ -50,7 +50,7 @@ export async function start(cue: Cue): Promise<Actor> {
   }
   let stdout = "";
   let log = "";
-  const logFile = createWriteStream(cue.log, { flags: "a" });
+  const logFile = createWriteStream(spec.log, { flags: "a" });
   child.stdout?.setEncoding("utf8").on("data", (text: string) => {
     stdout += text;
   });
@@ -58,7 +58,7 @@ export async function start(cue: Cue): Promise<Actor> {
     log = (log + text).slice(-8192);
     logFile.write(text);
   });
-  if ((cue.readyText ?? cue.readyUrl) !== undefined) await ready(child, cue, () => log + stdout);
+  if ((spec.readyText ?? spec.readyUrl) !== undefined) await ready(child, spec, () => log + stdout);
   return {
     pid: child.pid ?? 0,
     ended,
@@ -75,27 +75,27 @@ export async function start(cue: Cue): Promise<Actor> {
 }
 
 /** The environment without `ETCDCTL_*` and `LOGCTL_*`, which are meant for the user's own store. */
-export function ownEnvironment(): NodeJS.ProcessEnv {
+export function cleanEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(?:ETCDCTL|LOGCTL)_/.test(name)),
   );
 }
 
 /** Runs `logctl console` at `url`, for the store at `endpoint`. */
-export function consoleCue({
+export function consoleSpec({
   endpoint,
   url,
   folder,
-}: Readonly<Record<"endpoint" | "url" | "folder", string>>): Cue {
+}: Readonly<Record<"endpoint" | "url" | "folder", string>>): SpawnSpec {
   const args = ["--endpoints", endpoint, "console", "--listen", url];
   return { script: "ctl/bin.js", args, log: join(folder, "console.log"), readyText: url };
 }
 
-async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<void> {
-  const { readyText, readyUrl } = cue;
+async function ready(child: ChildProcess, spec: SpawnSpec, log: () => string): Promise<void> {
+  const { readyText, readyUrl } = spec;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const fail = (what: string) =>
-    reject(new Error(`${cue.installed ?? cue.script} ${what}. The end of its log:\n${log()}`));
+    reject(new Error(`${spec.installed ?? spec.script} ${what}. The end of its log:\n${log()}`));
   const timer = setTimeout(() => fail(`was not ready within ${READY_LIMIT_MS} ms`), READY_LIMIT_MS);
   child.once("exit", (code, signal) => fail(`ended (${signal ?? `exit code ${code}`}) before it was ready`));
   if (readyText !== undefined)
@@ -120,10 +120,10 @@ async function ready(child: ChildProcess, cue: Cue, log: () => string): Promise<
 
 /** Returns `preferred` if it is free, and otherwise any free port. */
 export async function choosePort(preferred: number): Promise<number> {
-  return (await freePort(preferred)) ?? (await freePort(0)) ?? preferred;
+  return (await tryListen(preferred)) ?? (await tryListen(0)) ?? preferred;
 }
 
-async function freePort(port: number): Promise<number | undefined> {
+async function tryListen(port: number): Promise<number | undefined> {
   const server = createServer();
   try {
     server.listen(port, "127.0.0.1");

@@ -18,7 +18,7 @@ function isAtTerminal(): boolean {
  * Resolves when `signal` is aborted or, on a terminal, when the user presses Enter. Earlier input is ignored. `prompt`
  * receives the names of the keys that end the wait.
  */
-export async function stay(invite: (keys: string) => void, signal: AbortSignal): Promise<void> {
+export async function stay(prompt: (keys: string) => void, signal: AbortSignal): Promise<void> {
   const entered = new AbortController();
   const ended = AbortSignal.any([signal, entered.signal]);
   if (isAtTerminal()) {
@@ -27,7 +27,7 @@ export async function stay(invite: (keys: string) => void, signal: AbortSignal):
     process.stdin.once("data", () => entered.abort());
   }
   if (!ended.aborted) {
-    invite(isAtTerminal() ? "Enter or Ctrl-C" : "Ctrl-C");
+    prompt(isAtTerminal() ? "Enter or Ctrl-C" : "Ctrl-C");
     await once(ended, "abort");
   }
   if (isAtTerminal()) process.stdin.destroy();

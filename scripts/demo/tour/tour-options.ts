@@ -6,7 +6,7 @@ import { SOURCES } from "../../package/programs.ts";
 export interface TourOptions {
   readonly useKafka: boolean;
   readonly isInstalled: boolean;
-  readonly keeps: boolean;
+  readonly keep: boolean;
   /** Undefined selects the default folder. */
   readonly folder: string | undefined;
 }
@@ -40,7 +40,7 @@ export function readTourOptions(
     return {
       useKafka: values.kafka,
       isInstalled: values.installed,
-      keeps: values.keep,
+      keep: values.keep,
       folder: values.folder,
     };
   } catch (error) {

@@ -7,7 +7,7 @@ import type { CommandName } from "../programs.ts";
 import { example, paragraphs, section, terms, text } from "./roff.ts";
 import { allVerbs, type Verb } from "./verbs.ts";
 
-export interface Edition {
+export interface Release {
   readonly version: string;
   readonly timeSeconds: number;
 }
@@ -77,13 +77,13 @@ const EXIT_CODES = [
 const PAGES = ["logagent(1)", "logagent.yaml(5)", "logctl(1)", "logstore(1)"];
 
 /** A command's man page, for section 1. */
-export function commandPage(name: CommandName, command: Verb, edition: Edition): string {
+export function commandPage(name: CommandName, command: Verb, release: Release): string {
   const { summary, description, files, examples } = NOTES[name];
   const verbs = allVerbs(command)
     .slice(1)
     .filter((verb) => verb.verbs.length === 0 || verb.flags.length > 0);
   const forms = name === "logstore" ? [command, ...verbs] : [command];
-  return page({ name, number: 1, summary }, edition, [
+  return page({ name, number: 1, summary }, release, [
     ...section(
       "SYNOPSIS",
       forms
@@ -100,7 +100,7 @@ export function commandPage(name: CommandName, command: Verb, edition: Edition):
 }
 
 /** logagent.yaml(5) */
-export function configPage(edition: Edition): string {
+export function configPage(release: Release): string {
   const options = leafFields(agentConfigSchema).flatMap(({ path, description, defaultValue }) => [
     ...terms([{ term: path.join("."), description }]),
     ".br",
@@ -108,7 +108,7 @@ export function configPage(edition: Edition): string {
       `${defaultValue === undefined ? "" : `Default: \`${inline(defaultValue)}\`. `}Variable: ${variableName(path)}.`,
     ),
   ]);
-  return page({ name: "logagent.yaml", number: 5, summary: "the config file of logagent" }, edition, [
+  return page({ name: "logagent.yaml", number: 5, summary: "the config file of logagent" }, release, [
     ...section("SYNOPSIS", paragraphs("/etc/logagent/agent.yaml")),
     ...section(
       "DESCRIPTION",
@@ -133,7 +133,7 @@ function verbLines({ words, usage, description, operands, flags }: Verb): string
 
 function page(
   { name, number, summary }: { readonly name: string; readonly number: number; readonly summary: string },
-  { version, timeSeconds }: Edition,
+  { version, timeSeconds }: Release,
   body: readonly string[],
 ): string {
   const day = new Date(timeSeconds * 1000).toISOString().slice(0, 10);

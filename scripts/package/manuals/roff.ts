@@ -4,17 +4,17 @@ import type { Term } from "./verbs.ts";
 export function text(plain: string): string {
   return plain
     .replaceAll("\\", "\\e")
-    .replace(/[-'^~"]/g, (sign) => SIGNS[sign] ?? sign)
+    .replace(/[-'^~"]/g, (char) => ESCAPES[char] ?? char)
     .replace(
       /[^\n -~]/gu,
-      (sign) => `\\[u${sign.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}]`,
+      (char) => `\\[u${char.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}]`,
     )
     .replace(/`([^`]+)`/g, "\\fB$1\\fR")
     .replace(/^\./gm, "\\&.");
 }
 
 /** roff would render these as a hyphen, curly quotes and accents, which break when pasted into a shell. */
-const SIGNS: Readonly<Record<string, string>> = {
+const ESCAPES: Readonly<Record<string, string>> = {
   "-": "\\-",
   "'": "\\(aq",
   '"': "\\(dq",

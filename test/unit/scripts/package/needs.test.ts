@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { debDepends, needsOf, rpmRequires } from "../../../../scripts/package/needs.ts";
+import { debDepends, elfRequirements, rpmRequires } from "../../../../scripts/package/needs.ts";
 
 const root = path.resolve(import.meta.dirname, "../../../..");
 const json = (file: string) => JSON.parse(readFileSync(path.join(root, file), "utf8"));
@@ -10,10 +10,10 @@ const LMDB = path.join(root, `node_modules/@lmdb/lmdb-linux-${process.arch}/node
 
 // docs/install.md names the oldest systems. It changes when these do.
 test("the agent needs glibc 2.28, and the store, for its LMDB, glibc 2.34", () => {
-  const node = needsOf([process.execPath]);
+  const node = elfRequirements([process.execPath]);
   assert.deepEqual(debDepends(node), ["libc6 (>= 2.28)", "libstdc++6 (>= 7)", "libgcc-s1 | libgcc1"]);
   assert.ok(rpmRequires(node).includes("libc.so.6(GLIBC_2.28)(64bit)"));
-  const both = needsOf([process.execPath, LMDB]);
+  const both = elfRequirements([process.execPath, LMDB]);
   assert.deepEqual(debDepends(both), ["libc6 (>= 2.34)", "libstdc++6 (>= 11)", "libgcc-s1 | libgcc1"]);
   assert.ok(rpmRequires(both).includes("libstdc++.so.6(GLIBCXX_3.4.29)(64bit)"));
 });
