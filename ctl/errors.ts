@@ -38,14 +38,14 @@ export class Interrupted extends Error {
 /** The text after "Error: ": the server's message as etcdctl prints it, or the reason why there was no response. */
 export function printedError(error: unknown): string {
   if (!(error instanceof ClientError)) return errorMessage(error);
-  return isWithoutAnswer(error) ? `context deadline exceeded: ${error.message}` : error.detail;
+  return hasNoResponse(error) ? `context deadline exceeded: ${error.message}` : error.detail;
 }
 
 /** Like {@link printedError}, for messages that already name the endpoint. */
 export function printedCause(error: ClientError): string {
-  return isWithoutAnswer(error) ? `context deadline exceeded: ${error.detail}` : error.detail;
+  return hasNoResponse(error) ? `context deadline exceeded: ${error.detail}` : error.detail;
 }
 
-function isWithoutAnswer(error: ClientError): boolean {
+function hasNoResponse(error: ClientError): boolean {
   return error.code === "Unreachable" || error.code === "DeadlineExceeded";
 }

@@ -45,7 +45,7 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
   }
 }
 
-function exitCodeOf(error: unknown, { io, endsWhenStopped }: Session): number {
+function exitCodeOf(error: unknown, { io, runsUntilStopped: endsWhenStopped }: Session): number {
   // commander has already printed its message. It also throws after printing the help or the version.
   if (error instanceof CommanderError) return error.exitCode === 0 ? DONE : WRONG_USAGE;
   if (io.signal.aborted) {

@@ -30,7 +30,7 @@ export interface ConsoleFlags {
 /** Runs `logctl console` until it is stopped. */
 export async function runConsole(session: Session, flags: ConsoleFlags): Promise<void> {
   const { io, signal } = session;
-  session.endsWhenStopped = true;
+  session.runsUntilStopped = true;
   await using running = await consoleOptions(session, flags)
     .then((options) => startWithLinkFile(options, flags.linkFile))
     .catch((error) => {

@@ -45,8 +45,8 @@ function withBoolean(
 ): string[] {
   const others = words.filter((word) => word !== option.long && word !== option.short);
   if (isOn) return [...others, `--${option.name()}`];
-  const opposite = `--no-${option.name()}`;
-  return findOption(command, opposite)?.negate ? [...others, opposite] : others;
+  const negation = `--no-${option.name()}`;
+  return findOption(command, negation)?.negate ? [...others, negation] : others;
 }
 
 function readFlag(flag: string, value: string): boolean {

@@ -3,7 +3,7 @@ import { FORMATS } from "../format/format.ts";
 import { findOption, optionsOf } from "./flags.ts";
 import { splitVerbs } from "./verbs.ts";
 
-export interface Offer {
+export interface Completion {
   readonly word: string;
   readonly description: string;
 }
@@ -18,20 +18,20 @@ const VALUES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Completions for the last word. Never contacts the store. */
-export function offersFor(program: Command, words: readonly string[]): readonly Offer[] {
+export function completionsFor(program: Command, words: readonly string[]): readonly Completion[] {
   const begun = words.at(-1) ?? "";
   const before = words.slice(0, -1);
   if (before.includes("--")) return [];
   const { command } = splitVerbs(program, before);
-  return allOffers(command, { previous: before.at(-1) ?? "", begun }).filter(({ word }) =>
+  return allCompletions(command, { previous: before.at(-1) ?? "", begun }).filter(({ word }) =>
     word.startsWith(begun),
   );
 }
 
-function allOffers(
+function allCompletions(
   command: Command,
   { previous, begun }: { readonly previous: string; readonly begun: string },
-): Offer[] {
+): Completion[] {
   const plain = (word: string) => ({ word, description: "" });
   const valuesOf = (flag: string) => VALUES[findOption(command, flag)?.long ?? ""] ?? [];
   if (findOption(command, previous)?.required) return valuesOf(previous).map(plain);

@@ -32,7 +32,7 @@ export function valueOfVariable(option: Option, raw: string): string | boolean {
 }
 
 /** Warns of unknown variables that look like a typo, such as `ETCDCTL_ENDPOINT`. */
-export function tellMistypedVariables(
+export function warnOfMistypedVariables(
   options: readonly Option[],
   { env, err }: Pick<Io, "env" | "err">,
 ): void {

@@ -5,14 +5,14 @@ import { parseCount, parseInt64 } from "../format/go-text.ts";
 export const DEFAULT_PREFIX = "/logagent";
 
 /** Adds a hidden `--no-flag` for each boolean flag defined so far. `--flag=false` is rewritten to it. */
-export function addOpposites(command: Command): void {
+export function addNegations(command: Command): void {
   for (const option of command.options.filter((one) => one.isBoolean())) {
     command.addOption(new Option(option.long?.replace("--", "--no-") ?? "").hideHelp());
   }
 }
 
 /** A flag whose real name starts with `--no-`, which commander would otherwise treat as a negation. */
-export function flagWithNo(name: `--no-${string}`, description: string): Option {
+export function literalNoFlag(name: `--no-${string}`, description: string): Option {
   const option = new Option(name, description).default(false);
   option.negate = false;
   return option;

@@ -5,8 +5,8 @@ import type { TlsOptions } from "../../store/client/connection.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
 import { UsageError } from "../errors.ts";
 import { formatDuration, parseCount, parseDuration } from "../format/go-text.ts";
-import { tellMistypedVariables, valueOfVariable, variableOf } from "./environment.ts";
-import { addOpposites } from "./flags.ts";
+import { valueOfVariable, variableOf, warnOfMistypedVariables } from "./environment.ts";
+import { addNegations } from "./flags.ts";
 import type { Io } from "./io.ts";
 
 /** Same names, meanings and defaults as in etcdctl. Each can also be set by `ETCDCTL_<NAME>`; the flag wins. */
@@ -72,12 +72,12 @@ export function addGlobalOptions(program: Command): void {
     .option("--max-request-bytes <n>", "the largest request that is sent; 2 MiB if not given", "")
     .option("--max-recv-bytes <n>", "the largest answer that is taken; 2 GiB if not given", "");
   // `--hex=false` must win over ETCDCTL_HEX=true.
-  addOpposites(program);
+  addNegations(program);
 }
 
 /** Precedence: command line, environment, default. Throws UsageError for an invalid variable, whereas etcdctl ignores it. */
 export function readGlobalOptions(program: Command, io: Io): GlobalOptions {
-  tellMistypedVariables(program.options, io);
+  warnOfMistypedVariables(program.options, io);
   readVariables(program, io.env);
   return program.opts<GlobalOptions>();
 }
@@ -96,7 +96,7 @@ export function readVariables(command: Command, env: Io["env"]): void {
 }
 
 /** The store to connect to: the main one, or a mirror's destination. */
-export interface StoreSide {
+export interface ClientTarget {
   /** The prefix of its flags, for error messages. */
   readonly flagPrefix: "--" | "--dest-";
   readonly askPassword: () => Promise<string>;
@@ -104,12 +104,15 @@ export interface StoreSide {
 }
 
 /** Builds the store client's options. Throws UsageError for invalid values. */
-export async function clientOptions(options: GlobalOptions, side: StoreSide): Promise<StoreClientOptions> {
+export async function clientOptions(
+  options: GlobalOptions,
+  target: ClientTarget,
+): Promise<StoreClientOptions> {
   const commandMs = duration(options, "commandTimeout");
-  const tls = await tlsOptions(options, side.flagPrefix);
-  const credentials = await credentialsOf(options, side);
+  const tls = await tlsOptions(options, target.flagPrefix);
+  const credentials = await credentialsOf(options, target);
   return {
-    endpoints: side.endpoints,
+    endpoints: target.endpoints,
     tlsByDefault: isTlsByDefault(options),
     limits: {
       dialTimeoutMs: duration(options, "dialTimeout"),
@@ -180,7 +183,7 @@ function bytesOf(text: string, flag: string): number {
 
 async function credentialsOf(
   options: GlobalOptions,
-  { flagPrefix, askPassword }: StoreSide,
+  { flagPrefix, askPassword }: ClientTarget,
 ): Promise<StoreClientOptions["credentials"]> {
   if (options.authJwtToken !== "") {
     // gRPC would reject it as a header, with an error that shows the token.

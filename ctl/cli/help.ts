@@ -13,11 +13,11 @@ export function arrangeHelp(program: Command, words: readonly string[]): readonl
   const { operands, unknown } = program.parseOptions([...argv]);
   const verbs: string[] = [];
   let command = program;
-  let asked = false;
+  let wantsHelp = false;
   for (const name of [...operands, ...unknown].filter((word) => !word.startsWith("-"))) {
     if (command.commands.length === 0) break;
     if (name === "help") {
-      asked = true;
+      wantsHelp = true;
       continue;
     }
     const next = subCommand(command, name);
@@ -25,7 +25,7 @@ export function arrangeHelp(program: Command, words: readonly string[]): readonl
     if (next === undefined) return verbs;
     command = next;
   }
-  return asked ? [...verbs, "--help"] : argv;
+  return wantsHelp ? [...verbs, "--help"] : argv;
 }
 
 /** `help` can be abbreviated like any other verb. */

@@ -44,38 +44,38 @@ export class SharedInput implements AsyncIterable<Uint8Array> {
 }
 
 /** The streams that a prompt uses. */
-interface Dialogue {
+interface PromptIo {
   readonly io: Io;
   readonly input: SharedInput;
   readonly promptsOnStderr: boolean;
 }
 
 /** Prompts for a line with echo disabled, and trims it. */
-export async function askPassword({ io, input, promptsOnStderr }: Dialogue, prompt: string): Promise<string> {
-  const say = promptsOnStderr ? io.err : io.out;
+export async function askPassword({ io, input, promptsOnStderr }: PromptIo, prompt: string): Promise<string> {
+  const write = promptsOnStderr ? io.err : io.out;
   // Before the prompt, because input can follow it immediately.
-  using _hidden = io.hideTyping?.();
-  say(prompt);
+  using _hidden = io.disableEcho?.();
+  write(prompt);
   try {
     return (await input.line()).trim();
   } finally {
-    say("\n");
+    write("\n");
   }
 }
 
 /** Prompts twice for a new password. If not interactive, reads the first word of stdin. Throws UsageError. */
 export async function newPassword(
-  dialogue: Dialogue,
+  promptIo: PromptIo,
   { user, interactive }: { readonly user: string; readonly interactive: boolean },
 ): Promise<string> {
   if (!interactive) {
-    const [word = "", ...more] = (await dialogue.input.line()).trim().split(/\s+/);
-    if (more.length > 0) dialogue.io.err("Warning: the password ends at its first blank, as with etcdctl\n");
+    const [word = "", ...more] = (await promptIo.input.line()).trim().split(/\s+/);
+    if (more.length > 0) promptIo.io.err("Warning: the password ends at its first blank, as with etcdctl\n");
     return word;
   }
-  const password = await askPassword(dialogue, `Password of ${user}: `);
+  const password = await askPassword(promptIo, `Password of ${user}: `);
   if (password === "") throw new UsageError("empty password");
-  const again = await askPassword(dialogue, `Type password of ${user} again for confirmation: `);
+  const again = await askPassword(promptIo, `Type password of ${user} again for confirmation: `);
   if (again !== password) throw new UsageError("given passwords are different");
   return password;
 }

@@ -17,7 +17,7 @@ export interface Io {
   /** The terminal's current size. Absent or 0 if unknown. */
   readonly screenSize?: () => { readonly columns: number; readonly rows: number };
   /** Disables terminal echo until the result is disposed. Absent if the input is never interactive. */
-  readonly hideTyping?: () => Disposable | undefined;
+  readonly disableEcho?: () => Disposable | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Aborted when the command should stop. After SIGINT or SIGTERM the reason is {@link Interrupted}. */
   readonly signal: AbortSignal;
@@ -45,7 +45,7 @@ export function processIo(): Io & Disposable {
     },
     isTerminal: process.stdout.isTTY === true,
     screenSize: () => ({ columns: process.stdout.columns ?? 0, rows: process.stdout.rows ?? 0 }),
-    hideTyping,
+    disableEcho,
     env: process.env,
     signal: ending.signal,
     [Symbol.dispose]: () => {
@@ -121,7 +121,7 @@ export function escapedMessage(text: string): string {
  * Disables terminal echo until the result is disposed. Returns undefined if stdin isn't a terminal. Throws
  * CommandFailed. Uses stty, because Node's raw mode would also disable line editing and Ctrl-C.
  */
-export function hideTyping(): Disposable | undefined {
+export function disableEcho(): Disposable | undefined {
   if (!process.getBuiltinModule("node:tty").isatty(0)) return undefined;
   const problem = stty("-echo");
   if (problem !== undefined)

@@ -26,12 +26,12 @@ export class Session implements Disposable {
   #endpoints: Promise<readonly string[]> | undefined;
   #protobuf: Partial<Format> = {};
   #options: GlobalOptions | undefined;
-  #isOver = false;
+  #isDisposed = false;
   #clients: StoreClient[] = [];
   /** The exit code if the verb doesn't throw. */
   exitCode = 0;
   /** Set by verbs such as `watch`, for which a signal is the normal way to exit. */
-  endsWhenStopped = false;
+  runsUntilStopped = false;
 
   /** Set if stdout is meant for a file. By default prompts go to stdout, as in etcdctl. */
   promptsOnStderr = false;
@@ -68,8 +68,8 @@ export class Session implements Disposable {
 
   /** Runs before the verb. Imports the `protobuf` format only if it may be selected, because it loads every message codec. */
   async loadFormat(): Promise<void> {
-    const asked = [this.#program.getOptionValue("writeOut"), this.io.env.ETCDCTL_WRITE_OUT];
-    if (!asked.join().includes("protobuf")) return;
+    const requested = [this.#program.getOptionValue("writeOut"), this.io.env.ETCDCTL_WRITE_OUT];
+    if (!requested.join().includes("protobuf")) return;
     this.#protobuf = (await import("../format/protobuf.ts")).protobufFormat(this.io);
   }
 
@@ -118,13 +118,13 @@ export class Session implements Disposable {
     });
     this.#clients.push(client);
     // The session may have been disposed while this call was waiting.
-    if (this.#isOver) client.close();
+    if (this.#isDisposed) client.close();
     return client;
   }
 
   /** Idempotent. */
   [Symbol.dispose](): void {
-    this.#isOver = true;
+    this.#isDisposed = true;
     for (const client of this.#clients) client.close();
     this.#clients = [];
   }

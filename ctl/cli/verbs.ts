@@ -3,13 +3,13 @@ import { UsageError } from "../errors.ts";
 import { findOption } from "./flags.ts";
 
 /** These lose a tie between abbreviations, so that etcdctl's keep working: `p` is `put`, and `ro` is `role`. */
-const YIELDING = ["plan", "rollout", "console"];
+const LOW_PRIORITY_VERBS = ["plan", "rollout", "console"];
 
 /** Resolves an exact name or an unambiguous prefix, such as `compact` for `compaction`. */
 export function fullName(word: string, names: readonly string[]): string | undefined {
   if (names.includes(word)) return word;
   const begun = names.filter((name) => name.startsWith(word));
-  const meant = begun.length > 1 ? begun.filter((name) => !YIELDING.includes(name)) : begun;
+  const meant = begun.length > 1 ? begun.filter((name) => !LOW_PRIORITY_VERBS.includes(name)) : begun;
   return word !== "" && meant.length === 1 ? meant[0] : undefined;
 }
 
@@ -62,12 +62,12 @@ export function verbWithArguments(
     readonly name: string;
     readonly description: string;
     readonly takes: readonly string[];
-    readonly otherwise: string;
+    readonly usageMessage: string;
   },
 ): Command {
   const command = parent.command(verb.name).description(verb.description).allowExcessArguments();
   for (const name of verb.takes) command.argument(`[${name}]`);
   return command.hook("preAction", ({ args }) => {
-    if (args.length !== verb.takes.length) throw new UsageError(verb.otherwise);
+    if (args.length !== verb.takes.length) throw new UsageError(verb.usageMessage);
   });
 }

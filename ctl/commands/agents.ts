@@ -22,7 +22,7 @@ import { goJson } from "../format/go-json.ts";
 import { oneLine } from "../format/text.ts";
 
 /** Selects all agents under the prefix, or the one with `ip`. */
-interface Wanted extends AgentsOptions {
+interface AgentsRequest extends AgentsOptions {
   readonly ip: string | undefined;
 }
 
@@ -33,60 +33,60 @@ export function addAgents(program: Command, session: Session): void {
   );
   command.action(async (ip: string | undefined) => {
     const options = command.opts<AgentsOptions>();
-    const wanted = { ...options, ip };
+    const request = { ...options, ip };
     const ofFleet = FLEET_OPTIONS.find((name) => options[name] !== undefined);
     if (ip !== undefined && ofFleet !== undefined)
       throw new UsageError(
         `--${ofFleet} is for all agents, and ${oneLine(ip)} is one: leave one of them out`,
       );
-    if (options.check) await check(session, wanted);
-    else if (options.watch) await watch(session, wanted);
-    else if (ip === undefined) await showFleet(session, wanted);
-    else await showAgent(session, { ...wanted, ip });
+    if (options.check) await check(session, request);
+    else if (options.watch) await watch(session, request);
+    else if (ip === undefined) await showFleet(session, request);
+    else await showAgent(session, { ...request, ip });
   });
 }
 
-async function showFleet(session: Session, wanted: Wanted): Promise<void> {
+async function showFleet(session: Session, request: AgentsRequest): Promise<void> {
   const { io } = session;
   const write = agentsWriter(session.formatName, session.formatOptions);
-  const overview = overviewOf(session, wanted);
-  const agents = await read(session, wanted);
-  const shown = selectAgents(agents, wanted);
+  const overview = overviewOf(session, request);
+  const agents = await read(session, request);
+  const shown = selectAgents(agents, request);
   if (overview === undefined) write(shown);
   else io.out(overview(shown));
-  if (agents.length === 0) io.err(`No agents under ${wanted.prefix}/\n`);
-  else for (const problem of emptyGroups(agents, wanted)) io.err(`Warning: ${problem}\n`);
+  if (agents.length === 0) io.err(`No agents under ${request.prefix}/\n`);
+  else for (const problem of emptyGroups(agents, request)) io.err(`Warning: ${problem}\n`);
   if (!io.isTerminal || overview !== undefined) return;
   // A single row needs no summary.
   if (agents.length > 1) io.err(`${countsLine(shown, agents.length)}\n`);
   if (shown.some(hasProblem)) io.err("What to do about it: logctl agents AGENT\n");
 }
 
-async function showAgent(session: Session, wanted: Wanted & { readonly ip: string }): Promise<void> {
+async function showAgent(session: Session, request: AgentsRequest & { readonly ip: string }): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
-  const agents = await read(session, wanted);
+  const agents = await read(session, request);
   if (agents.length === 0)
     throw await unknownAgent(
-      { client: await session.client(), prefix: wanted.prefix, signal: session.signal },
-      wanted.ip,
+      { client: await session.client(), prefix: request.prefix, signal: session.signal },
+      request.ip,
     );
-  const configKey = hostKeys(wanted.prefix, wanted.ip).list;
+  const configKey = hostKeys(request.prefix, request.ip).list;
   const isForPeople = ["simple", "table"].includes(session.formatName);
   if (!isForPeople) write(agents);
   else session.io.out(agents.map((agent) => agentPage(agent, { configKey })).join("\n"));
 }
 
 /** Monitoring systems read stdout, so a failure to run the check is printed there too. */
-async function check(session: Session, wanted: Wanted): Promise<void> {
+async function check(session: Session, request: AgentsRequest): Promise<void> {
   const write = agentsWriter(session.formatName, session.formatOptions);
   const isText = session.formatName === "simple";
   try {
-    const all = await read(session, wanted);
+    const all = await read(session, request);
     // A mistyped prefix or group must not report OK.
-    if (all.length === 0) throw nothingFound(wanted);
-    const [problem] = emptyGroups(all, wanted);
+    if (all.length === 0) throw nothingFound(request);
+    const [problem] = emptyGroups(all, request);
     if (problem !== undefined) throw new CommandFailed(problem);
-    const agents = selectAgents(all, wanted);
+    const agents = selectAgents(all, request);
     const failing = failingAgents(agents);
     if (isText) session.io.out(checkText(agents));
     else write(failing);
@@ -99,32 +99,37 @@ async function check(session: Session, wanted: Wanted): Promise<void> {
   }
 }
 
-async function watch(session: Session, wanted: Wanted): Promise<void> {
+async function watch(session: Session, request: AgentsRequest): Promise<void> {
   const { io, signal } = session;
-  const [isJson, overview] = [isJsonWanted(session), overviewOf(session, wanted)];
+  const [isJson, overview] = [isJsonWanted(session), overviewOf(session, request)];
   const isScreen = canRedraw(io) && !isJson;
   const printed = overview === undefined ? changesView(io, { isJson }) : overviewView(io, overview);
   const view = isScreen ? screenView(io, overview) : printed;
   // Few agents fit on a screen, so show problems first.
-  const selection = isScreen ? { sort: "problems" as const, ...wanted } : wanted;
-  session.endsWhenStopped = true;
-  let away: string | undefined;
+  const selection = isScreen ? { sort: "problems" as const, ...request } : request;
+  session.runsUntilStopped = true;
+  let storeError: string | undefined;
   const onConnectionState = (state: ConnectionState) => {
-    away = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
+    storeError = state.kind === "connected" ? undefined : `${state.endpoint}: ${state.reason}`;
   };
   const client = await session.clientWith({ ...(await session.clientOptions()), onConnectionState });
-  await using live = await LiveKeys.open({ client, prefix: wanted.prefix, signal });
+  await using live = await LiveKeys.open({ client, prefix: request.prefix, signal });
   let isFirst = true;
-  for await (const sight of watchAgents({ live, storeAway: () => away, clock: systemClock, signal })) {
-    if (isFirst) for (const problem of emptyGroups(sight.agents, wanted)) io.err(`Warning: ${problem}\n`);
+  for await (const sample of watchAgents({
+    live,
+    storeError: () => storeError,
+    clock: systemClock,
+    signal,
+  })) {
+    if (isFirst) for (const problem of emptyGroups(sample.agents, request)) io.err(`Warning: ${problem}\n`);
     isFirst = false;
-    const named = sight.agents.filter(({ id }) => id === (wanted.ip ?? id));
-    view(sight, selectAgents(named, selection));
+    const named = sample.agents.filter(({ id }) => id === (request.ip ?? id));
+    view(sample, selectAgents(named, selection));
   }
 }
 
 /** The renderer for `--count` or `--summary`, if either is set. */
-function overviewOf(session: Session, { count, summary }: Wanted): Overview | undefined {
+function overviewOf(session: Session, { count, summary }: AgentsRequest): Overview | undefined {
   if (!count && !summary) return undefined;
   const isJson = isJsonWanted(session);
   if (count) return (shown) => `${shown.length}\n`;
@@ -138,18 +143,18 @@ function isJsonWanted({ formatName }: Session): boolean {
 }
 
 /** A message for each requested group that has no agent. */
-function emptyGroups(agents: readonly AgentReport[], { group: asked = [] }: Wanted): string[] {
-  const empty = asked.filter((group) => !agents.some((agent) => isInGroup(agent, group)));
+function emptyGroups(agents: readonly AgentReport[], { group: requested = [] }: AgentsRequest): string[] {
+  const empty = requested.filter((group) => !agents.some((agent) => isInGroup(agent, group)));
   const known = empty.length === 0 ? [] : [...new Set(agents.flatMap(({ groups }) => groups))];
   return empty.map((group) => oneLine(`no agent is in group ${group}${groupHint(group, known)}`));
 }
 
-async function read(session: Session, { prefix, ip }: Wanted): Promise<readonly AgentReport[]> {
+async function read(session: Session, { prefix, ip }: AgentsRequest): Promise<readonly AgentReport[]> {
   const source = { client: await session.client(), prefix, nowMs: Date.now(), signal: session.signal };
   return ip === undefined ? await readFleet(source) : await readAgent(source, ip);
 }
 
-function nothingFound({ prefix, ip }: Wanted): CommandFailed {
+function nothingFound({ prefix, ip }: AgentsRequest): CommandFailed {
   if (ip !== undefined) return noSuchAgent({ prefix, ip });
   return new CommandFailed(`no agents under ${prefix}/: neither a config nor a status is there`);
 }

@@ -10,7 +10,7 @@ export function addAlarm(program: Command, session: Session): void {
       name,
       description,
       takes: [],
-      otherwise: `alarm ${name} command accepts no arguments`,
+      usageMessage: `alarm ${name} command accepts no arguments`,
     });
   verb("list", "Lists all alarms").action(async () => {
     const write = session.writer("alarms");

@@ -13,7 +13,7 @@ export function addAuth(program: Command, session: Session): void {
       name,
       description,
       takes: [],
-      otherwise: `auth ${name} command does not accept any arguments`,
+      usageMessage: `auth ${name} command does not accept any arguments`,
     });
   verb("enable", "Makes the store ask for a login; the user root must be there").action(() =>
     enable(session),

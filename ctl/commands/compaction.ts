@@ -9,7 +9,7 @@ export function addCompaction(program: Command, session: Session): void {
     name: "compaction",
     description: "Compacts the event history",
     takes: ["revision"],
-    otherwise: "compaction command needs 1 argument",
+    usageMessage: "compaction command needs 1 argument",
   }).option("--physical", "wait until the old records are gone from the disk", false);
   command.action(async (text: string) => {
     const revision = parseCount(text);

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { offersFor, SCRIPTS } from "../cli/completion.ts";
+import { completionsFor, SCRIPTS } from "../cli/completion.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 
@@ -16,7 +16,7 @@ export function addCompletion(program: Command, session: Session): void {
   command.action((shell: string | undefined) => {
     const { args } = command;
     if (command.opts<{ readonly offers?: true }>().offers) {
-      for (const { word, description } of offersFor(program, args))
+      for (const { word, description } of completionsFor(program, args))
         session.io.out(`${word}\t${description}\n`);
       return;
     }

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { addOpposites, addPrefixOption } from "../cli/flags.ts";
+import { addNegations, addPrefixOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 
 export function addConsole(program: Command, session: Session): void {
@@ -22,7 +22,7 @@ export function addConsole(program: Command, session: Session): void {
     )
     .option("--link-file <file>", "write the secret link to this file, and do not print it")
     .addOption(new Option("--of-store <log-level>").hideHelp());
-  addOpposites(command);
+  addNegations(command);
   addPrefixOption(command).action(async (flags) =>
     (await import("../../console/server/command.ts")).runConsole(session, flags),
   );

@@ -15,7 +15,7 @@ interface DelFlags {
 
 const USAGE = "del command needs one argument as key and an optional argument as range_end";
 /** Gives the user time to cancel a range delete. */
-const SECOND_THOUGHT_MS = 2_000;
+const RANGE_DELETE_DELAY_MS = 2_000;
 
 /** `del [options] <key> [range_end]` */
 export function addDel(program: Command, session: Session): void {
@@ -30,7 +30,7 @@ export function addDel(program: Command, session: Session): void {
         `Warning: Keys between ${JSON.stringify(key)} and ${JSON.stringify(rangeEnd)} will be deleted. Please interrupt ` +
           "the command within next 2 seconds to cancel. You can provide `--range` flag to avoid the delay.\n",
       );
-      await systemClock.sleep(SECOND_THOUGHT_MS, { signal: session.signal });
+      await systemClock.sleep(RANGE_DELETE_DELAY_MS, { signal: session.signal });
     }
     const client = await session.client();
     const result = await client.delete(request.key, { ...request.options, signal: session.signal });

@@ -8,7 +8,7 @@ export function addDowngrade(program: Command, session: Session): void {
   const downgrade = program
     .command("downgrade")
     .description("Takes a cluster of etcd back to the version before");
-  const ask = async (action: DowngradeAction, version: string): Promise<void> => {
+  const request = async (action: DowngradeAction, version: string): Promise<void> => {
     const write = session.writer("downgrade");
     const { cluster } = await session.client();
     write(action, await cluster.downgrade(action, { version, signal: session.signal }));
@@ -22,12 +22,12 @@ export function addDowngrade(program: Command, session: Session): void {
       .description(description)
       .usage("<TARGET_VERSION>")
       .argument("[version...]")
-      .action((words: readonly string[]) => ask(action, onlyVersion(words)));
+      .action((words: readonly string[]) => request(action, onlyVersion(words)));
   }
   downgrade
     .command("cancel")
     .description("Ends a downgrade, if one is under way")
-    .action(() => ask("cancel", ""));
+    .action(() => request("cancel", ""));
 }
 
 function onlyVersion([version, ...more]: readonly string[]): string {

@@ -36,7 +36,7 @@ export function addElect(program: Command, session: Session): void {
 }
 
 async function observe(session: Session, name: string): Promise<void> {
-  session.endsWhenStopped = true;
+  session.runsUntilStopped = true;
   const write = session.writer("get");
   for await (const { header, kv } of leaders({ client: await session.client(), name }, session)) {
     write({ header, kvs: [kv], more: false, count: 0 }, { valueOnly: false });

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { systemClock } from "../../base/async/clock.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
-import { addOpposites, countOption } from "../cli/flags.ts";
+import { addNegations, countOption } from "../cli/flags.ts";
 import { readVariables } from "../cli/global-options.ts";
 import type { Session } from "../cli/session.ts";
 import { endpointsOf } from "../cli/session.ts";
@@ -15,7 +15,7 @@ export function addEndpoint(program: Command, session: Session): void {
     .command("endpoint")
     .description("Endpoint related commands")
     .option("--cluster", "all endpoints of the member list", false);
-  addOpposites(endpoint);
+  addNegations(endpoint);
   // The only non-global flag that etcdctl also reads from the environment.
   endpoint.hook("preAction", () => readVariables(endpoint, session.io.env));
   endpoint
@@ -36,10 +36,10 @@ export function addEndpoint(program: Command, session: Session): void {
 async function printStatus(session: Session, command: Command): Promise<void> {
   const write = session.writer("endpointStatus");
   const list: EndpointStatus[] = [];
-  const ask = async (client: StoreClient, endpoint: string) => {
+  const query = async (client: StoreClient, endpoint: string) => {
     list.push({ endpoint, status: await client.status(endpoint, { signal: session.signal }) });
   };
-  const failures = await askEach(session, command, { what: "status", ask });
+  const failures = await queryEach(session, command, { what: "status", query });
   write(list);
   if (failures.length > 0) session.exitCode = 1;
 }
@@ -47,10 +47,10 @@ async function printStatus(session: Session, command: Command): Promise<void> {
 async function printHash(session: Session, command: Command, revision: number): Promise<void> {
   const write = session.writer("endpointHash");
   const list: EndpointHash[] = [];
-  const ask = async (client: StoreClient, endpoint: string) => {
+  const query = async (client: StoreClient, endpoint: string) => {
     list.push({ endpoint, hash: await client.hashKv(endpoint, { revision, signal: session.signal }) });
   };
-  const failures = await askEach(session, command, { what: "hash", ask });
+  const failures = await queryEach(session, command, { what: "hash", query });
   write(list);
   const last = failures.at(-1);
   if (last !== undefined) throw new CommandFailed(last);
@@ -65,24 +65,24 @@ async function printHealth(session: Session, command: Command): Promise<void> {
 }
 
 /** Queries the endpoints in sequence. Prints each failure as it occurs, and returns the reasons. */
-async function askEach(
+async function queryEach(
   session: Session,
   command: Command,
-  question: {
+  request: {
     readonly what: "status" | "hash";
-    readonly ask: (client: StoreClient, endpoint: string) => Promise<void>;
+    readonly query: (client: StoreClient, endpoint: string) => Promise<void>;
   },
 ): Promise<string[]> {
   const failures: string[] = [];
   for (const endpoint of await endpointsOf(session, command)) {
     const client = await session.client(endpoint);
     try {
-      await question.ask(client, endpoint);
+      await request.query(client, endpoint);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       const reason = printedCause(error);
       failures.push(reason);
-      session.io.err(`Failed to get the ${question.what} of endpoint ${endpoint} (${reason})\n`);
+      session.io.err(`Failed to get the ${request.what} of endpoint ${endpoint} (${reason})\n`);
     }
   }
   return failures;

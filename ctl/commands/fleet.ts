@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { stringify } from "yaml";
 import { hostKeys, reservedIdentity } from "../../conf/fleet/keys.ts";
 import { parseEndpoint } from "../../store/client/endpoint.ts";
-import { addPrefixOption, DEFAULT_PREFIX, flagWithNo } from "../cli/flags.ts";
+import { addPrefixOption, DEFAULT_PREFIX, literalNoFlag } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { type Enrolled, enroll } from "../fleet/enroll.ts";
@@ -35,7 +35,7 @@ export function addFleet(program: Command, session: Session): void {
     .requiredOption("--ip <identity>", "the agent's address or name")
     .option("--name <user>", "the user's name, if it is not logagent-<identity>")
     .addOption(
-      flagWithNo("--no-password", "the agent logs in by a certificate whose common name is the user's"),
+      literalNoFlag("--no-password", "the agent logs in by a certificate whose common name is the user's"),
     )
     .option("--new-password", "replace the password of an agent that is enrolled already", false);
   addPrefixOption(command).action(async () => {
@@ -54,7 +54,10 @@ export function addFleet(program: Command, session: Session): void {
       session,
     );
     const login = flags.noPassword ? {} : { username: user, ...(enrolled.isUserNew ? { password } : {}) };
-    const config = { ip: flags.ip, store: { ...(await placeOf(session)), ...keysOf(flags), ...login } };
+    const config = {
+      ip: flags.ip,
+      store: { ...(await connectionSettings(session)), ...keysOf(flags), ...login },
+    };
     session.io.out(session.formatName === "json" ? `${JSON.stringify(config)}\n` : stringify(config));
     for (const note of notes(flags, {
       ...enrolled,
@@ -84,7 +87,7 @@ function check({ ip, name, noPassword, newPassword }: EnrollFlags, { formatName 
 }
 
 /** The connection settings for agent.yaml. Omits the client certificate, which is the operator's and not the agent's. */
-async function placeOf(session: Session): Promise<object> {
+async function connectionSettings(session: Session): Promise<object> {
   const { options } = session;
   const defaults = await session.clientOptions();
   const endpoints = defaults.endpoints.map((text) => {

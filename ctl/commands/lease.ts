@@ -29,7 +29,7 @@ function addGrant(lease: Command, session: Session): void {
     name: "grant",
     description: "Creates leases",
     takes: ["seconds"],
-    otherwise: "lease grant command needs TTL argument",
+    usageMessage: "lease grant command needs TTL argument",
   });
   command.action(async (text: string) => {
     const ttlSeconds = (() => {
@@ -41,7 +41,7 @@ function addGrant(lease: Command, session: Session): void {
     })();
     const write = session.writer("grant");
     const client = await session.client();
-    write(await inWords("grant", () => client.leaseGrant(ttlSeconds, { signal: session.signal })));
+    write(await withEtcdctlError("grant", () => client.leaseGrant(ttlSeconds, { signal: session.signal })));
   });
 }
 
@@ -50,13 +50,13 @@ function addRevoke(lease: Command, session: Session): void {
     name: "revoke",
     description: "Revokes leases",
     takes: ["leaseID"],
-    otherwise: "lease revoke command needs 1 argument",
+    usageMessage: "lease revoke command needs 1 argument",
   });
   command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
     const write = session.writer("revoke");
     const client = await session.client();
-    write(id, await inWords("revoke", () => client.leaseRevoke(id, { signal: session.signal })));
+    write(id, await withEtcdctlError("revoke", () => client.leaseRevoke(id, { signal: session.signal })));
   });
 }
 
@@ -65,7 +65,7 @@ function addTimeToLive(lease: Command, session: Session): void {
     name: "timetolive",
     description: "Gets lease information",
     takes: ["leaseID"],
-    otherwise: "lease timetolive command needs lease ID as argument",
+    usageMessage: "lease timetolive command needs lease ID as argument",
   }).option("--keys", "with the keys attached to it", false);
   command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
@@ -81,7 +81,7 @@ function addKeepAlive(lease: Command, session: Session): void {
     name: "keep-alive",
     description: "Keeps leases alive (renew)",
     takes: ["leaseID"],
-    otherwise: "lease keep-alive command needs lease ID as argument",
+    usageMessage: "lease keep-alive command needs lease ID as argument",
   }).option("--once", "renew once and end", false);
   command.action(async (text: string) => {
     const id = parseLeaseId(text, "bad lease ID arg");
@@ -95,7 +95,7 @@ async function keepAlive(
   session: Session,
   { id, once }: { readonly id: bigint; readonly once: boolean },
 ): Promise<void> {
-  session.endsWhenStopped = !once;
+  session.runsUntilStopped = !once;
   const write = session.writer("keepAlive");
   const client = await session.client();
   for (;;) {
@@ -110,7 +110,10 @@ async function keepAlive(
 }
 
 /** etcdctl wraps the server's error message for these two verbs. */
-async function inWords<Result>(verb: "grant" | "revoke", act: () => Promise<Result>): Promise<Result> {
+async function withEtcdctlError<Result>(
+  verb: "grant" | "revoke",
+  act: () => Promise<Result>,
+): Promise<Result> {
   try {
     return await act();
   } catch (error) {

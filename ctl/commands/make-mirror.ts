@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { StoreClient } from "../../store/client/client.ts";
-import { addOpposites, countOption, flagWithNo } from "../cli/flags.ts";
+import { addNegations, countOption, literalNoFlag } from "../cli/flags.ts";
 import { clientOptions, endpointList } from "../cli/global-options.ts";
 import { askPassword } from "../cli/input.ts";
 import type { Session } from "../cli/session.ts";
@@ -33,15 +33,15 @@ export function addMakeMirror(program: Command, session: Session): void {
     name: "make-mirror",
     description: "Copies keys to another store, and then each change of them",
     takes: ["destination"],
-    otherwise: "make-mirror takes one destination argument",
+    usageMessage: "make-mirror takes one destination argument",
   }).option("--dest-insecure-transport", "no TLS where the destination names no scheme", true);
-  addOpposites(command);
+  addNegations(command);
   command
     .option("--prefix <key>", "only keys that start with this", "")
     .option("--rev <n>", "only the changes from this revision on", countOption, 0)
     .option("--max-txn-ops <n>", "operations in one transaction at most", countOption, TXN_OPERATIONS_MAX)
     .option("--dest-prefix <key>", "takes the place of the prefix at the destination", "")
-    .addOption(flagWithNo("--no-dest-prefix", "leave the prefix out at the destination"))
+    .addOption(literalNoFlag("--no-dest-prefix", "leave the prefix out at the destination"))
     .option("--dest-cacert <file>", "verify the destination's certificate with this CA bundle", "")
     .option("--dest-cert <file>", "the client's TLS certificate for the destination", "")
     .option("--dest-key <file>", "its key", "")
@@ -58,7 +58,7 @@ async function mirror(session: Session, endpoint: string, flags: MirrorFlags): P
     throw new UsageError(
       `invalid argument "${flags.maxTxnOps}" for "--max-txn-ops" flag: expected 0 or more`,
     );
-  session.endsWhenStopped = true;
+  session.runsUntilStopped = true;
   const { io, signal } = session;
   const destination = await destinationClient(session, endpoint, flags);
   const source = await session.client();

@@ -23,7 +23,7 @@ export function addRole(program: Command, session: Session): void {
       name,
       description,
       takes: ["name"],
-      otherwise: `role ${name} command requires role name as its argument`,
+      usageMessage: `role ${name} command requires role name as its argument`,
     });
   withName("add", "Adds a role").action(async (name: string) => {
     const write = session.writer("authChanged");
@@ -37,8 +37,8 @@ export function addRole(program: Command, session: Session): void {
     const write = session.writer("roleGet");
     write(name, await (await session.client()).auth.roleGet(name, session));
   });
-  const otherwise = "role list command requires no arguments";
-  verbWithArguments(role, { name: "list", description: "Lists all roles", takes: [], otherwise }).action(
+  const usageMessage = "role list command requires no arguments";
+  verbWithArguments(role, { name: "list", description: "Lists all roles", takes: [], usageMessage }).action(
     async () => {
       const write = session.writer("roleList");
       write(await (await session.client()).auth.roleList(session));

@@ -62,8 +62,8 @@ export function addSnapshot(program: Command, session: Session): void {
     });
 }
 
-function onlyFile([path, ...more]: readonly string[], complaint: string): string {
-  if (path === undefined || more.length > 0) throw new UsageError(complaint);
+function onlyFile([path, ...more]: readonly string[], usageMessage: string): string {
+  if (path === undefined || more.length > 0) throw new UsageError(usageMessage);
   return path;
 }
 

@@ -24,7 +24,7 @@ export function addTxn(program: Command, session: Session): void {
     name: "txn",
     description: "Processes all the requests of standard input in one transaction",
     takes: [],
-    otherwise: "txn command does not accept argument",
+    usageMessage: "txn command does not accept argument",
   })
     .option("-i, --interactive", "say what is read next", false)
     .option("--force", "put also under a key that looks like an agent's, and that no agent reads", false);

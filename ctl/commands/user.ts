@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addOpposites, flagWithNo } from "../cli/flags.ts";
+import { addNegations, literalNoFlag } from "../cli/flags.ts";
 import { newPassword } from "../cli/input.ts";
 import type { Session } from "../cli/session.ts";
 import { verbWithArguments } from "../cli/verbs.ts";
@@ -20,8 +20,8 @@ export function addUser(program: Command, session: Session): void {
     write(await (await session.client()).auth.userDelete(name, session), `User ${name} deleted`);
   });
   addGet(user, session);
-  const otherwise = "user list command requires no arguments";
-  verbWithArguments(user, { name: "list", description: "Lists all users", takes: [], otherwise }).action(
+  const usageMessage = "user list command requires no arguments";
+  verbWithArguments(user, { name: "list", description: "Lists all users", takes: [], usageMessage }).action(
     async () => {
       const write = session.writer("userList");
       write(await (await session.client()).auth.userList(session));
@@ -36,7 +36,7 @@ function addAdd(parent: Command, session: Session): void {
     withName(parent, { name: "add", description: "Adds a user; the name may be name:password" }),
   )
     .option("--new-user-password <password>", "the password; the name may then have a colon", "")
-    .addOption(flagWithNo("--no-password", "the user logs in only by a certificate with its name"));
+    .addOption(literalNoFlag("--no-password", "the user logs in only by a certificate with its name"));
   command.action(async (text: string) => {
     const write = session.writer("authChanged");
     const { user, password } = await loginOf(session, text, command.opts<AddFlags>());
@@ -97,7 +97,7 @@ function addRoleChanges(parent: Command, session: Session): void {
     name: "grant-role",
     description: "Gives a role to a user",
     takes,
-    otherwise: "user grant command requires user name and role name as its argument",
+    usageMessage: "user grant command requires user name and role name as its argument",
   }).action(async (user: string, role: string) => {
     const write = session.writer("authChanged");
     const { auth } = await session.client();
@@ -107,7 +107,7 @@ function addRoleChanges(parent: Command, session: Session): void {
     name: "revoke-role",
     description: "Takes a role from a user",
     takes,
-    otherwise: "user revoke-role requires user name and role name as its argument",
+    usageMessage: "user revoke-role requires user name and role name as its argument",
   }).action(async (user: string, role: string) => {
     const write = session.writer("authChanged");
     const { auth } = await session.client();
@@ -116,12 +116,12 @@ function addRoleChanges(parent: Command, session: Session): void {
 }
 
 function withName(parent: Command, verb: { readonly name: string; readonly description: string }): Command {
-  const otherwise = `user ${verb.name} command requires user name as its argument`;
-  return verbWithArguments(parent, { ...verb, takes: ["name"], otherwise });
+  const usageMessage = `user ${verb.name} command requires user name as its argument`;
+  return verbWithArguments(parent, { ...verb, takes: ["name"], usageMessage });
 }
 
 function withInteractive(command: Command): Command {
   command.option("--interactive", "ask for the password twice; =false reads it from standard input", true);
-  addOpposites(command);
+  addNegations(command);
   return command;
 }

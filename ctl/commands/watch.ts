@@ -7,7 +7,7 @@ import { countOption } from "../cli/flags.ts";
 import { readLines } from "../cli/io.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
-import { NO_HEADER, type WatchAnswer } from "../format/format.ts";
+import { NO_HEADER, type WatchResult } from "../format/format.ts";
 import { goQuote, splitWords } from "../format/go-text.ts";
 
 interface WatchFlags {
@@ -25,9 +25,9 @@ export function addWatch(program: Command, session: Session): void {
   const command = describeWatch(program.command("watch"));
   command.action(async () => {
     const flags = command.opts<WatchFlags>();
-    session.endsWhenStopped = true;
+    session.runsUntilStopped = true;
     if (flags.interactive) return watchLines(session);
-    await followWatch(session, watchWanted(command.args, { flags, session, execArgs: session.execArgs }));
+    await followWatch(session, watchRequest(command.args, { flags, session, execArgs: session.execArgs }));
     throw new CommandFailed("watch is canceled by the server");
   });
 }
@@ -45,10 +45,10 @@ function describeWatch(command: Command): Command {
 }
 
 /** Throws UsageError. The key comes from either the arguments or the environment. */
-function watchWanted(
+function watchRequest(
   args: readonly string[],
   at: { readonly flags: WatchFlags; readonly session: Session; readonly execArgs: readonly string[] },
-): WatchWanted {
+): WatchRequest {
   const { flags, session } = at;
   const { ETCDCTL_WATCH_KEY: envKey = "", ETCDCTL_WATCH_RANGE_END: envEnd = "" } = session.io.env;
   if (envKey === "" && envEnd !== "") {
@@ -85,11 +85,11 @@ async function watchLines(session: Session): Promise<void> {
         progressRequests.dispatchEvent(new Event("request"));
         continue;
       }
-      const wanted = await parseLine(session, line);
-      if (wanted === undefined) continue;
+      const request = await parseLine(session, line);
+      if (request === undefined) continue;
       // Wait until it's created, because the next line may request its progress.
       await new Promise<void>((onCreated) => {
-        followWatch(session, wanted, { progressRequests, onCreated }).then(onCreated, failed.reject);
+        followWatch(session, request, { progressRequests, onCreated }).then(onCreated, failed.reject);
       });
     }
     throw new CommandFailed("error reading watch request line: EOF");
@@ -98,7 +98,7 @@ async function watchLines(session: Session): Promise<void> {
 }
 
 /** Prints an error and returns undefined if the line isn't a valid watch. */
-async function parseLine(session: Session, line: string): Promise<WatchWanted | undefined> {
+async function parseLine(session: Session, line: string): Promise<WatchRequest | undefined> {
   const refuse = (text: string): undefined => void session.io.err(`Invalid command${text}\n`);
   const [verb, ...rest] = splitWords(line);
   if (verb === undefined) return refuse(`: ${line} (watch and progress supported)`);
@@ -112,10 +112,10 @@ async function parseLine(session: Session, line: string): Promise<WatchWanted | 
   await command.parseAsync(words, { from: "user" });
   const flags = command.opts<WatchFlags>();
   if (command.args.length === 2 && flags.prefix) return refuse(` ${line} (${RANGE_AND_PREFIX})`);
-  return watchWanted(command.args, { flags, session, execArgs });
+  return watchRequest(command.args, { flags, session, execArgs });
 }
 
-export interface WatchWanted {
+export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd: string | undefined;
   readonly prefix: boolean;
@@ -128,7 +128,7 @@ export interface WatchWanted {
 }
 
 /** Connects a watch to the input loop of `watch -i`. */
-export interface Asker {
+export interface InteractiveHooks {
   readonly progressRequests: EventTarget;
   readonly onCreated: () => void;
 }
@@ -136,38 +136,42 @@ export interface Asker {
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
 /** Prints a watch's responses until the server cancels it. */
-export async function followWatch(session: Session, wanted: WatchWanted, asker?: Asker): Promise<void> {
+export async function followWatch(
+  session: Session,
+  request: WatchRequest,
+  hooks?: InteractiveHooks,
+): Promise<void> {
   const write = session.writer("watch");
   const { io, signal } = session;
   const client = await session.client();
   const watch = client.watch({
-    key: wanted.key,
-    prefix: wanted.prefix,
-    prevKv: wanted.prevKv,
-    progressNotify: wanted.progressNotify,
-    ...(wanted.rangeEnd === undefined ? {} : { rangeEnd: Buffer.from(wanted.rangeEnd, "utf8") }),
-    ...(wanted.startRevision > 0 ? { startRevision: wanted.startRevision } : {}),
-    ...(asker && { progressRequests: asker.progressRequests }),
+    key: request.key,
+    prefix: request.prefix,
+    prevKv: request.prevKv,
+    progressNotify: request.progressNotify,
+    ...(request.rangeEnd === undefined ? {} : { rangeEnd: Buffer.from(request.rangeEnd, "utf8") }),
+    ...(request.startRevision > 0 ? { startRevision: request.startRevision } : {}),
+    ...(hooks && { progressRequests: hooks.progressRequests }),
     signal,
   });
   for await (const item of untilRefused(watch, session)) {
-    const answer: WatchAnswer = { header: item.header, events: [], compactRevision: 0 };
+    const result: WatchResult = { header: item.header, events: [], compactRevision: 0 };
     switch (item.kind) {
       case "created":
-        asker?.onCreated();
+        hooks?.onCreated();
         break;
       case "progress":
         io.out(`progress notify: ${item.revision}\n`);
-        write(answer);
+        write(result);
         break;
       case "compacted":
         io.err(`watch was canceled (${COMPACTED})\n`);
-        write({ ...answer, compactRevision: item.compactRevision });
+        write({ ...result, compactRevision: item.compactRevision });
         break;
       case "events":
-        write({ ...answer, events: item.events });
+        write({ ...result, events: item.events });
         for (const event of item.events)
-          await runForEvent(session, wanted.execArgs, event, item.header.revision);
+          await runForEvent(session, request.execArgs, event, item.header.revision);
         break;
       default:
         item satisfies never;

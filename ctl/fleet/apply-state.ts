@@ -2,7 +2,7 @@
 import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
-import { fleetHost, listsMeantFor, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";
+import { assignedLists, fleetHost, listsOf, outcomeOf, unfollowedGroups } from "./hosts.ts";
 
 /** "away" is offline, and "late" is online but not applied yet. An object is a refusal. */
 export type ApplyState =
@@ -20,7 +20,7 @@ export function applyStateOf(ip: string, fleet: FleetKeys): ApplyState {
   if (outcome === "refused") return { reason: status.config.failed?.reason ?? "" };
   if (outcome === "waiting" || (outcome === "none" && !runsNothing(status, wanted))) return "late";
   if (status.groups !== undefined) return "applied";
-  const missed = listsMeantFor(host, fleet).lists.flatMap(({ group }) => group ?? []);
+  const missed = assignedLists(host, fleet).lists.flatMap(({ group }) => group ?? []);
   return missed.length === 0
     ? "applied"
     : { reason: unfollowedGroups(status, missed), followsNoGroups: true };

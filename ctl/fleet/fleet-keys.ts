@@ -40,17 +40,17 @@ export function byKey(kvs: readonly KeyValue[]): Map<string, KeyValue> {
 }
 
 /** Processes a page while the next one is fetched. Not called for the last page. */
-type Meanwhile = (kvs: readonly KeyValue[]) => void;
+type PageCallback = (kvs: readonly KeyValue[]) => void;
 
 /** Reads all keys under a folder ("/a/") at one revision, in pages. */
 export async function readFolder(
   store: Omit<FleetStore, "prefix">,
   folder: string,
-  meanwhile?: Meanwhile,
+  onPage?: PageCallback,
 ): ReturnType<typeof readPages> {
   for (let reads = 1; ; reads += 1) {
     try {
-      return await readPages(store, folder, meanwhile);
+      return await readPages(store, folder, onPage);
     } catch (error) {
       if (errorCode(error) !== "Compacted" || reads === READS_MAX) throw error;
     }
@@ -60,7 +60,7 @@ export async function readFolder(
 async function readPages(
   { client, signal }: Omit<FleetStore, "prefix">,
   folder: string,
-  meanwhile: Meanwhile | undefined,
+  onPage: PageCallback | undefined,
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
   const first = await client.range(folder, { prefix: true, limit: PAGE_KEYS, signal });
   const { revision } = first.header;
@@ -72,7 +72,7 @@ async function readPages(
     [page] = await Promise.all([
       client.range(next, { rangeEnd, limit: PAGE_KEYS, revision, signal }),
       // Wait one event loop turn, so that the request is sent first.
-      meanwhile && nextTurn(page.kvs).then(meanwhile),
+      onPage && nextTurn(page.kvs).then(onPage),
     ]);
     kvs.push(...page.kvs);
   }

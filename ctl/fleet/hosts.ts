@@ -74,15 +74,15 @@ export function listsOf(
   host: FleetHost,
   fleet: { readonly prefix: string; readonly keys: Snapshot },
 ): HostLists {
-  if (followsGroups(host)) return listsMeantFor(host, fleet);
+  if (followsGroups(host)) return assignedLists(host, fleet);
   const { prefix } = fleet;
   const { list } = hostKeys(prefix, host.ip);
   const keys = { get: (key: string) => (key === list ? fleet.keys.get(key) : undefined) };
-  return { ...listsMeantFor(host, { prefix, keys }), groups: [] };
+  return { ...assignedLists(host, { prefix, keys }), groups: [] };
 }
 
 /** The lists that the keys assign to a host, whether or not its agent follows groups. */
-export function listsMeantFor(
+export function assignedLists(
   { ip, status }: FleetHost,
   fleet: { readonly prefix: string; readonly keys: Snapshot },
 ): HostLists {

@@ -2,7 +2,7 @@
 import { isIPv6, SocketAddress } from "node:net";
 import { ALL, settingOfKey } from "../../conf/fleet/keys.ts";
 import type { FleetKeys } from "./fleet-keys.ts";
-import { fleetHosts, listsMeantFor } from "./hosts.ts";
+import { assignedLists, fleetHosts } from "./hosts.ts";
 
 export interface KnownNames {
   readonly hosts: readonly string[];
@@ -16,7 +16,7 @@ export function namesOf(fleet: Omit<FleetKeys, "revision">): KnownNames {
     const setting = settingOfKey(fleet.prefix, key);
     return setting?.kind === "group list" ? setting.group : [];
   });
-  const joined = hosts.flatMap((host) => listsMeantFor(host, fleet).groups);
+  const joined = hosts.flatMap((host) => assignedLists(host, fleet).groups);
   return { hosts: hosts.map(({ ip }) => ip), groups: [...new Set([...listed, ...joined, ALL])] };
 }
 

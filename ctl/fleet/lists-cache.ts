@@ -1,22 +1,22 @@
 import type { HostLists } from "../../conf/fleet/host-lists.ts";
 import { switchKey } from "../../conf/fleet/keys.ts";
 import type { KnownKeys } from "./fleet-keys.ts";
-import { type FleetHost, followsGroups, listsMeantFor, listsOf } from "./hosts.ts";
+import { assignedLists, type FleetHost, followsGroups, listsOf } from "./hosts.ts";
 
 /** The results of {@link listsOf} and {@link assignedLists} for a host. */
 export interface ListsOfHost {
   readonly wanted: HostLists;
-  readonly meant: HostLists;
+  readonly assigned: HostLists;
 }
 
 /** `hasSettings`: the host has its own list or `groups` key. */
-export type SharedLists = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
+export type ListsCache = (host: FleetHost, hasSettings: boolean) => ListsOfHost;
 
 /**
  * Memoizes hosts' lists for one snapshot of the keys. Outside a rollout, hosts without their own settings differ only
  * by the groups in their agent.yaml, so the lists are computed once per combination of groups.
  */
-export function sharedLists(fleet: KnownKeys): SharedLists {
+export function listsCache(fleet: KnownKeys): ListsCache {
   const isInRollout = fleet.keys.has(switchKey(fleet.prefix));
   const byGroups = new Map<string, ListsOfHost>();
   return (host, hasSettings) => {
@@ -30,5 +30,5 @@ export function sharedLists(fleet: KnownKeys): SharedLists {
 
 function listsOfHost(host: FleetHost, fleet: KnownKeys): ListsOfHost {
   const wanted = listsOf(host, fleet);
-  return { wanted, meant: followsGroups(host) ? wanted : listsMeantFor(host, fleet) };
+  return { wanted, assigned: followsGroups(host) ? wanted : assignedLists(host, fleet) };
 }

@@ -38,7 +38,7 @@ export class LiveKeys implements AsyncDisposable {
     else [live.#keys, live.#revision] = [new Map(known.keys), known.revision];
     live.#following = live.#follow().catch((error) => {
       live.#failure = { error };
-      live.#tell(undefined);
+      live.#notify(undefined);
     });
     return live;
   }
@@ -77,14 +77,14 @@ export class LiveKeys implements AsyncDisposable {
     for (;;) {
       const range = { key: `${prefix}/`, prefix: true, startRevision: this.#revision + 1 };
       for await (const item of client.watch({ ...range, signal })) {
-        if (item.kind === "events") this.#take(item.events, item.revision);
+        if (item.kind === "events") this.#applyEvents(item.events, item.revision);
       }
       await this.#read();
-      this.#tell(undefined);
+      this.#notify(undefined);
     }
   }
 
-  #take(events: readonly WatchEvent[], revision: number): void {
+  #applyEvents(events: readonly WatchEvent[], revision: number): void {
     const changed: string[] = [];
     for (const { type, kv } of events) {
       const key = kv.key.toString("utf8");
@@ -93,10 +93,10 @@ export class LiveKeys implements AsyncDisposable {
       changed.push(key);
     }
     this.#revision = revision;
-    this.#tell(changed);
+    this.#notify(changed);
   }
 
-  #tell(keys: readonly string[] | undefined): void {
+  #notify(keys: readonly string[] | undefined): void {
     for (const listener of this.#listeners) listener(keys);
   }
 }

@@ -88,9 +88,9 @@ function keyFields({ field, head, keyValue }: FieldsWriter, format: () => KeyFor
       field("Succeeded", result.succeeded);
       for (const response of result.responses) writeResponse(format(), response);
     },
-    watch: (answer) => {
-      head(answer.header);
-      for (const event of answer.events) {
+    watch: (result) => {
+      head(result.header);
+      for (const event of result.events) {
         field("Type", event.type === "delete" ? "DELETE" : "PUT");
         if (event.prevKv !== undefined) keyValue("Prev", event.prevKv);
         keyValue("", event.kv);

@@ -25,7 +25,7 @@ import type {
 } from "../../store/client/types.ts";
 
 /** One response of a watch. */
-export interface WatchAnswer {
+export interface WatchResult {
   readonly header: Header;
   readonly events: readonly WatchEvent[];
   /** If nonzero, the server canceled the watch, and this is its oldest revision. */
@@ -67,7 +67,7 @@ export interface Format extends AuthFormat {
   put(result: PutResult): void;
   del(result: DeleteResult): void;
   txn(result: TxnResult): void;
-  watch(answer: WatchAnswer): void;
+  watch(result: WatchResult): void;
   grant(result: LeaseGrantResult): void;
   revoke(id: bigint, result: LeaseRevokeResult): void;
   keepAlive(result: LeaseKeepAliveResult): void;

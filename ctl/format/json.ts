@@ -97,15 +97,15 @@ export function jsonFormat(options: FormatOptions): Format {
 }
 
 function authJson(write: (value: Json) => void): AuthFormat {
-  const answer = (header: Header, fields: JsonObject = {}) =>
+  const writeAuth = (header: Header, fields: JsonObject = {}) =>
     write({ header: headerJson(header), ...omitEmpty(fields) });
   return {
-    authStatus: ({ header, enabled, authRevision }) => answer(header, { enabled, authRevision }),
-    authChanged: ({ header }) => answer(header),
-    userGet: (_, { header, names }) => answer(header, { roles: names }),
-    userList: ({ header, names }) => answer(header, { users: names }),
-    roleGet: (_, { header, permissions }) => answer(header, { perm: permissions.map(permissionJson) }),
-    roleList: ({ header, names }) => answer(header, { roles: names }),
+    authStatus: ({ header, enabled, authRevision }) => writeAuth(header, { enabled, authRevision }),
+    authChanged: ({ header }) => writeAuth(header),
+    userGet: (_, { header, names }) => writeAuth(header, { roles: names }),
+    userList: ({ header, names }) => writeAuth(header, { users: names }),
+    roleGet: (_, { header, permissions }) => writeAuth(header, { perm: permissions.map(permissionJson) }),
+    roleList: ({ header, names }) => writeAuth(header, { roles: names }),
   };
 }
 

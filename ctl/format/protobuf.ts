@@ -47,15 +47,15 @@ export function protobufFormat({ out }: Pick<FormatOptions, "out">): Omit<Format
     put: (result) => write(PutResponse.encode(result)),
     del: (result) => write(DeleteRangeResponse.encode(deleteMessage(result))),
     txn: (result) => write(TxnResponse.encode(txnMessage(result))),
-    watch: (answer) => {
-      const events = answer.events.map((event) => ({
+    watch: (result) => {
+      const events = result.events.map((event) => ({
         ...event,
         type: Event_EventType[event.type === "put" ? "PUT" : "DELETE"],
       }));
-      const canceled = answer.compactRevision > 0 || answer.isRefused === true;
+      const canceled = result.compactRevision > 0 || result.isRefused === true;
       write(
         WatchResponse.encode({
-          ...answer,
+          ...result,
           events,
           canceled,
           watchId: 0,

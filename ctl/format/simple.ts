@@ -33,8 +33,8 @@ export function simpleFormat(options: FormatOptions & { readonly err: (text: str
         writeResponse(format, response);
       }
     },
-    watch: (answer) => {
-      for (const event of answer.events) {
+    watch: (result) => {
+      for (const event of result.events) {
         out(event.type === "delete" ? "DELETE\n" : "PUT\n");
         if (event.prevKv !== undefined) keyValue(event.prevKv);
         keyValue(event.kv);

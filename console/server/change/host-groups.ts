@@ -2,7 +2,7 @@ import { pathOf } from "../../../conf/collect/raw-entry.ts";
 import { ALL, groupListKey, groupsFolder, hostKeys, settingOfKey } from "../../../conf/fleet/keys.ts";
 import { type ApplyState, applyStateOf } from "../../../ctl/fleet/apply-state.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import { fleetHost, fleetHosts, listsMeantFor } from "../../../ctl/fleet/hosts.ts";
+import { assignedLists, fleetHost, fleetHosts } from "../../../ctl/fleet/hosts.ts";
 import { validEntriesIn } from "../../../ctl/fleet/plan/stored-settings.ts";
 import { byName } from "../../../ctl/format/text.ts";
 import type { Group, Uptake } from "../../protocol/change.ts";
@@ -40,7 +40,7 @@ export class MembershipCache {
 }
 
 export function membershipOf(ip: string, fleet: FleetKeys): HostMembership {
-  const { groups } = listsMeantFor(fleetHost(fleet, ip), fleet);
+  const { groups } = assignedLists(fleetHost(fleet, ip), fleet);
   const hasOwnList = fleet.keys.has(hostKeys(fleet.prefix, ip).list);
   return { ip, groups, hasOwnList, standing: applyStateOf(ip, fleet) };
 }

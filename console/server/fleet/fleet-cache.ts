@@ -1,5 +1,5 @@
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
-import { JudgedAgents } from "../../../ctl/fleet/agents/watch-agents.ts";
+import { AgentReportCache } from "../../../ctl/fleet/agents/watch-agents.ts";
 import type { LiveKeys } from "../../../ctl/fleet/live-keys.ts";
 import {
   countHealths,
@@ -43,7 +43,7 @@ export class FleetCache {
   readonly statsRequester = new StatsRequester();
   readonly #hosts = new HostTable();
   /** Weak, so that each is collected with its LiveKeys. */
-  readonly #evaluators = new WeakMap<LiveKeys, JudgedAgents>();
+  readonly #evaluators = new WeakMap<LiveKeys, AgentReportCache>();
   readonly #seen = new WeakSet<readonly AgentReport[]>();
   #snapshot: FleetSnapshot = { rows: this.#hosts.rows, counts: countHealths([]), samples: [] };
   #refreshAtMs = 0;
@@ -55,10 +55,10 @@ export class FleetCache {
     { clock, storeOutage }: Pick<RequestContext, "clock" | "storeAway">,
   ): FleetSnapshot {
     const known = this.#evaluators.get(live);
-    const evaluator = known ?? new JudgedAgents(live, clock);
+    const evaluator = known ?? new AgentReportCache(live, clock);
     this.#evaluators.set(live, evaluator);
     if (known !== undefined && clock.monotonicMs() < this.#refreshAtMs) return this.#snapshot;
-    const { agents, nowMs } = evaluator.look(storeOutage());
+    const { agents, nowMs } = evaluator.sample(storeOutage());
     if (!this.#seen.has(agents)) this.#hosts.update(agents);
     this.#seen.add(agents);
     const { rows } = this.#hosts;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { isToActOn } from "../../../ctl/fleet/agents/findings.ts";
+import { isActionable } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
@@ -87,7 +87,7 @@ function goneRow(row: HostRow): HostRow {
 
 export function hostRow(agent: AgentReport): HostRow {
   const { id, state, status, groups } = agent;
-  const findings = agent.findings.filter(isToActOn);
+  const findings = agent.findings.filter(isActionable);
   const lag = status && lagOf(status);
   const health = healthOf(agent, { worst: findings[0], lags: lag !== undefined });
   const reasons = health === "behind" && lag ? [lag, ...findings] : findings;

@@ -8,7 +8,7 @@ import { formatBytes, formatDuration, formatSeconds } from "../../format/go-text
 import type { Rows } from "../../format/rows.ts";
 import { drawTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";
-import { isToActOn } from "./findings.ts";
+import { isActionable } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
 type AgentsWriter = (list: readonly AgentReport[]) => void;
@@ -105,7 +105,7 @@ export function agentJson(agent: AgentReport): { readonly [name: string]: Json }
 
 export function agentFields(agent: AgentReport): [name: string, value: string | number][] {
   const { status } = agent;
-  const figures: [string, string | number][] =
+  const stats: [string, string | number][] =
     status === undefined
       ? []
       : [
@@ -128,7 +128,7 @@ export function agentFields(agent: AgentReport): [name: string, value: string | 
     ["ConfigRevision", agent.configRevision ?? 0],
     ["ConfigState", agent.configState],
     ...agent.groups.map((group): [string, string] => ["Group", group]),
-    ...figures,
+    ...stats,
     ...agent.problems.map((problem): [string, string] => ["Problem", problem]),
     ...(agent.tasks ?? []).flatMap((task): [string, string | number][] => [
       ["Entry", task.entry ?? 0],
@@ -175,7 +175,7 @@ function lostCell({ bytesLost, lossesUnknown = 0 }: AgentStatus["totals"]): stri
 /** The actionable findings, most severe first. */
 export function problemsText({ findings }: AgentReport): string {
   return findings
-    .filter(isToActOn)
+    .filter(isActionable)
     .map(({ problem }) => oneLine(problem))
     .join("; ");
 }

@@ -6,7 +6,7 @@ import { drawTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";
 import { configText } from "./agent-format.ts";
 import type { AgentTask } from "./agent-tasks.ts";
-import { type Finding, isToActOn } from "./findings.ts";
+import { type Finding, isActionable } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
 /** Limit on rows in the task table. Unhealthy tasks come first, and a status lists fewer of them than this. */
@@ -15,8 +15,8 @@ const TASKS_SHOWN_MAX = 100;
 /** The text of `logctl agents IP`: identity, findings, losses and tasks. */
 export function agentPage(agent: AgentReport, options: { readonly configKey: string }): string {
   const { status, tasks = [], findings } = agent;
-  const toDo = findings.filter(isToActOn);
-  const notes = findings.filter((finding) => !isToActOn(finding));
+  const toDo = findings.filter(isActionable);
+  const notes = findings.filter((finding) => !isActionable(finding));
   return [
     identityLines(agent, options.configKey),
     section(
@@ -36,12 +36,12 @@ function identityLines(agent: AgentReport, configKey: string): string {
   const where = instance === undefined ? "" : `, host ${instance.host}, pid ${instance.pid}`;
   const since = startedAt === undefined ? "" : `, version ${version}, since ${startedAt}`;
   const config = configRevision === undefined ? "none" : `revision ${configText(agent)}`;
-  const figures = ageMs === undefined ? "" : `figures: ${formatSeconds(ageMs)} old\n`;
+  const stats = ageMs === undefined ? "" : `figures: ${formatSeconds(ageMs)} old\n`;
   const groups = agent.groups.length === 0 ? "" : `groups: ${oneLine(agent.groups.join(", "))}\n`;
   const hasMoreKeys =
     groups !== "" || status?.config.sources !== undefined || agent.tasks?.some(({ group }) => group);
   const keys = hasMoreKeys ? `logctl explain ${oneLine(id)} names its keys` : printable(configKey);
-  return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\n${groups}config: ${config} (${keys})\n${figures}`;
+  return `agent ${oneLine(`${id}: ${state}${where}${since}`)}\n${groups}config: ${config} (${keys})\n${stats}`;
 }
 
 function findingText({ code, problem, next }: Finding): string {

@@ -62,13 +62,13 @@ export function agentTasks(
     return { ...fromStatus(task, entry), ...(group !== undefined && { group }) };
   });
   const seen = new Set(named.map(({ entry }) => entry));
-  const isWell = status !== undefined && !isCut(status);
+  const isHealthy = status !== undefined && !isTruncated(status);
   const others = (entries ?? []).flatMap((listed, index): AgentTask[] => {
     if (seen.has(index + 1)) return [];
-    const figures = isWell
+    const stats = isHealthy
       ? { state: "well", bytesBehind: 0, oldestUnackedAgeMs: undefined }
       : { state: "unknown", bytesBehind: undefined, oldestUnackedAgeMs: undefined };
-    return [{ entry: index + 1, ...listed, ...figures, problems: [] }];
+    return [{ entry: index + 1, ...listed, ...stats, problems: [] }];
   });
   return [...named, ...others];
 }
@@ -88,6 +88,6 @@ function fromStatus(task: StatusTask, entry: number | undefined): AgentTask {
 }
 
 /** Whether the status may omit some unhealthy tasks. */
-function isCut({ worst, flags }: AgentStatus): boolean {
+function isTruncated({ worst, flags }: AgentStatus): boolean {
   return worst.length >= STATUS_WORST_TASKS_MAX || flags.includes("worst-truncated");
 }

@@ -40,7 +40,7 @@ export interface Finding {
 }
 
 /** An older loss is downgraded to a note. `logagent audit` still lists it. */
-const LOSS_IS_NEWS_MS = 24 * 3_600_000;
+const LOSS_RECENT_MS = 24 * 3_600_000;
 /** Limit on the paths listed for one shared problem. */
 const PATHS_SHOWN_MAX = 3;
 /** Loss reasons are stored names. These are expected with logrotate's copytruncate. */
@@ -76,7 +76,7 @@ export function definitionFor({ code }: Pick<Finding, "code">): ProblemDefinitio
 }
 
 /** Findings for an agent that is offline or whose status is stale. */
-export function lifeFindings(agent: {
+export function livenessFindings(agent: {
   readonly state: "alive" | "absent" | "duplicate";
   readonly ageMs: number | undefined;
   readonly hasGroupsKey: boolean;
@@ -117,7 +117,7 @@ export function worstFirst(findings: readonly Finding[]): Finding[] {
   return findings.toSorted((a, b) => severityRank(a.severity) - severityRank(b.severity));
 }
 
-export function isToActOn({ severity }: { readonly severity: Severity }): boolean {
+export function isActionable({ severity }: { readonly severity: Severity }): boolean {
   return severity !== "note";
 }
 
@@ -198,7 +198,7 @@ function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
   const what =
     bytes === undefined ? `an unknown amount of ${path}, if anything` : `${formatBytes(bytes)} of ${path}`;
   const consoleText = `lost ${what}: ${reason}, noticed ${at.slice(0, 16).replace("T", " ")} UTC`;
-  const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_IS_NEWS_MS;
+  const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_RECENT_MS;
   return { ...finding(lost), consoleText, ...(isOld && { severity: "note" }) };
 }
 

@@ -8,20 +8,20 @@ import type { FleetKeys } from "../fleet-keys.ts";
 import { unfollowedProblem } from "../hosts.ts";
 
 /** Returns a problem if the group has no list, either stored or staged. */
-export type ListlessGroups = (group: string) => Problem | undefined;
+export type MissingListCheck = (group: string) => Problem | undefined;
 
 /** The problems with a host's groups. `assigned` comes from {@link assignedLists}. */
 export function groupProblems(
-  { status, meant }: { readonly status: AgentStatus | undefined; readonly meant: HostLists },
-  listless: ListlessGroups,
+  { status, assigned }: { readonly status: AgentStatus | undefined; readonly assigned: HostLists },
+  missingList: MissingListCheck,
 ): Problem[] {
-  const named = meant.groups.filter((group) => group !== ALL);
+  const named = assigned.groups.filter((group) => group !== ALL);
   const conflicts = (status?.config.conflicts ?? []).map(conflictProblem);
-  const problems = [...conflicts, ...named.flatMap((group) => listless(group) ?? [])];
+  const problems = [...conflicts, ...named.flatMap((group) => missingList(group) ?? [])];
   // An agent with the flag `groups-not-readable` already reports this.
   if (status === undefined || status.groups !== undefined || status.flags.includes("groups-not-readable"))
     return problems;
-  const missed = meant.lists.some(({ group }) => group === ALL) ? meant.groups : named;
+  const missed = assigned.lists.some(({ group }) => group === ALL) ? assigned.groups : named;
   return missed.length === 0 ? problems : [unfollowedProblem(status, missed), ...problems];
 }
 
@@ -30,7 +30,7 @@ export function conflictProblem({ path, groups: [first, second] }: Conflict): Pr
 }
 
 /** Caches by group, because thousands of hosts may share a typo and the search for a similar name is slow. */
-export function listlessGroups({ prefix, keys }: Omit<FleetKeys, "revision">): ListlessGroups {
+export function missingListCheck({ prefix, keys }: Omit<FleetKeys, "revision">): MissingListCheck {
   const problems = new Map<string, Problem>();
   let known: readonly string[] | undefined;
   return (group) => {

@@ -7,19 +7,19 @@ import type { KnownKeys } from "../fleet-keys.ts";
 import { byKey } from "../fleet-keys.ts";
 import { type ConfigOutcome, outcomeOf, readStatus } from "../hosts.ts";
 import { STATUS_KEY } from "../key-names.ts";
-import { type SharedLists, sharedLists } from "../lists-cache.ts";
+import { type ListsCache, listsCache } from "../lists-cache.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
   type Finding,
   finding,
   flagFinding,
-  lifeFindings,
+  livenessFindings,
   lossProblem,
   refusal,
   statusFindings,
   worstFirst,
 } from "./findings.ts";
-import { groupProblems, type ListlessGroups, listlessGroups } from "./group-findings.ts";
+import { groupProblems, type MissingListCheck, missingListCheck } from "./group-findings.ts";
 
 /** One agent's state, derived from its own keys and those of its groups. */
 export interface AgentReport {
@@ -50,25 +50,25 @@ export interface AgentReport {
 }
 
 /** Limit per identity, because an agent's login can write any number of such keys. */
-const RIVALS_MAX = 100;
+const DUPLICATES_MAX = 100;
 
 /** The keys of one identity. */
 interface Folder {
   hasSettings: boolean;
   status: KeyValue | undefined;
   /** The `status/<instance id>` keys, written by agents that found the status key taken. */
-  readonly rivals: KeyValue[];
+  readonly duplicateKeys: KeyValue[];
 }
 
 /** One agent of an identity. `kv` is its status key. */
-interface Subject extends Pick<AgentReport, "id" | "state">, Readonly<Pick<Folder, "hasSettings">> {
+interface AgentKeys extends Pick<AgentReport, "id" | "state">, Readonly<Pick<Folder, "hasSettings">> {
   readonly kv: KeyValue | undefined;
 }
 
 interface Context {
   readonly fleet: KnownKeys;
-  readonly lists: SharedLists;
-  readonly listless: ListlessGroups;
+  readonly lists: ListsCache;
+  readonly missingList: MissingListCheck;
   readonly nowMs: number;
 }
 
@@ -91,14 +91,14 @@ export function identityReports(
     const id = key.slice(start.length, key.indexOf("/", start.length));
     const kind = key.startsWith(start) && ids?.has(id) !== false ? kindOfKey(fleet.prefix, key) : undefined;
     if (kind === undefined) continue;
-    const folder = folders.get(id) ?? { hasSettings: false, status: undefined, rivals: [] };
+    const folder = folders.get(id) ?? { hasSettings: false, status: undefined, duplicateKeys: [] };
     folders.set(id, folder);
     if (kind === "status") folder.status = kv;
     else if (kind === "setting") folder.hasSettings = true;
-    else if (folder.rivals.length < RIVALS_MAX) folder.rivals.push(kv);
+    else if (folder.duplicateKeys.length < DUPLICATES_MAX) folder.duplicateKeys.push(kv);
   }
-  const listless = fleet.areGroupsHidden ? () => undefined : listlessGroups(fleet);
-  const context = { fleet, nowMs, listless, lists: sharedLists(fleet) };
+  const missingList = fleet.areGroupsHidden ? () => undefined : missingListCheck(fleet);
+  const context = { fleet, nowMs, listless: missingList, lists: listsCache(fleet) };
   const reports = new Map<string, readonly AgentReport[]>();
   for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
   return reports;
@@ -155,12 +155,18 @@ function kindOfKey(prefix: string, key: string): "setting" | "status" | "rival" 
   return isOfStatus && names.length === 3 ? "rival" : undefined;
 }
 
-function folderReports(id: string, { hasSettings, status, rivals }: Folder, context: Context): AgentReport[] {
+function folderReports(
+  id: string,
+  { hasSettings, status, duplicateKeys }: Folder,
+  context: Context,
+): AgentReport[] {
   const state = status === undefined ? "absent" : "alive";
   const own = agentReport({ id, hasSettings, kv: status, state }, context);
   const isContested = own.status?.flags.includes("identity-contested") === true;
-  if (rivals.length === 0 && !isContested) return [own];
-  const duplicates = rivals.map((kv) => agentReport({ id, hasSettings, kv, state: "duplicate" }, context));
+  if (duplicateKeys.length === 0 && !isContested) return [own];
+  const duplicates = duplicateKeys.map((kv) =>
+    agentReport({ id, hasSettings, kv, state: "duplicate" }, context),
+  );
   // If the holder hasn't noticed the duplicate, it may be that agent's dead predecessor, whose lease hasn't expired.
   const shared = duplicates
     .filter(({ status: other }) => isContested || other?.flags.includes("identity-awaited") !== true)
@@ -177,44 +183,44 @@ function sharedIdentity(other: AgentStatus | undefined): Problem {
 }
 
 function agentReport(
-  { id, hasSettings, kv, state }: Subject,
-  { fleet, lists, listless, nowMs }: Context,
+  { id, hasSettings, kv, state }: AgentKeys,
+  { fleet, lists, missingList, nowMs }: Context,
 ): AgentReport {
   const read = kv && readStatus(kv);
   const status = read === undefined || "unreadable" in read ? undefined : read;
   const host = { ip: id, status };
-  const { wanted, meant } = lists(host, hasSettings);
-  const groups = meant.groups.filter((group) => group !== ALL);
+  const { wanted, assigned } = lists(host, hasSettings);
+  const groups = assigned.groups.filter((group) => group !== ALL);
   const { configRevision, configState } =
     fleet.areGroupsHidden && status?.groups !== undefined
-      ? configAsTold(status, wanted)
+      ? reportedConfig(status, wanted)
       : { configRevision: wanted.revision || undefined, configState: outcomeOf(host, wanted) };
   const ageMs = status?.asOf === undefined ? undefined : Math.max(0, nowMs - Date.parse(status.asOf));
   const unreadable =
     read !== undefined && "unreadable" in read
       ? [problem("status-unreadable", { reason: read.unreadable })]
       : [];
-  const further = [...unreadable, ...groupProblems({ status, meant }, listless)];
-  const hasNews = status !== undefined && !isQuiet(status);
+  const further = [...unreadable, ...groupProblems({ status, assigned }, missingList)];
+  const mayHaveProblems = status !== undefined && !isQuiet(status);
   const findings = worstFirst([
-    ...lifeFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
-    ...(hasNews ? statusFindings(status) : []),
+    ...livenessFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
+    ...(mayHaveProblems ? statusFindings(status) : []),
     ...further.map(finding),
   ]);
-  const problems = [...(hasNews ? problemsOf(status) : []), ...messagesOf(further)];
+  const problems = [...(mayHaveProblems ? problemsOf(status) : []), ...messagesOf(further)];
   return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 
 /** Without access to the group lists there's no digest to compare. Trusts the status unless an `own` key is newer. */
-function configAsTold(
+function reportedConfig(
   { config: { applied, failed, sources } }: AgentStatus,
   own: HostLists,
 ): Pick<AgentReport, "configRevision" | "configState"> {
   if (own.revision === 0 && sources === undefined && failed === undefined)
     return { configRevision: undefined, configState: "none" };
-  const told = failed?.revision ?? applied;
-  if (told < own.revision) return { configRevision: own.revision, configState: "waiting" };
-  return { configRevision: told, configState: failed === undefined ? "applied" : "refused" };
+  const reported = failed?.revision ?? applied;
+  if (reported < own.revision) return { configRevision: own.revision, configState: "waiting" };
+  return { configRevision: reported, configState: failed === undefined ? "applied" : "refused" };
 }
 
 /** Fast path: most statuses contain nothing that could produce a finding. */

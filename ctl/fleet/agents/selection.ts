@@ -5,7 +5,7 @@ import { ALL } from "../../../conf/fleet/keys.ts";
 import { readNumber } from "../../../conf/schema/coerce.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { byName } from "../../format/text.ts";
-import { isToActOn } from "./findings.ts";
+import { isActionable } from "./findings.ts";
 import type { AgentReport } from "./report.ts";
 
 /** An agent must pass every filter. */
@@ -57,7 +57,7 @@ export function selectAgents(
 }
 
 export function hasProblem({ findings }: AgentReport): boolean {
-  return findings.some(isToActOn);
+  return findings.some(isActionable);
 }
 
 export function isInGroup({ groups }: AgentReport, group: string): boolean {
@@ -80,12 +80,12 @@ function passes(agent: AgentReport, { group, state, problem, behind }: Filters):
   return (
     (group === undefined || group.some((name) => isInGroup(agent, name))) &&
     (state === undefined || state.includes(agent.state) || state.includes(agent.configState)) &&
-    (problem === undefined || (problem === true ? hasProblem(agent) : tells(agent, problem))) &&
+    (problem === undefined || (problem === true ? hasProblem(agent) : matchesProblem(agent, problem))) &&
     (behind === undefined || isBehind(agent, behind))
   );
 }
 
-function tells({ problems, findings }: AgentReport, text: string): boolean {
+function matchesProblem({ problems, findings }: AgentReport, text: string): boolean {
   if (findings.some(({ code }) => code === text)) return true;
   const sentences = [...problems, ...findings.map(({ problem }) => problem)];
   return sentences.some((sentence) => sentence.toLowerCase().includes(text.toLowerCase()));
@@ -95,8 +95,8 @@ function isBehind({ configState, status }: AgentReport, lag: Lag | true): boolea
   const isConfigBehind = configState === "waiting" || configState === "refused";
   if (lag === true) return isConfigBehind || (status?.totals.bytesBehind ?? 0) > 0;
   if (lag.kind === "config") return isConfigBehind;
-  const figure = status?.totals[lag.kind === "bytes" ? "bytesBehind" : "oldestUnackedAgeMs"] ?? 0;
-  return figure > 0 && figure >= lag.least;
+  const value = status?.totals[lag.kind === "bytes" ? "bytesBehind" : "oldestUnackedAgeMs"] ?? 0;
+  return value > 0 && value >= lag.least;
 }
 
 function byText(textOf: (agent: AgentReport) => string): Order {
@@ -107,6 +107,6 @@ function byRank(words: readonly string[], wordOf: (agent: AgentReport) => string
   return (a, b) => words.indexOf(wordOf(a)) - words.indexOf(wordOf(b));
 }
 
-function largestFirst(figureOf: (agent: AgentReport) => number | undefined): Order {
-  return (a, b) => (figureOf(b) ?? -1) - (figureOf(a) ?? -1);
+function largestFirst(numberOf: (agent: AgentReport) => number | undefined): Order {
+  return (a, b) => (numberOf(b) ?? -1) - (numberOf(a) ?? -1);
 }

@@ -4,17 +4,17 @@ import { HostChanges } from "../live-keys.ts";
 import { type AgentReport, identityReports, joinedReports } from "./report.ts";
 
 /** The fleet at one moment. */
-export interface Sight {
+export interface FleetSample {
   readonly agents: readonly AgentReport[];
   /** Wall clock. */
   readonly nowMs: number;
   /** Set while the store is unavailable. `agents` is then the last known state. */
-  readonly storeAway: string | undefined;
+  readonly storeError: string | undefined;
 }
 
 export interface WatchedFleet {
   readonly live: LiveKeys;
-  readonly storeAway: () => string | undefined;
+  readonly storeError: () => string | undefined;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -27,19 +27,19 @@ const RENEW_ALL_EVERY_MS = 30_000;
 /** Yields the fleet's state periodically. Throws the signal's reason, or the error that ended `live`. */
 export async function* watchAgents({
   live,
-  storeAway,
+  storeError,
   clock,
   signal,
-}: WatchedFleet): AsyncGenerator<Sight, never> {
-  using judged = new JudgedAgents(live, clock);
+}: WatchedFleet): AsyncGenerator<FleetSample, never> {
+  using cache = new AgentReportCache(live, clock);
   for (; ; await sleepUnlessAborted(clock, SHOW_EVERY_MS, { signal })) {
     signal.throwIfAborted();
-    yield judged.look(storeAway());
+    yield cache.sample(storeError());
   }
 }
 
 /** Keeps the reports of a watched fleet up to date, rebuilding only those whose keys changed. */
-export class JudgedAgents implements Disposable {
+export class AgentReportCache implements Disposable {
   readonly #live: LiveKeys;
   readonly #clock: Clock;
   readonly #changes: HostChanges;
@@ -54,10 +54,10 @@ export class JudgedAgents implements Disposable {
   }
 
   /** Returns the same `agents` array while nothing changes. Throws if the watch has failed. */
-  look(storeAway: string | undefined): Sight {
+  sample(storeError: string | undefined): FleetSample {
     const clock = this.#clock;
     const [fleet, nowMs, changed] = [this.#live.current, clock.wallMs(), this.#changes.take()];
-    if (changed === "all" || (clock.monotonicMs() >= this.#renewAtMs && storeAway === undefined)) {
+    if (changed === "all" || (clock.monotonicMs() >= this.#renewAtMs && storeError === undefined)) {
       this.#reports = identityReports(fleet, { nowMs });
       this.#agents = joinedReports(this.#reports);
       this.#renewAtMs = clock.monotonicMs() + RENEW_ALL_EVERY_MS;
@@ -67,7 +67,7 @@ export class JudgedAgents implements Disposable {
         this.#reports.set(id, renewed);
       this.#agents = joinedReports(this.#reports);
     }
-    return { agents: this.#agents, nowMs, storeAway };
+    return { agents: this.#agents, nowMs, storeError };
   }
 
   [Symbol.dispose](): void {

@@ -8,10 +8,10 @@ import { oneLine } from "../../format/text.ts";
 import { agentJson, configText, problemsText } from "./agent-format.ts";
 import { countsLine } from "./counts.ts";
 import type { AgentReport } from "./report.ts";
-import type { Sight } from "./watch-agents.ts";
+import type { FleetSample } from "./watch-agents.ts";
 
 /** `shown` is the filtered and sorted subset of the agents. */
-export type View = (sight: Sight, shown: readonly AgentReport[]) => void;
+export type View = (sample: FleetSample, shown: readonly AgentReport[]) => void;
 
 /** Renders an aggregate of the selected agents, such as their count. */
 export type Overview = (shown: readonly AgentReport[]) => string;
@@ -22,19 +22,19 @@ const FRAME_LINES = 4;
 /** Redraws the terminal in place. Without an overview it shows as many agents as fit. */
 export function screenView(io: ScreenIo, overview: Overview | undefined): View {
   const screen = new Screen(io);
-  return ({ agents, storeAway }, shown) => {
+  return ({ agents, storeError }, shown) => {
     const body = overview?.(shown).trimEnd().split("\n") ?? [
       countsLine(shown, agents.length),
       ...agentLines(shown, Math.max(1, screen.rows - FRAME_LINES)),
     ];
-    screen.draw([...(storeAway === undefined ? [] : [awayText(storeAway)]), ...body]);
+    screen.draw([...(storeError === undefined ? [] : [unavailableText(storeError)]), ...body]);
   };
 }
 
 /** Prints the overview whenever it changes. */
 export function overviewView(io: Pick<Io, "out" | "err">, overview: Overview): View {
   let last: string | undefined;
-  return withStoreNotes(io, (_sight, shown) => {
+  return withStoreNotes(io, (_sample, shown) => {
     const text = overview(shown);
     if (text !== last) io.out(text);
     last = text;
@@ -68,17 +68,17 @@ export function changesView(io: Pick<Io, "out" | "err">, { isJson }: { readonly 
 const EVENT_WORDS = { added: "", changed: "", left: " (no longer matches)", gone: "is gone" };
 
 function withStoreNotes(io: Pick<Io, "err">, view: View): View {
-  let wasAway = false;
-  return (sight, shown) => {
-    const { storeAway } = sight;
-    if (storeAway !== undefined && !wasAway) io.err(`Warning: ${awayText(storeAway)}\n`);
-    if (storeAway === undefined && wasAway) io.err("The store answers again\n");
-    wasAway = storeAway !== undefined;
-    view(sight, shown);
+  let wasUnavailable = false;
+  return (sample, shown) => {
+    const { storeError } = sample;
+    if (storeError !== undefined && !wasUnavailable) io.err(`Warning: ${unavailableText(storeError)}\n`);
+    if (storeError === undefined && wasUnavailable) io.err("The store answers again\n");
+    wasUnavailable = storeError !== undefined;
+    view(sample, shown);
   };
 }
 
-function awayText(reason: string): string {
+function unavailableText(reason: string): string {
   return `The store is away, so this may be out of date: ${oneLine(reason)}`;
 }
 

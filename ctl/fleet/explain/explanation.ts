@@ -10,10 +10,10 @@ import { placeOf, readSwitch } from "../../../conf/fleet/staging.ts";
 import type { AgentReport } from "../agents/report.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
 import {
+  assignedLists,
   type ConfigOutcome,
   type FleetHost,
   followsGroups,
-  listsMeantFor,
   listsOf,
   unfollowedGroups,
 } from "../hosts.ts";
@@ -97,7 +97,7 @@ export function explain(
 ): Explanation {
   const { id: ip, state, configState, status } = report;
   const host = { ip, status };
-  const meant = listsMeantFor(host, fleet);
+  const assigned = assignedLists(host, fleet);
   const { rollout, atEnd } = rolloutOf(host, fleet);
   const wanted = listsOf(host, fleet);
   const isWanted = running?.kind === "known" && digestOfLists(running.lists) === wanted.digest;
@@ -106,13 +106,13 @@ export function explain(
     agent: ip,
     state,
     configState,
-    groups: groupsOf(host, { meant, fleet }),
+    groups: groupsOf(host, { assigned, fleet }),
     running: running && explainRunning(status, running),
     refusal: status?.config.failed,
     rollout,
     next: isWanted || fleet.areGroupsHidden ? undefined : explainWanted(status, wanted),
     afterRollout: isToCome ? explainWanted(status, atEnd) : undefined,
-    notes: notesOf(report, { meant, fleet }),
+    notes: notesOf(report, { assigned, fleet }),
   };
 }
 
@@ -127,12 +127,12 @@ function rolloutOf(
   const isOld = !followsGroups(host);
   const listsAt = (percent: number) => {
     const moved = { value: Buffer.from(JSON.stringify({ ...now, percent })), modRevision: 0 };
-    const meant = listsMeantFor(host, {
+    const assigned = assignedLists(host, {
       prefix,
       keys: { get: (one) => (one === key ? moved : keys.get(one)) },
     });
-    const own = meant.lists.filter(({ group }) => group === undefined);
-    return isOld ? { ...meant, lists: own, refusal: undefined, digest: digestOfLists(own) } : meant;
+    const own = assigned.lists.filter(({ group }) => group === undefined);
+    return isOld ? { ...assigned, lists: own, refusal: undefined, digest: digestOfLists(own) } : assigned;
   };
   const atEnd = listsAt(100);
   const place = isOld ? 100 : placeOf(host, now);
@@ -142,15 +142,15 @@ function rolloutOf(
 
 function groupsOf(
   { status }: FleetHost,
-  { meant, fleet }: { readonly meant: HostLists; readonly fleet: KnownKeys },
+  { assigned, fleet }: { readonly assigned: HostLists; readonly fleet: KnownKeys },
 ): ExplainedGroup[] {
-  const { membership, refusal, groups } = meant;
+  const { membership, refusal, groups } = assigned;
   const inKey = membership === undefined || refusal !== undefined ? [] : parseGroupNames(membership.value);
   return groups.map((name) => ({
     name,
     inFile: status?.groups?.includes(name) === true,
     ...(membership && inKey.includes(name) && { namedBy: originOf({ ...membership, group: undefined }) }),
-    ...(!fleet.areGroupsHidden && { hasList: meant.lists.some(({ group }) => group === name) }),
+    ...(!fleet.areGroupsHidden && { hasList: assigned.lists.some(({ group }) => group === name) }),
   }));
 }
 
@@ -188,13 +188,13 @@ function originOf({ group, key, revision, isStaged }: ListPlace): Origin {
 
 function notesOf(
   { status, state, problems }: AgentReport,
-  { meant, fleet }: { readonly meant: HostLists; readonly fleet: KnownKeys },
+  { assigned, fleet }: { readonly assigned: HostLists; readonly fleet: KnownKeys },
 ): string[] {
   const hidden = fleet.areGroupsHidden ? ["this login may not read the groups, nor see a rollout"] : [];
   if (state === "absent")
     return ["it is away: nobody tells what it runs, nor which groups its own file names", ...hidden];
   if (status === undefined) return [...problems, ...hidden];
-  const missed = status.groups === undefined ? meant.lists.flatMap(({ group }) => group ?? []) : [];
+  const missed = status.groups === undefined ? assigned.lists.flatMap(({ group }) => group ?? []) : [];
   return [
     ...(missed.length > 0 ? [unfollowedGroups(status, missed)] : []),
     ...(status.flags.includes("config-from-disk") ? ["it runs the last good config from its disk"] : []),

@@ -8,9 +8,9 @@ import { readSwitch } from "../../../conf/fleet/staging.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { isOneSlipAway } from "../../../conf/schema/suggestions.ts";
 import { namedHosts } from "../../format/text.ts";
-import { conflictProblem, listlessGroups } from "../agents/group-findings.ts";
+import { conflictProblem, missingListCheck } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
-import { fleetHost, fleetHosts, listsMeantFor, unfollowedGroups } from "../hosts.ts";
+import { assignedLists, fleetHost, fleetHosts, unfollowedGroups } from "../hosts.ts";
 import { namesOf } from "../known-names.ts";
 import { HostValidator, type Verdict } from "../lists/host-validator.ts";
 
@@ -32,24 +32,24 @@ export function validatePut(
   const key = keyOfSetting(prefix, setting);
   const stored = { value, modRevision: Number.MAX_SAFE_INTEGER };
   const changed = { prefix, keys: { get: (one: string) => (one === key ? stored : fleet.keys.get(one)) } };
-  const [validator, listless] = [new HostValidator(), listlessGroups(fleet)];
+  const [validator, missingList] = [new HostValidator(), missingListCheck(fleet)];
   const refusals: HostMessage[] = [];
   const warnings: HostMessage[] = [];
   let members = 0;
   for (const host of "ip" in setting ? [fleetHost(fleet, setting.ip)] : fleetHosts(fleet)) {
     const { ip, status } = host;
-    const meant = listsMeantFor(host, changed);
+    const meant = assignedLists(host, changed);
     if (setting.kind === "group list" && !meant.groups.includes(setting.group)) continue;
     members += 1;
     const groups = groupsOfSetting(setting, meant.groups);
     const forHost = (text: string) => ({ ip, text });
     if (setting.kind === "host groups")
-      warnings.push(...groups.flatMap((name) => listless(name)?.message ?? []).map(forHost));
+      warnings.push(...groups.flatMap((name) => missingList(name)?.message ?? []).map(forHost));
     if (status !== undefined && status.groups === undefined) {
       if (groups.length > 0) warnings.push(forHost(unfollowedGroups(status, groups)));
       continue;
     }
-    const verdict = validator.validate(host, { before: listsMeantFor(host, fleet), after: meant });
+    const verdict = validator.validate(host, { before: assignedLists(host, fleet), after: meant });
     refusals.push(...verdict.refusals.map(forHost));
     warnings.push(...warningsOf(verdict).map(forHost));
   }

@@ -6,7 +6,7 @@ import type { Io } from "../../cli/io.ts";
 import type { Session } from "../../cli/session.ts";
 import { printedCause, UsageError } from "../../errors.ts";
 import { goQuote } from "../../format/go-text.ts";
-import { Tally, type Verdict } from "./results.ts";
+import { PutStats, type Verdict } from "./results.ts";
 
 export interface CheckFlags {
   readonly prefix: string;
@@ -78,37 +78,37 @@ export class CheckRun {
   }
 
   /** Resolves when every client has the response to its last put, so no key can be written after the cleanup. */
-  async put({ keyBytes, valueBytes, next }: Puts): Promise<Tally> {
-    const tally = new Tally();
+  async put({ keyBytes, valueBytes, next }: Puts): Promise<PutStats> {
+    const stats = new PutStats();
     const prefix = Buffer.from(this.#flags.prefix);
     const value = Buffer.alloc(valueBytes);
     const write = async (client: StoreClient): Promise<void> => {
-      const options = unstoppable();
+      const options = neverAborted();
       while ((await next()) && !this.#session.signal.aborted) {
         const key = Buffer.concat([prefix], prefix.length + keyBytes);
         key.writeBigUInt64BE(systemRandom.uint64(), prefix.length);
         const startMs = systemClock.monotonicMs();
         try {
           await client.put(key, value, options);
-          tally.succeeded(systemClock.monotonicMs() - startMs);
+          stats.succeeded(systemClock.monotonicMs() - startMs);
         } catch (error) {
           if (!(error instanceof ClientError)) throw error;
-          tally.failed(printedCause(error));
+          stats.failed(printedCause(error));
         }
       }
     };
     await Promise.all(this.#clients.map(write));
-    return tally;
+    return stats;
   }
 
   /** Deletes the keys, even after a signal, and returns the revision of the delete. Throws ClientError. */
   async deleteKeys(): Promise<number> {
-    const { header } = await this.#cleaner.delete(this.#flags.prefix, { prefix: true, ...unstoppable() });
+    const { header } = await this.#cleaner.delete(this.#flags.prefix, { prefix: true, ...neverAborted() });
     return header.revision;
   }
 
   /** Compacts and defragments as the flags request, unless interrupted. Throws ClientError. */
-  async giveSpaceBack(revision: number): Promise<void> {
+  async reclaimSpace(revision: number): Promise<void> {
     const { io, signal } = this.#session;
     if (signal.aborted) return;
     if (this.#flags.autoCompact) {
@@ -123,13 +123,13 @@ export class CheckRun {
     }
   }
 
-  tell({ passes, lines }: Verdict): void {
+  report({ passes, lines }: Verdict): void {
     for (const line of lines) this.#session.io.out(`${line}\n`);
     if (!passes) this.#session.exitCode = 1;
   }
 }
 
-function unstoppable(): { readonly signal: AbortSignal } {
+function neverAborted(): { readonly signal: AbortSignal } {
   return { signal: new AbortController().signal };
 }
 

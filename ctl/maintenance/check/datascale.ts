@@ -3,7 +3,7 @@ import type { Session } from "../../cli/session.ts";
 import { type CheckFlags, CheckRun, showProgress } from "./check-run.ts";
 import type { Load } from "./loads.ts";
 import { RESIDENT_METRIC, residentBytes } from "./resident-bytes.ts";
-import type { Tally } from "./results.ts";
+import type { PutStats } from "./results.ts";
 import { datascaleVerdict } from "./results.ts";
 
 const SIZES = { keyBytes: 512, valueBytes: 512 };
@@ -15,16 +15,16 @@ export async function checkDatascale(session: Session, load: Load, flags: CheckF
   if (before === undefined) return;
   const pairs = `${load.keys} key-value pairs, ${SIZES.keyBytes + SIZES.valueBytes} bytes per key-value`;
   session.io.out(`Start data scale check for work load [${pairs}, ${load.clients} concurrent clients].\n`);
-  const tally = await putAll(session, run, load);
+  const stats = await putAll(session, run, load);
   const after = await measure(session, run, "after");
   const revision = await run.deleteKeys();
   session.signal.throwIfAborted();
   if (after === undefined) return;
-  await run.giveSpaceBack(revision);
-  run.tell(datascaleVerdict(tally, after - before));
+  await run.reclaimSpace(revision);
+  run.report(datascaleVerdict(stats, after - before));
 }
 
-async function putAll({ io }: Session, run: CheckRun, { keys }: Load): Promise<Tally> {
+async function putAll({ io }: Session, run: CheckRun, { keys }: Load): Promise<PutStats> {
   let begun = 0;
   using _progress = showProgress(io, keys, () => begun);
   return await run.put({ ...SIZES, next: () => begun++ < keys });
@@ -45,7 +45,7 @@ async function measure(
       errorMessage(error),
       `FAIL: Could not read ${RESIDENT_METRIC} ${when} the put operations.`,
     ];
-    run.tell({ passes: false, lines });
+    run.report({ passes: false, lines });
     return undefined;
   }
 }

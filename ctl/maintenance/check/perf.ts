@@ -4,7 +4,7 @@ import type { Session } from "../../cli/session.ts";
 import { printedCause } from "../../errors.ts";
 import { type CheckFlags, CheckRun, showProgress } from "./check-run.ts";
 import type { Load } from "./loads.ts";
-import { perfVerdict, type Tally } from "./results.ts";
+import { type PutStats, perfVerdict } from "./results.ts";
 
 const SIZES = { keyBytes: 256, valueBytes: 1024 };
 /** Above this event loop utilization, logctl itself is the bottleneck. */
@@ -15,15 +15,15 @@ export async function checkPerf(session: Session, load: Load, flags: CheckFlags)
   const run = await CheckRun.open(session, flags, { clients: load.clients, quote: "'" });
   const before = performance.eventLoopUtilization();
   const startMs = systemClock.monotonicMs();
-  const tally = await putSteadily(session, run, { ...load, startMs });
-  const verdict = perfVerdict(tally, { ...load, tookMs: systemClock.monotonicMs() - startMs });
+  const stats = await putSteadily(session, run, { ...load, startMs });
+  const verdict = perfVerdict(stats, { ...load, tookMs: systemClock.monotonicMs() - startMs });
   const wasBusy = performance.eventLoopUtilization(before).utilization > BUSY_SHARE_MAX;
   const revision = await run.deleteKeys().catch((error: unknown): undefined => {
     if (!(error instanceof ClientError)) throw error;
     session.io.out(`FAIL: Cleanup failed during key deletion: ERROR(${printedCause(error)})\n`);
   });
-  if (revision !== undefined) await run.giveSpaceBack(revision);
-  run.tell(verdict);
+  if (revision !== undefined) await run.reclaimSpace(revision);
+  run.report(verdict);
   if (wasBusy && !verdict.isFastEnough)
     session.io.err(
       "Warning: logctl itself was busy all the time, so the store may take more than it has sent\n",
@@ -34,12 +34,12 @@ async function putSteadily(
   { io, signal }: Session,
   run: CheckRun,
   { startMs, seconds, writesPerSecond, clients }: Load & { readonly startMs: number },
-): Promise<Tally> {
+): Promise<PutStats> {
   using _progress = showProgress(io, seconds, () => Math.round((systemClock.monotonicMs() - startMs) / 1000));
-  const pace = new Pace({ startMs, perSecond: writesPerSecond, backlog: clients });
+  const limiter = new RateLimiter({ startMs, perSecond: writesPerSecond, backlog: clients });
   const next = async (): Promise<boolean> => {
     const nowMs = systemClock.monotonicMs();
-    const dueMs = pace.take(nowMs);
+    const dueMs = limiter.take(nowMs);
     if (dueMs >= startMs + 1000 * seconds) return false;
     if (dueMs > nowMs) await sleepUnlessAborted(systemClock, dueMs - nowMs, { signal });
     return true;
@@ -48,7 +48,7 @@ async function putSteadily(
 }
 
 /** Schedules puts at a constant rate. Times are monotonic milliseconds. */
-export class Pace {
+export class RateLimiter {
   readonly #gapMs: number;
   readonly #backlogMs: number;
   #nextMs: number;

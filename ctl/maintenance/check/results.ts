@@ -2,7 +2,7 @@
 const ERROR_TEXTS_MAX = 100;
 
 /** Latency and error stats of the puts, in constant space (Welford's algorithm). */
-export class Tally {
+export class PutStats {
   /** Counts by error message. */
   readonly errors = new Map<string, number>();
   #count = 0;
@@ -49,33 +49,33 @@ export interface Verdict {
 
 /** `tookMs` runs from the first put to the last response. */
 export function perfVerdict(
-  tally: Tally,
+  stats: PutStats,
   { tookMs, writesPerSecond }: { readonly tookMs: number; readonly writesPerSecond: number },
 ): Verdict & { readonly isFastEnough: boolean } {
-  const reached = tally.count === 0 ? 0 : (1000 * tally.count) / tookMs;
+  const reached = stats.count === 0 ? 0 : (1000 * stats.count) / tookMs;
   const isFastEnough = reached / writesPerSecond > THROUGHPUT_SHARE_MIN;
-  const isPrompt = tally.slowestMs <= SLOWEST_MS_MAX;
-  const isSteady = tally.deviationMs <= DEVIATION_MS_MAX;
-  const passes = tally.errors.size === 0 && isFastEnough && isPrompt && isSteady;
+  const isPrompt = stats.slowestMs <= SLOWEST_MS_MAX;
+  const isSteady = stats.deviationMs <= DEVIATION_MS_MAX;
+  const passes = stats.errors.size === 0 && isFastEnough && isPrompt && isSteady;
   const seconds = (ms: number): string => `${(ms / 1000).toFixed(6)}s`;
   const lines = [
-    ...errorLines(tally),
+    ...errorLines(stats),
     `${isFastEnough ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.floor(reached) + 1} writes/s`,
-    `${isPrompt ? "PASS: Slowest request took" : "Slowest request took too long:"} ${seconds(tally.slowestMs)}`,
-    `${isSteady ? "PASS: Stddev is" : "Stddev too high:"} ${seconds(tally.deviationMs)}`,
+    `${isPrompt ? "PASS: Slowest request took" : "Slowest request took too long:"} ${seconds(stats.slowestMs)}`,
+    `${isSteady ? "PASS: Stddev is" : "Stddev too high:"} ${seconds(stats.deviationMs)}`,
     passes ? "PASS" : "FAIL",
   ];
   return { passes, isFastEnough, lines };
 }
 
 /** `grownBytes` is the increase of the member's resident memory. */
-export function datascaleVerdict(tally: Tally, grownBytes: number): Verdict {
-  if (tally.errors.size > 0) return { passes: false, lines: errorLines(tally) };
+export function datascaleVerdict(stats: PutStats, grownBytes: number): Verdict {
+  if (stats.errors.size > 0) return { passes: false, lines: errorLines(stats) };
   const megabytes = (grownBytes / 2 ** 20).toFixed(2);
   return { passes: true, lines: [`PASS: Approximate system memory used : ${megabytes} MB.`] };
 }
 
-function errorLines({ errors }: Tally): string[] {
+function errorLines({ errors }: PutStats): string[] {
   if (errors.size === 0) return [];
   return ["FAIL: too many errors", ...[...errors].map(([text, count]) => `FAIL: ERROR(${text}) -> ${count}`)];
 }

@@ -33,7 +33,7 @@ export async function save(
   });
   try {
     const ending = AbortSignal.any([signal, ...deadlines]);
-    const version = await fetchSnapshot(client, (pieces) => receive(pieces, file), { signal: ending });
+    const version = await fetchSnapshot(client, (chunks) => receive(chunks, file), { signal: ending });
     await file.sync();
     await rename(part, path);
     await nodeDisk.syncFolder(dirname(path)).catch((error: unknown) => {
@@ -48,20 +48,20 @@ export async function save(
 }
 
 /** Overwrites the file and verifies the checksum. Returns the server's version. */
-async function receive(pieces: AsyncIterable<SnapshotResponse>, file: FileHandle): Promise<string> {
+async function receive(chunks: AsyncIterable<SnapshotResponse>, file: FileHandle): Promise<string> {
   await file.truncate(0);
   const hash = createHash("sha256");
   /** The trailing bytes so far. At the end of the stream they are the checksum. */
   let end = Buffer.alloc(0);
   let bytes = 0;
   let version = "";
-  for await (const piece of pieces) {
-    await writeAll(file, [piece.blob], bytes);
-    bytes += piece.blob.length;
-    const unhashed = Buffer.concat([end, piece.blob]);
+  for await (const chunk of chunks) {
+    await writeAll(file, [chunk.blob], bytes);
+    bytes += chunk.blob.length;
+    const unhashed = Buffer.concat([end, chunk.blob]);
     hash.update(unhashed.subarray(0, -HASH_BYTES));
     end = unhashed.subarray(-HASH_BYTES);
-    version ||= piece.version;
+    version ||= chunk.version;
   }
   if (!hasHash(bytes)) throw new CommandFailed(`sha256 checksum not found [bytes: ${bytes}]`);
   const [expected, found] = [end.toString("hex"), hash.digest("hex")];
@@ -82,7 +82,7 @@ const SNAPSHOT: Method<SnapshotRequest, SnapshotResponse> = {
  */
 export async function fetchSnapshot<Result>(
   options: StoreClientOptions,
-  receive: (pieces: AsyncIterable<SnapshotResponse>) => Promise<Result>,
+  receive: (chunks: AsyncIterable<SnapshotResponse>) => Promise<Result>,
   { signal }: { readonly signal: AbortSignal },
 ): Promise<Result> {
   const context = callContextOf(options);
@@ -97,14 +97,14 @@ export async function fetchSnapshot<Result>(
       call.on("error", (error) => {
         failure = error;
       });
-      const pieces = async function* (): AsyncGenerator<SnapshotResponse> {
+      const chunks = async function* (): AsyncGenerator<SnapshotResponse> {
         yield* call;
         if (failure !== undefined) throw failure;
       };
       signal.addEventListener("abort", cancel, { once: true });
       try {
         call.end({});
-        return await receive(pieces());
+        return await receive(chunks());
       } finally {
         signal.removeEventListener("abort", cancel);
         cancel();

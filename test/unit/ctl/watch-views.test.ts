@@ -9,7 +9,7 @@ import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
 function show(view: View, statuses: readonly Partial<AgentStatus>[], storeAway?: string): void {
   const kvs = statuses.map((status, index) => keyValue(`/p/h${index}/status`, statusOf(status), 9));
   const agents = fleetReport("/p", kvs, NOW_MS);
-  view({ agents, nowMs: NOW_MS, storeAway }, agents);
+  view({ agents, nowMs: NOW_MS, storeError: storeAway }, agents);
 }
 
 test("changesView() is silent while only figures change, and tells once that the store is away", () => {

@@ -2,7 +2,7 @@ import { errorMessage } from "../../../../base/errors.ts";
 import { LIST_FIELDS, parseLists } from "../../../../conf/collect/parse-config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../../../conf/fleet/host-lists.ts";
-import { listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
+import { assignedLists } from "../../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
 import { appliedConfig } from "../../../../logagent/control/config/applied-config.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
@@ -134,7 +134,7 @@ export class SimulatedHosts implements AsyncDisposable {
 
   /** True if its lists are new to it. */
   #follow(host: Host): boolean {
-    const lists = listsMeantFor({ ip: host.ip, status: host.own }, this.#live.current);
+    const lists = assignedLists({ ip: host.ip, status: host.own }, this.#live.current);
     if (lists.digest === host.seenDigest) return false;
     host.seenDigest = lists.digest;
     if (lists.revision !== 0) take(host, lists);

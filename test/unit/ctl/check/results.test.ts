@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Pace } from "../../../../ctl/maintenance/check/perf.ts";
-import { datascaleVerdict, perfVerdict, Tally } from "../../../../ctl/maintenance/check/results.ts";
+import { RateLimiter } from "../../../../ctl/maintenance/check/perf.ts";
+import { datascaleVerdict, PutStats, perfVerdict } from "../../../../ctl/maintenance/check/results.ts";
 
-function tallyOf(timesMs: readonly number[], errors: readonly string[] = []): Tally {
-  const tally = new Tally();
+function tallyOf(timesMs: readonly number[], errors: readonly string[] = []): PutStats {
+  const tally = new PutStats();
   for (const ms of timesMs) tally.succeeded(ms);
   for (const text of errors) tally.failed(text);
   return tally;
 }
 
-const judged = (tally: Tally, writesPerSecond: number) =>
+const judged = (tally: PutStats, writesPerSecond: number) =>
   perfVerdict(tally, { tookMs: 1000, writesPerSecond }).lines;
 
 test("perfVerdict() passes at etcdctl's bounds", () => {
@@ -56,7 +56,7 @@ test("Tally.failed() keeps a limited number of texts, and counts all errors", ()
 });
 
 test("Pace.take() keeps its rate, and makes up for no more than its backlog after a stall", () => {
-  const pace = new Pace({ startMs: 0, perSecond: 100, backlog: 2 });
+  const pace = new RateLimiter({ startMs: 0, perSecond: 100, backlog: 2 });
   const due = [0, 0, 25, 1000, 1000, 1000, 1000].map((nowMs) => pace.take(nowMs));
   assert.deepEqual(due, [0, 10, 20, 980, 990, 1000, 1010]);
 });

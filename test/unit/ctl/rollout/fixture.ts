@@ -3,7 +3,7 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { readFleetKeys, readFolder } from "../../../../ctl/fleet/fleet-keys.ts";
-import { fleetHost, listsMeantFor } from "../../../../ctl/fleet/hosts.ts";
+import { assignedLists, fleetHost } from "../../../../ctl/fleet/hosts.ts";
 import type { ChangeRequest } from "../../../../ctl/fleet/rollout/engine.ts";
 import { DEFAULT_GATES } from "../../../../ctl/fleet/rollout/gates/gates.ts";
 import type { RolloutClient, RolloutContext } from "../../../../ctl/fleet/rollout/storage/context.ts";
@@ -94,12 +94,12 @@ export class Fixture {
   /** The own lists that these hosts would run now. */
   async ownLists(ips: readonly string[]): Promise<readonly (string | undefined)[]> {
     const fleet = await readFleetKeys(this.ports());
-    return ips.map((ip) => listsMeantFor(fleetHost(fleet, ip), fleet).lists[0]?.value.toString());
+    return ips.map((ip) => assignedLists(fleetHost(fleet, ip), fleet).lists[0]?.value.toString());
   }
 
   /** The host says that it runs what the keys say. */
   async answer(ip: string, more: Partial<AgentStatus> = {}): Promise<void> {
-    const { revision, digest } = listsMeantFor({ ip, status: undefined }, await readFleetKeys(this.ports()));
+    const { revision, digest } = assignedLists({ ip, status: undefined }, await readFleetKeys(this.ports()));
     const status = statusOf({ ip, groups: [], config: { applied: revision, digest }, ...more });
     await this.put(`${ip}/status`, JSON.stringify(status));
   }
