@@ -2,17 +2,17 @@ import { invariant } from "../../base/invariant.ts";
 import { bytesOf } from "./entry-bytes.ts";
 import type { Entry } from "./types.ts";
 
-/** The entries that were handed out for applying: up to where, how many bytes, and what of them has been reported as applied. */
+/** Flow control for applying: tracks the committed entries that were returned in a Ready but are not applied yet. */
 export class ApplyWindow {
   readonly #bytesMax: number;
   #applied: number;
   #applying: number;
-  /** Of the entries between applied and applying. */
+  /** Payload bytes of the entries in (applied, applying]. */
   #bytes = 0;
-  /** Nothing more is handed out before something is reported as applied. */
+  /** If set, no more entries are released until the next `appliedTo`. */
   #isPaused = false;
 
-  /** `bytesMax` may be handed out and not be reported; one entry above it passes alone. */
+  /** `bytesMax` limits the outstanding bytes. A single entry may exceed it. */
   constructor(start: { readonly applied: number; readonly bytesMax: number }) {
     this.#applied = start.applied;
     this.#applying = start.applied;
@@ -27,12 +27,11 @@ export class ApplyWindow {
     return this.#applying;
   }
 
-  /** Bytes of entries that fit in. */
   get roomBytes(): number {
     return this.#bytesMax - this.#bytes;
   }
 
-  /** Entries up to `last` may be applied: some of them can be handed out now. */
+  /** Whether any entry up to index `last` can be released now. */
   hasRoomFor(last: number): boolean {
     return !this.#isPaused && this.#applying < last;
   }
@@ -43,7 +42,7 @@ export class ApplyWindow {
     this.#isPaused = this.#bytes >= this.#bytesMax || this.#applying < last;
   }
 
-  /** `bytes` of entries were applied, up to `index`. */
+  /** `bytes` is the payload size of the newly applied entries. */
   appliedTo(index: number, bytes: number): void {
     invariant(index <= this.#applying, `applied ${index} was handed out, up to ${this.#applying}`);
     this.#bytes -= bytes;
@@ -51,7 +50,7 @@ export class ApplyWindow {
     this.#isPaused = this.#bytes >= this.#bytesMax;
   }
 
-  /** A snapshot up to `index` has taken the place of what was handed out. */
+  /** Advances to the index of an installed snapshot, which supersedes all outstanding entries. */
   skipTo(index: number): void {
     if (index <= this.#applied) return;
     this.#applied = index;

@@ -1,41 +1,41 @@
 import { CodedError } from "../../base/errors.ts";
 
 /**
- * A change of who votes and who listens (etcd raftpb ConfChangeV2). Without changes and with transition "auto": leave the
- * joint configuration.
+ * A membership change (etcd raftpb.ConfChangeV2). Transition "auto" with no changes means "leave the joint
+ * configuration".
  */
 export interface ConfChange {
   readonly transition: ConfChangeTransition;
-  /** Carried out in this order. */
+  /** Applied in order. */
   readonly changes: readonly SingleChange[];
-  /** For who applies the change; the core passes it on. */
+  /** Application data, opaque to Raft. */
   readonly context: Uint8Array;
 }
 
 /**
- * "auto": one change is made at once, several by a joint configuration that is left by itself. "jointImplicit": joint
- * in any case, and left by itself. "jointExplicit": joint, until a change says to leave it.
+ * - "auto": a single change applies directly. Several use a joint configuration that is left automatically.
+ * - "jointImplicit": always uses a joint configuration, and leaves it automatically.
+ * - "jointExplicit": stays in the joint configuration until the application proposes to leave it.
  */
 export type ConfChangeTransition = "auto" | "jointImplicit" | "jointExplicit";
 
 export interface SingleChange {
-  /** "update" changes nothing here: the member's address is the state machine's. */
+  /** "update" is a no-op for Raft, because the state machine owns member addresses. */
   readonly kind: SingleChangeKind;
-  /** 0n: nothing is to be done. */
+  /** 0n makes the change a no-op. */
   readonly id: bigint;
 }
 
 export type SingleChangeKind = "addVoter" | "addLearner" | "remove" | "update";
 
-/** Code of a change that does not fit the configuration, or cannot be read. */
+/** The change is malformed, or invalid for the current configuration. */
 export type ConfChangeErrorCode = "ECONFCHANGE";
 
-/** True when the change says to leave the joint configuration. */
 export function leavesJoint({ transition, changes }: ConfChange): boolean {
   return transition === "auto" && changes.length === 0;
 }
 
-/** Undefined when the change is made without a joint configuration. */
+/** Returns undefined if the change doesn't need a joint configuration. */
 export function entersJoint({
   transition,
   changes,
@@ -52,9 +52,8 @@ const CHANGE_BYTES = 9;
 const CHANGES_MAX = 0xffff;
 
 /**
- * The change as the data of an entry; no bytes at all for one that only leaves the joint configuration, so that no limit
- * of bytes can keep it out of a log. Little-endian: version u8 = 1, transition u8, number of changes u16, for each its
- * kind u8 and id u64, then the context.
+ * Encodes a change as entry data. A plain leave-joint change encodes to zero bytes, so no size limit can reject it.
+ * Layout, little-endian: version u8 = 1, transition u8, count u16, count × (kind u8, id u64), context.
  *
  * @throws {CodedError} ECONFCHANGE: more than 65535 changes
  */
@@ -79,9 +78,9 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
 }
 
 /**
- * The inverse of {@link encodeConfChange}; the context shares the bytes of `data`.
+ * The inverse of {@link encodeConfChange}. The returned context is a view of `data`.
  *
- * @throws {CodedError} ECONFCHANGE: these bytes are no configuration change
+ * @throws {CodedError} ECONFCHANGE: malformed data
  */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   if (data.length === 0) return { transition: "auto", changes: [], context: data };

@@ -6,9 +6,9 @@ import { emptyTrackerState, type TrackerConfig, type TrackerState } from "./trac
 import type { ConfState } from "./types.ts";
 
 /**
- * How a configuration becomes another (Raft thesis §4; etcd confchange.Changer). Nothing that is passed in is changed: a
- * change that does not fit is thrown as a CodedError ECONFCHANGE, with etcd's words. A result takes the place of its
- * base: the records of members that stay share their inflights with it.
+ * The input of a configuration change (Raft thesis §4; etcd confchange.Changer). The functions in this file never
+ * mutate it, and throw CodedError ECONFCHANGE with etcd's message for an invalid change. Discard the input after a
+ * successful change: the result shares Inflights with it.
  */
 export interface ChangeBase {
   readonly config: TrackerConfig;
@@ -16,14 +16,14 @@ export interface ChangeBase {
   readonly fresh: FreshProgress;
 }
 
-/** What the record of an added member starts from. */
+/** Initial values for the Progress of a new member. */
 export interface FreshProgress {
-  /** The leader's last entry: the first that a new member is probed with. */
+  /** The leader's last index, where probing starts. */
   readonly lastIndex: number;
   readonly inflights: InflightLimits;
 }
 
-/** Makes the changes at once. Together they may add or remove one voter at most. */
+/** Applies changes without joint consensus. In total they may add or remove at most one voter (thesis §4.1). */
 export function simpleChange(base: ChangeBase, changes: readonly SingleChange[]): TrackerState {
   const draft = draftOf(base);
   if (isJoint(draft)) throw refusal("can't apply simple config change in joint config");
@@ -33,7 +33,7 @@ export function simpleChange(base: ChangeBase, changes: readonly SingleChange[])
   return finished(draft, { autoLeave: false });
 }
 
-/** Makes the present voters the outgoing half, and the changes to the incoming one. */
+/** Enters joint consensus (thesis §4.3): copies the voters to the outgoing set, then changes the incoming set. */
 export function enterJoint(
   base: ChangeBase,
   { autoLeave }: { readonly autoLeave: boolean },
@@ -47,7 +47,7 @@ export function enterJoint(
   return finished(draft, { autoLeave });
 }
 
-/** The incoming voters decide alone from now on; voters that were demoted become learners. */
+/** Leaves joint consensus: drops the outgoing set, and turns demoted voters into learners. */
 export function leaveJoint(base: Pick<ChangeBase, "config" | "progress">): TrackerState {
   const draft = draftOf(base);
   if (!isJoint(draft)) throw refusal("can't leave a non-joint config");
@@ -62,7 +62,7 @@ export function leaveJoint(base: Pick<ChangeBase, "config" | "progress">): Track
   return finished(draft, { autoLeave: false });
 }
 
-/** The configuration that `confState` describes, with new records (etcd confchange.Restore). */
+/** Builds the configuration that `confState` describes, with fresh Progress (etcd confchange.Restore). */
 export function restoreConfig(confState: ConfState, fresh: FreshProgress): TrackerState {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = confState;
   const incoming = [
@@ -109,7 +109,7 @@ function isJoint({ outgoing }: Draft): boolean {
 
 function makeChanges(draft: Draft, changes: readonly SingleChange[], fresh: FreshProgress): void {
   for (const { kind, id } of changes) {
-    // Who applies a change may blank it out instead of refusing it.
+    // The application may cancel a change by zeroing its id.
     if (id === 0n) continue;
     if (kind === "addVoter") makeVoter(draft, id, fresh);
     else if (kind === "addLearner") makeLearner(draft, id, fresh);
@@ -137,7 +137,7 @@ function makeLearner(draft: Draft, id: bigint, fresh: FreshProgress): void {
   if (progress.isLearner) return;
   remove(draft, id);
   draft.progress.set(id, progress);
-  // Nobody is voter and learner at once: who still votes in the outgoing half becomes a learner when that is left.
+  // A member can't be both voter and learner, so an outgoing voter is demoted only in leaveJoint().
   if (draft.outgoing.has(id)) {
     draft.learnersNext.add(id);
     return;
@@ -150,7 +150,7 @@ function remove(draft: Draft, id: bigint): void {
   draft.incoming.delete(id);
   draft.learners.delete(id);
   draft.learnersNext.delete(id);
-  // It still decides, and is still told, as long as it votes in the outgoing half.
+  // An outgoing voter still counts towards the quorum, so replication to it continues.
   if (!draft.outgoing.has(id)) draft.progress.delete(id);
 }
 
@@ -165,12 +165,12 @@ function newProgress(role: "voter" | "learner", { lastIndex, inflights }: FreshP
     next: Math.max(lastIndex, 1),
     inflights: new Inflights(inflights),
     isLearner: role === "learner",
-    // Otherwise a leader could find itself without an active quorum before the new member had a chance to answer.
+    // Otherwise CheckQuorum could make the leader step down before the new member can respond.
     recentActive: true,
   });
 }
 
-/** Configuration and records fit each other (etcd confchange checkInvariants). */
+/** Verifies that the configuration and the Progress map are consistent. */
 function check(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): void {
   const { incoming, outgoing, learners, learnersNext, progress } = draft;
   for (const ids of [incoming, outgoing, learners, learnersNext])

@@ -6,11 +6,11 @@ import { NONE } from "./types.ts";
 
 type Campaign = "preElection" | "election" | "transfer";
 
-/** A tick of a member that does not lead. */
+/** The tick of followers and candidates. */
 export function tickElection(node: RaftNode): void {
   node.electionElapsed += 1;
   if (!node.isPromotable) return;
-  // Nobody else can lead: waiting for a leader to be heard would only delay the start.
+  // A sole voter has no leader to wait for, so it skips the election timeout.
   const isAlone = node.role === "follower" && node.tracker.isSingleton;
   if (!isAlone && node.electionElapsed < node.electionTimeout) return;
   if (isOwnVoteUnwritten(node)) return;
@@ -18,25 +18,25 @@ export function tickElection(node: RaftNode): void {
   campaign(node);
 }
 
-/** Starts an election, unless there is no sense in it. */
+/** Starts an election, with a PreVote phase if enabled. A no-op if this member can't campaign. */
 export function campaign(node: RaftNode): void {
   hup(node, node.options.policy.preVote ? "preElection" : "election");
 }
 
-/** The leader wants this member to lead. No pre-vote: this is no return from a partition (thesis §3.10). */
+/** Leadership transfer (thesis §3.10). Skips PreVote, because the leader itself requested the election. */
 export function handleTimeoutNow(node: RaftNode): void {
   hup(node, "transfer");
 }
 
-/** A vote is asked for, in a term that is not behind this member's. */
+/** Handles RequestVote or PreVote (Raft §5.2, §5.4.1). The message's term is at least the current term. */
 export function handleVote(node: RaftNode, message: VoteMessage): void {
   const { from, last, kind } = message;
   const isFuture = kind === "preVote" && message.term > node.term;
   const isFree = node.vote === NONE && node.leader === NONE;
   const response = kind === "vote" ? "voteResponse" : "preVoteResponse";
-  // A learner votes too: it may have been promoted, and not know it yet.
+  // Learners vote too: a learner may have been promoted without having applied that change yet.
   if ((node.vote === from || isFree || isFuture) && node.log.isUpToDate(last)) {
-    // In the candidate's term, not in the own one: a pre-candidate would take an answer of the past for a refusal.
+    // Use the request's term. A pre-candidate would drop a response with an older term as stale.
     node.respond({ kind: response, to: from, reject: false }, message.term);
     if (kind === "preVote") return;
     node.electionElapsed = 0;
@@ -46,7 +46,6 @@ export function handleVote(node: RaftNode, message: VoteMessage): void {
   }
 }
 
-/** A candidate counts a vote. */
 export function handleVoteResponse(node: RaftNode, message: VoteResponse): void {
   const expected = node.role === "preCandidate" ? "preVoteResponse" : "voteResponse";
   if (message.kind !== expected) return;
@@ -65,7 +64,7 @@ export function handleVoteResponse(node: RaftNode, message: VoteResponse): void 
 
 function hup(node: RaftNode, kind: Campaign): void {
   if (node.role === "leader" || !node.isPromotable) return;
-  // A change that is committed and not applied may have made another quorum than the one that this member would ask.
+  // A committed but unapplied configuration change may have changed the quorum.
   if (node.log.hasUnapplied("confChange")) return;
   stand(node, kind);
 }
@@ -75,7 +74,7 @@ function stand(node: RaftNode, kind: Campaign): void {
   else askForVotes(node, { isTransfer: kind === "transfer" });
 }
 
-/** For the term that would come: the own one is spent only once the answer is known (thesis §9.6). */
+/** Requests pre-votes for term + 1 without incrementing the current term (thesis §9.6). */
 function askForPreVotes(node: RaftNode): void {
   becomePreCandidate(node);
   const term = node.term + 1;
@@ -87,9 +86,9 @@ function askForPreVotes(node: RaftNode): void {
 }
 
 /**
- * The requests, like the own vote, wait until term, vote and log are on disk. A member from which a crash took them could
- * stand for the term again: with a shorter log, and votes that were given to the longer one; or to lead a second time a
- * term in which it has sent out entries before.
+ * Like the candidate's own vote, the requests wait until term, vote and log are persisted. Otherwise it could crash and
+ * campaign in the same term again: with a shorter log but the votes granted to the longer one, or to lead a term in
+ * which it has already sent entries.
  */
 function askForVotes(node: RaftNode, { isTransfer }: { readonly isTransfer: boolean }): void {
   becomeCandidate(node);
@@ -100,7 +99,6 @@ function askForVotes(node: RaftNode, { isTransfer }: { readonly isTransfer: bool
   }
 }
 
-/** Changes neither term nor vote. */
 function becomePreCandidate(node: RaftNode): void {
   node.tracker.resetVotes();
   node.role = "preCandidate";
@@ -120,16 +118,16 @@ function becomeLeader(node: RaftNode): void {
   const own = node.tracker.progress.get(node.id);
   own?.becomeReplicate();
   if (own !== undefined) own.recentActive = true;
-  // A change may be among the entries that are not committed yet; to look for it in all of them would take too long.
+  // The uncommitted tail may hold a configuration change. Assume that it does, which is cheaper than a scan.
   node.pendingConfIndex = node.log.lastIndex;
-  // Raft §5.4.2: entries of earlier terms are committed only by way of one of this term.
+  // Append a no-op: entries of earlier terms commit only through an entry of the current term (Raft §5.4.2).
   appendOwn(node, { kind: "normal", data: new Uint8Array(0) });
   broadcastAppend(node);
 }
 
 /**
- * A disk that is slower than the election timeout: to campaign again would give up this candidacy for another with the
- * same fate, a term further on.
+ * True while a candidate waits for its disk. If the disk is slower than the election timeout, restarting the election
+ * would only increment the term forever.
  */
 function isOwnVoteUnwritten(node: RaftNode): boolean {
   return (node.role === "candidate" || node.role === "preCandidate") && !node.tracker.votes.has(node.id);

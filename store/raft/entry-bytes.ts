@@ -1,6 +1,6 @@
 import type { Entry } from "./types.ts";
 
-/** Bytes of data in entries: what every bound of the core counts. */
+/** Total payload size, which is what all byte limits in the Raft core count. */
 export function bytesOf(entries: Iterable<Entry>): number {
   let bytes = 0;
   for (const { data } of entries) bytes += data.length;

@@ -5,7 +5,7 @@ import { switchToConfig } from "./reconfiguration.ts";
 import { ProgressTracker } from "./tracker.ts";
 import type { ConfState, SnapshotMeta } from "./types.ts";
 
-/** The leader of this term is heard: a candidate gives way, a follower waits anew. */
+/** Handles contact from the current leader: a candidate steps down, and the election timer restarts. */
 export function hearLeader(node: RaftNode, leader: bigint): void {
   if (node.role !== "follower") node.becomeFollower(node.term, leader);
   node.electionElapsed = 0;
@@ -20,12 +20,12 @@ export function handleAppend(node: RaftNode, { from, prev, entries, commit }: Ap
   }
   const index = log.appendBehind(prev, entries);
   if (index !== undefined) {
-    // Figure 2: no further than the last new entry, behind which this log may differ from the leader's.
+    // Figure 2: min(leaderCommit, index of last new entry). Later entries may conflict with the leader's.
     log.commitTo(Math.min(commit, index));
     node.respond({ kind: "appendResponse", to: from, reject: false, index });
     return;
   }
-  // The leader's entries at `prev` have a term: what has a higher one here cannot be of its log.
+  // The leader's terms up to `prev` are at most prev.term, so local entries with a higher term can't match.
   const hint = log.lastPossibleMatch(Math.min(prev.index, log.lastIndex), prev.term);
   node.respond({ kind: "appendResponse", to: from, reject: true, index: prev.index, hint });
 }
@@ -41,20 +41,20 @@ export function handleSnapshot(node: RaftNode, { from, snapshot }: SnapshotMessa
   node.respond({ kind: "appendResponse", to: from, reject: false, index });
 }
 
-/** Takes configuration and history from a confState, as a member does when it starts. */
+/** Resets the tracker to `confState`, at startup or from a snapshot. */
 export function restoreConfState(node: RaftNode, confState: ConfState): void {
   node.tracker = new ProgressTracker();
   switchToConfig(node, restoreConfig(confState, node.freshProgress));
 }
 
-/** Raft §7. False when the snapshot tells nothing new, or is none for this member. */
+/** InstallSnapshot (Raft §7). Returns false if the snapshot isn't needed or doesn't include this member. */
 function restore(node: RaftNode, snapshot: SnapshotMeta): boolean {
   const { log } = node;
   if (snapshot.index <= log.committed) return false;
   const { voters, votersOutgoing, learners } = snapshot.confState;
   if (![...voters, ...votersOutgoing, ...learners].includes(node.id)) return false;
   if (log.holds(snapshot)) {
-    // The entries are here: to apply them is less work than to install a whole state.
+    // The log already has these entries, and applying them is cheaper than installing the snapshot.
     log.commitTo(snapshot.index);
     return false;
   }

@@ -1,20 +1,17 @@
 import { invariant } from "../../base/invariant.ts";
 
-/** How much may be on its way to one follower without an answer. */
+/** Limits on unacknowledged appends to one follower. */
 export interface InflightLimits {
-  /** Append messages; 1 or more. */
+  /** At least 1. */
   readonly messages: number;
-  /**
-   * Bytes of entries in them; 1 or more, Number.MAX_SAFE_INTEGER for no limit. Soft: one message may go from below it to
-   * any size above.
-   */
+  /** Payload bytes, at least 1. A soft limit: the message that crosses it may have any size. */
   readonly bytes: number;
 }
 
-/** The append messages on their way to one follower, oldest first (etcd tracker.Inflights). */
+/** A sliding window of the unacknowledged appends to one follower (etcd tracker.Inflights). */
 export class Inflights {
   readonly #limits: InflightLimits;
-  /** A ring of `limits.messages` places at most, which grows as places are first used. */
+  /** Ring buffer that grows on demand, up to `limits.messages` slots. */
   readonly #ring: { readonly index: number; readonly bytes: number }[] = [];
   #start = 0;
   #count = 0;
@@ -25,17 +22,15 @@ export class Inflights {
     this.#limits = limits;
   }
 
-  /** Messages on their way. */
   get count(): number {
     return this.#count;
   }
 
-  /** Nothing more may be sent until {@link freeTo} makes room. */
   get isFull(): boolean {
     return this.#count === this.#limits.messages || this.#bytes >= this.#limits.bytes;
   }
 
-  /** A message left whose last entry is `index` and whose entries have `bytes` bytes. Indexes come in order; not when full. */
+  /** Records a sent message whose last entry is `index`. Indexes must ascend, and the window must not be full. */
   add(index: number, bytes: number): void {
     invariant(!this.isFull, "nothing is added to full inflights");
     this.#ring[(this.#start + this.#count) % this.#limits.messages] = { index, bytes };
@@ -43,7 +38,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `index`: messages that end there or before are no longer on their way. */
+  /** Frees the messages whose last entry is at or below `index`. */
   freeTo(index: number): void {
     while (this.#count > 0) {
       const oldest = this.#ring[this.#start];
@@ -53,11 +48,10 @@ export class Inflights {
       this.#count -= 1;
       this.#bytes -= oldest.bytes;
     }
-    // So that a quiet follower's ring stays as small as its busiest moment was.
+    // Restart at slot 0 when empty, so the ring grows no more than it has to.
     this.#start = 0;
   }
 
-  /** Nothing is on its way. */
   reset(): void {
     this.#start = 0;
     this.#count = 0;

@@ -4,7 +4,7 @@ import { answerConfirmed, releasePostponedReads } from "./reads.ts";
 import { broadcastAppend, broadcastHeartbeat, sendAppend } from "./replication.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 
-/** A tick of the leader. */
+/** The leader's tick. */
 export function tickHeartbeat(node: RaftNode): void {
   const { electionTicks, heartbeatTicks } = node.options.limits;
   node.heartbeatElapsed += 1;
@@ -12,7 +12,7 @@ export function tickHeartbeat(node: RaftNode): void {
   if (node.electionElapsed >= electionTicks) {
     node.electionElapsed = 0;
     if (node.options.policy.checkQuorum) checkQuorum(node);
-    // Who could not take over in this time does not: this member goes on.
+    // Abort a leadership transfer that hasn't finished within an election timeout.
     node.transferee = NONE;
   }
   if (node.role !== "leader" || node.heartbeatElapsed < heartbeatTicks) return;
@@ -20,15 +20,15 @@ export function tickHeartbeat(node: RaftNode): void {
   broadcastHeartbeat(node);
 }
 
-/** Appends to the leader's log and sends it out; says why not. */
+/** Appends a proposal and replicates it, or returns the reason for dropping it. */
 export function proposeAsLeader(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
   if (!node.tracker.progress.has(node.id)) return "removed";
   if (node.transferee !== NONE) return "transferring";
   const { length } = entry.data;
-  // What others have committed is no lesser load for a disk that hangs here.
+  // Followers can commit entries while the local disk stalls, so limit the unstable bytes too.
   const waitingBytes = Math.max(node.uncommittedBytes, node.log.unstableBytes);
   const isTooMany = waitingBytes + length > node.options.limits.uncommittedBytes;
-  // An empty entry always passes: it opens a term, or leaves a joint configuration.
+  // Never drop an empty entry: it is a new leader's no-op, or leaves a joint configuration.
   if (isTooMany && waitingBytes > 0 && length > 0) return "tooManyUncommitted";
   addToLog(node, entry);
   node.hasGathered = true;
@@ -36,7 +36,7 @@ export function proposeAsLeader(node: RaftNode, entry: ProposedEntry): ProposeOu
   return "accepted";
 }
 
-/** Sends the new proposals to the followers. What one append cannot hold follows their answer. */
+/** Replicates the batched proposals. Entries that don't fit in one append go out after the follower responds. */
 export function announceGathered(node: RaftNode): void {
   if (!node.hasGathered) return;
   node.hasGathered = false;
@@ -44,7 +44,7 @@ export function announceGathered(node: RaftNode): void {
   broadcastAppend(node);
 }
 
-/** Appends to the log, and sends nothing. */
+/** Appends to the leader's log without broadcasting. */
 export function appendOwn(node: RaftNode, entry: ProposedEntry): void {
   addToLog(node, entry);
   acknowledgeOwn(node);
@@ -63,7 +63,7 @@ export function handleHeartbeatResponse(node: RaftNode, { from, readPosition }: 
   if (progress === undefined) return;
   progress.recentActive = true;
   progress.appendFlowPaused = false;
-  // What was on the way may be lost; an append shows it.
+  // In-flight appends may have been lost. The response to another append reveals that.
   if (progress.match < node.log.lastIndex || progress.state === "probe") sendAppend(node, from);
   if (readPosition === 0) return;
   node.reads.acknowledge(from, readPosition);
@@ -72,7 +72,7 @@ export function handleHeartbeatResponse(node: RaftNode, { from, readPosition }: 
 
 export function handleUnreachable(node: RaftNode, id: bigint): void {
   const progress = node.tracker.progress.get(id);
-  // In optimistic replication, an append was likely lost.
+  // Pipelined appends were probably lost.
   if (progress?.state === "replicate") progress.becomeProbe();
 }
 
@@ -81,11 +81,11 @@ export function handleSnapshotReport(node: RaftNode, id: bigint, outcome: "deliv
   if (progress?.state !== "snapshot") return;
   if (outcome === "failed") progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // Delivered: its answer is on the way. Failed: the next heartbeat's answer is early enough for another attempt.
+  // On success, wait for the follower's append response. On failure, retry after the next heartbeat response.
   progress.appendFlowPaused = true;
 }
 
-/** Thesis §3.10: brings the transferee's log up to date, then tells it to campaign. */
+/** Brings the transferee's log up to date, then sends it TimeoutNow (thesis §3.10). */
 export function handleTransferLeader(node: RaftNode, transferee: bigint): void {
   const progress = node.tracker.progress.get(transferee);
   if (progress === undefined || progress.isLearner || node.transferee === transferee) return;
@@ -97,15 +97,15 @@ export function handleTransferLeader(node: RaftNode, transferee: bigint): void {
   else sendAppend(node, transferee);
 }
 
-/** Commits what a quorum holds; returns true when the commit moved, and the others are to hear of it. */
+/** Advances the commit index to the quorum's match index. If it returns true, the caller should broadcast. */
 export function advanceCommit(node: RaftNode): boolean {
   const { log } = node;
   const before = log.committed;
   const index = node.tracker.committed();
-  // Raft §5.4.2: replicas are counted only for entries of the leader's own term.
+  // Only entries of the current term are committed by counting replicas (Raft §5.4.2).
   if (index <= before || log.term(index) !== node.term) return false;
   log.commitTo(index);
-  // Bytes of an earlier term's entries were never counted as proposals of this one.
+  // Clamp at 0, because entries of earlier terms were never added to uncommittedBytes.
   node.uncommittedBytes = Math.max(0, node.uncommittedBytes - log.dataBytes(before, index));
   return true;
 }
@@ -115,12 +115,12 @@ function addToLog(node: RaftNode, { kind, data }: ProposedEntry): void {
   node.log.push({ term: node.term, index: node.log.lastIndex + 1, kind, data });
 }
 
-/** The leader acknowledges its own entries when they are on its disk, as a follower does. */
+/** Like a follower, the leader acknowledges its entries only after it has persisted them. */
 function acknowledgeOwn(node: RaftNode): void {
   node.respond({ kind: "appendResponse", to: node.id, reject: false, index: node.log.lastIndex });
 }
 
-/** Raft §5.3, with the skipping of whole terms: on both sides the hint passes over what cannot agree. */
+/** Backs off `next` after a rejected append. The hint skips whole terms that can't match (Raft §5.3). */
 function handleRejected(node: RaftNode, { from, index, hint }: AppendRejected): void {
   const progress = node.tracker.progress.get(from);
   if (progress === undefined) return;
@@ -141,7 +141,7 @@ function handleAccepted(node: RaftNode, { from, index }: AppendAccepted): void {
   } else if (progress.state === "replicate") {
     progress.inflights.freeTo(index);
   } else if (progress.match >= log.compacted.index) {
-    // The log reaches back to it: by which snapshot it got there does not matter.
+    // The follower can continue from the log, regardless of which snapshot got it there.
     progress.becomeProbe();
     progress.becomeReplicate();
   }
@@ -157,7 +157,7 @@ function handleAccepted(node: RaftNode, { from, index }: AppendAccepted): void {
   }
 }
 
-/** Thesis §6.2: a leader that no quorum has answered for an election timeout may have been replaced. */
+/** Steps down if no quorum has responded within an election timeout (thesis §6.2). */
 function checkQuorum(node: RaftNode): void {
   if (!node.tracker.quorumActive()) node.becomeFollower(node.term, NONE);
   for (const [id, progress] of node.tracker.progress) if (id !== node.id) progress.recentActive = false;

@@ -3,37 +3,36 @@ import { ApplyWindow } from "./apply-window.ts";
 import type { Entry, EntryId, KeptEntries, SnapshotMeta } from "./types.ts";
 
 /**
- * The entries that are not yet forgotten, and how far each has come. Indexes only grow, in this order, but for a tail
- * that another leader replaces:
+ * The in-memory Raft log (etcd raftLog). Its indexes only grow, except when a new leader overwrites a conflicting
+ * suffix:
  *
- *     compacted ≤ applied ≤ applying ≤ committed ≤ last     (what the state machine has)
- *     compacted ≤ stable ≤ writing ≤ last                   (what the disk has)
+ *     compacted ≤ applied ≤ applying ≤ committed ≤ last     (state machine)
+ *     compacted ≤ stable ≤ writing ≤ last                   (disk)
  *
- * `applying` never passes `stable`: an entry is applied only when it is on this member's own disk, so that a backend
- * never holds an effect whose entry a crash could take away. Storage is asynchronous: entries up to `writing` have been
- * handed to the disk, and {@link stableTo} reports them there. While a snapshot is being installed, it is `applied` that
- * stands below `compacted`, and nothing is handed out.
+ * Storage is asynchronous: entries up to `writing` have been submitted, and {@link stableTo} reports them as persisted.
+ * `applying` never exceeds `stable`, so the backend never contains the effect of an entry that a crash could lose.
+ * While a snapshot is being installed, `applied` is below `compacted` and no entries are released for applying.
  */
 export class RaftLog {
   #compacted: EntryId;
   /** #entries[0] has index #compacted.index + 1. */
   #entries: Entry[];
   #stable: number;
-  /** Of the data of entries that are not on disk. */
+  /** Payload bytes of the entries after #stable. */
   #unstableBytes = 0;
   #writing: number;
   #committed: number;
   readonly #window: ApplyWindow;
-  /** Replaces log and state; undefined once it is installed. */
+  /** The pending snapshot, until it is installed. */
   #snapshot: { readonly meta: SnapshotMeta; readonly isTaken: boolean } | undefined;
 
-  /** `entries` are on disk, contiguous, the first directly after `compacted`; `commit` and `applied` within them. */
+  /** `entries` must be persisted and contiguous from `compacted`, and must cover `commit` and `applied`. */
   constructor(start: {
     readonly entries: readonly Entry[];
     readonly compacted: EntryId;
     readonly commit: number;
     readonly applied: number;
-    /** Bytes that may be handed out for applying and not be reported as applied; one entry above it passes alone. */
+    /** See `RaftLimits.applyingBytes`. */
     readonly applyingBytes: number;
   }) {
     this.#compacted = start.compacted;
@@ -45,7 +44,7 @@ export class RaftLog {
     }
     this.#stable = this.#writing = next;
     this.#window = new ApplyWindow({ applied: start.applied, bytesMax: start.applyingBytes });
-    // Figure 2 counts the commit index as volatile: what the backend has applied was committed, whatever is on disk.
+    // The persisted commit index may lag (it is volatile in figure 2), but every applied entry was committed.
     this.#committed = Math.max(start.commit, start.applied);
     invariant(
       start.applied >= start.compacted.index && this.#committed <= next,
@@ -74,7 +73,7 @@ export class RaftLog {
     return this.#compacted;
   }
 
-  /** The term of the entry at `index`; undefined when it is not in the log (compacted away, or not there yet). */
+  /** Returns undefined if `index` is compacted or beyond the last entry. */
   term(index: number): number | undefined {
     if (index === this.#compacted.index) return this.#compacted.term;
     return this.#entries[index - this.#compacted.index - 1]?.term;
@@ -84,16 +83,13 @@ export class RaftLog {
     return this.term(entry.index) === entry.term;
   }
 
-  /** Raft §5.4.1: the log with the later last term, or the longer one of the same, is more up to date. */
+  /** Whether a log that ends with `their` is at least as up-to-date as this one (Raft §5.4.1). */
   isUpToDate(their: EntryId): boolean {
     const own = this.last;
     return their.term > own.term || (their.term === own.term && their.index >= own.index);
   }
 
-  /**
-   * Appends; entries that the log holds already at these indexes, and everything behind them, are replaced (Raft
-   * §5.3). A committed entry is never replaced.
-   */
+  /** Appends entries, first truncating any existing suffix from their first index (Raft §5.3). It must be uncommitted. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -109,7 +105,6 @@ export class RaftLog {
     for (const entry of entries) this.push(entry);
   }
 
-  /** Appends one entry behind the last one. */
   push(entry: Entry): void {
     if (entry.index !== this.lastIndex + 1)
       invariant(false, `entry ${entry.index} follows the last one, ${this.lastIndex}`);
@@ -118,20 +113,20 @@ export class RaftLog {
   }
 
   /**
-   * Takes a leader's entries behind `prev` (Raft figure 2, AppendEntries): returns the last index that is now known to
-   * equal the leader's, or undefined, and changes nothing, when `prev` is not in the log.
+   * The receiver side of AppendEntries (Raft figure 2). Returns the last index known to match the leader's log, or
+   * undefined if the consistency check on `prev` fails.
    */
   appendBehind(prev: EntryId, entries: readonly Entry[]): number | undefined {
     if (!this.holds(prev)) return undefined;
-    // What the log has already is not written again: a message may come late, and what follows in the log be newer.
+    // Skip entries that already match, so that a delayed message doesn't truncate newer entries.
     const news = entries.findIndex((entry) => !this.holds(entry));
     if (news !== -1) this.append(entries.slice(news));
     return prev.index + entries.length;
   }
 
   /**
-   * Where a log may still agree with this one, when it has `term` at `index` and this one has not: the last index up to
-   * `index` whose term is not above `term`. Term 0 when that place is no longer in the log, or before its first entry.
+   * Finds the last possible match with a log that has `term` at `index`: the highest index ≤ `index` whose term is ≤
+   * `term`. The returned term is 0 if it is unknown.
    */
   lastPossibleMatch(index: number, term: number): EntryId {
     for (let at = index; at > 0; at -= 1) {
@@ -142,12 +137,12 @@ export class RaftLog {
     return { index: 0, term: 0 };
   }
 
-  /** Entries from `index` on, to be sent: as many as `bytes` of data allow, one at least where there is one. */
+  /** Returns entries starting at `index`, limited to `bytes` of payload but at least one if there is any. */
   entriesFrom(index: number, bytes: number): readonly Entry[] {
     return this.#slice(index - 1, this.lastIndex, bytes);
   }
 
-  /** Entries that no write has taken yet, the oldest first; they count as handed to the disk from now on. */
+  /** Returns the entries that haven't been submitted to storage, and marks them as submitted. */
   takeUnwritten(): readonly Entry[] {
     const taken = this.#entries.slice(this.#writing - this.#compacted.index);
     this.#writing = this.lastIndex;
@@ -158,15 +153,12 @@ export class RaftLog {
     return this.#unstableBytes;
   }
 
-  /** True when no entry is on its way to the disk, or yet to go. */
+  /** Whether all entries are persisted. */
   get isStable(): boolean {
     return this.#stable === this.lastIndex;
   }
 
-  /**
-   * The log is on disk up to this entry. Changes nothing when the report is out of date: a later append replaced the
-   * entry by one of another term, or it is known already.
-   */
+  /** Marks the log as persisted up to `entry`. Ignores a stale report, such as one for an overwritten entry. */
   stableTo(entry: EntryId): void {
     if (entry.index <= this.#stable || this.term(entry.index) !== entry.term) return;
     invariant(
@@ -177,14 +169,14 @@ export class RaftLog {
     this.#stable = entry.index;
   }
 
-  /** Moves the commit forward; never back. */
+  /** Never decreases the commit index. */
   commitTo(index: number): void {
     if (index <= this.#committed) return;
     invariant(index <= this.lastIndex, `commit ${index} is in the log, which ends at ${this.lastIndex}`);
     this.#committed = index;
   }
 
-  /** Committed entries that are on disk here and not handed out, as far as the bound on bytes lets them. */
+  /** Releases the next entries to apply: committed, persisted locally, and within the byte limit. */
   takeCommitted(): readonly Entry[] {
     if (!this.hasCommitted) return [];
     const last = this.#applicable();
@@ -201,7 +193,7 @@ export class RaftLog {
     if (index > this.applied) this.#window.appliedTo(index, this.dataBytes(this.applied, index));
   }
 
-  /** Committed entries that are not yet applied hold one of this kind. */
+  /** Whether there is a committed but unapplied entry of this kind. */
   hasUnapplied(kind: Entry["kind"]): boolean {
     for (let index = this.applied + 1; index <= this.#committed; index += 1) {
       if (this.#entries[index - this.#compacted.index - 1]?.kind === kind) return true;
@@ -209,7 +201,7 @@ export class RaftLog {
     return false;
   }
 
-  /** Forgets entries up to `index`, which has been applied, but for the newest that `keep` allows. Returns the last forgotten. */
+  /** Discards applied entries up to `index`, except the tail that `keep` retains. Returns the compacted index. */
   compactTo(index: number, keep: KeptEntries): number {
     invariant(index <= this.applied, `compacted ${index} is applied, up to ${this.applied}`);
     let [to, bytes] = [index, 0];
@@ -224,7 +216,7 @@ export class RaftLog {
     return to;
   }
 
-  /** Starts over behind a snapshot, which holds every entry that was here and is committed. */
+  /** Replaces the whole log with a snapshot that is ahead of the commit index. */
   restore(snapshot: SnapshotMeta): void {
     invariant(
       snapshot.index > this.#committed,
@@ -239,12 +231,12 @@ export class RaftLog {
     this.#committed = snapshot.index;
   }
 
-  /** A snapshot is to be installed, or is being installed: neither may this member lead, nor are entries applied. */
+  /** Whether a snapshot is pending. Until it is installed, this member can't campaign or apply entries. */
   get hasSnapshot(): boolean {
     return this.#snapshot !== undefined;
   }
 
-  /** The snapshot that no write has taken yet; it counts as handed to the disk from now on. */
+  /** Returns the pending snapshot once, and marks it as submitted to storage. */
   takeSnapshot(): SnapshotMeta | undefined {
     if (this.#snapshot === undefined || this.#snapshot.isTaken) return undefined;
     const { meta } = this.#snapshot;
@@ -252,13 +244,13 @@ export class RaftLog {
     return meta;
   }
 
-  /** The state holds this snapshot, durably. */
+  /** Reports that the state machine has durably installed the snapshot. */
   snapshotInstalled(index: number): void {
     if (this.#snapshot?.meta.index === index) this.#snapshot = undefined;
     this.#window.skipTo(index);
   }
 
-  /** Bytes of data in the entries after `from`, up to `to`. */
+  /** Payload bytes of the entries in (from, to]. */
   dataBytes(from: number, to: number): number {
     let bytes = 0;
     for (let index = from + 1; index <= to; index += 1) {
@@ -271,7 +263,7 @@ export class RaftLog {
     return Math.min(this.#committed, this.#stable);
   }
 
-  /** Entries after `from`, up to `to`: the first, and as many more as `bytes` of data let in. */
+  /** Entries in (from, to], limited to `bytes` of payload. The first entry is always included. */
   #slice(from: number, to: number, bytes: number): readonly Entry[] {
     const start = from - this.#compacted.index;
     const stop = to - this.#compacted.index;

@@ -1,13 +1,13 @@
 import type { Entry, EntryId, ProposedEntry, SnapshotMeta } from "./types.ts";
 
-/** Between whom a message goes. `term` is the sender's; of the two vote requests and a granted pre-vote, the wanted one. */
+/** `term` is the sender's current term. In a PreVote request or a granted pre-vote, it is the proposed term. */
 interface Envelope {
   readonly from: bigint;
   readonly to: bigint;
   readonly term: number;
 }
 
-/** Entries behind `prev`, and the leader's commit (Raft §5.3, AppendEntries). Without entries: a probe, or news of the commit. */
+/** AppendEntries (Raft §5.3). With no entries, it probes the follower or updates its commit index. */
 export interface AppendMessage extends Envelope {
   readonly kind: "append";
   readonly prev: EntryId;
@@ -15,7 +15,7 @@ export interface AppendMessage extends Envelope {
   readonly commit: number;
 }
 
-/** The follower's log is on disk and equals the leader's up to `index`. */
+/** The follower's log is persisted and matches the leader's up to `index`. */
 export interface AppendAccepted extends Envelope {
   readonly kind: "appendResponse";
   readonly reject: false;
@@ -23,8 +23,8 @@ export interface AppendAccepted extends Envelope {
 }
 
 /**
- * The follower has no entry like the append's `prev`, whose index is `index`. `hint`: the last place where the logs may
- * still agree, with the term that the follower has there (thesis §3.10 on skipping terms; term 0: none).
+ * The consistency check failed for the append whose `prev.index` is `index`. `hint` is the follower's last entry that
+ * may still match (term 0 if unknown), which lets the leader skip whole terms (Raft §5.3).
  */
 export interface AppendRejected extends Envelope {
   readonly kind: "appendResponse";
@@ -33,11 +33,11 @@ export interface AppendRejected extends Envelope {
   readonly hint: EntryId;
 }
 
-/** Asks for a vote; `last` is the candidate's last entry (Raft §5.4.1). A pre-vote changes nothing at its receiver (thesis §9.6). */
+/** RequestVote (Raft §5.2), or PreVote (thesis §9.6), which changes no state. `last` ends the candidate's log. */
 export interface VoteMessage extends Envelope {
   readonly kind: "vote" | "preVote";
   readonly last: EntryId;
-  /** The leader asked for this election: it may disturb a leader that is heard (thesis §3.10). */
+  /** Part of a leadership transfer, so voters must respond even if they have a live leader (thesis §4.2.3). */
   readonly isTransfer: boolean;
 }
 
@@ -46,11 +46,11 @@ export interface VoteResponse extends Envelope {
   readonly reject: boolean;
 }
 
-/** `commit` is no further than what the receiver is known to hold. */
+/** `commit` never exceeds the receiver's match index. */
 export interface HeartbeatMessage extends Envelope {
   readonly kind: "heartbeat";
   readonly commit: number;
-  /** Position in the leader's queue of reads up to which an answer confirms them; 0: no read waits. */
+  /** The response confirms the leader's queued reads up to this position. 0 if there are none. */
   readonly readPosition: number;
 }
 
@@ -59,28 +59,25 @@ export interface HeartbeatResponse extends Envelope {
   readonly readPosition: number;
 }
 
-/** A snapshot's description; its content travels beside it, by the driver. */
+/** InstallSnapshot (Raft §7). Carries only metadata: the driver transfers the content. */
 export interface SnapshotMessage extends Envelope {
   readonly kind: "snapshot";
   readonly snapshot: SnapshotMeta;
 }
 
-/** Campaign at once (leadership transfer, thesis §3.10). */
+/** Makes the receiver campaign immediately, for a leadership transfer (thesis §3.10). */
 export interface TimeoutNowMessage extends Envelope {
   readonly kind: "timeoutNow";
 }
 
-/**
- * A follower's proposal on its way to the leader. `id` is unique among proposals of all members: with the term it makes
- * sure that a message that arrives twice is appended once.
- */
+/** A proposal that a follower forwards to the leader. `id` is unique in the cluster, and lets the leader drop duplicates. */
 export interface ProposeMessage extends Envelope {
   readonly kind: "propose";
   readonly id: bigint;
   readonly entry: ProposedEntry;
 }
 
-/** A follower's question for a read index (thesis §6.4); `context` is unique among the questions of all members. */
+/** A follower's ReadIndex request (thesis §6.4). `context` is unique in the cluster. */
 export interface ReadIndexMessage extends Envelope {
   readonly kind: "readIndex";
   readonly context: bigint;
@@ -92,13 +89,13 @@ export interface ReadIndexResponse extends Envelope {
   readonly index: number;
 }
 
-/** A follower passes on the wish that `transferee` lead. */
+/** A leadership transfer request that a follower forwards to the leader. */
 export interface TransferLeaderMessage extends Envelope {
   readonly kind: "transferLeader";
   readonly transferee: bigint;
 }
 
-/** What members say to each other (etcd raftpb Message, one shape a kind). */
+/** etcd's raftpb.Message, as a tagged union. */
 export type Message =
   | AppendMessage
   | AppendAccepted

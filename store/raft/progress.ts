@@ -2,30 +2,31 @@ import { invariant } from "../../base/invariant.ts";
 import type { Inflights } from "./inflights.ts";
 
 /**
- * "probe": where the logs agree is not known; one append at a time looks for it. "replicate": appends are sent one after
- * the other without waiting. "snapshot": a snapshot was sent, nothing else is until it is taken.
+ * - "probe": the follower's match index is unknown, so the leader sends one append at a time.
+ * - "replicate": the leader pipelines appends, up to the Inflights limits.
+ * - "snapshot": replication is paused until the follower has the snapshot.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-/** How far a follower is, as its leader knows. 0 <= match < next. */
+/** The leader's view of a follower's replication progress. 0 <= match < next. */
 export interface ProgressView {
   readonly state: ProgressState;
-  /** The follower's log equals the leader's up to here. */
+  /** The highest index known to be replicated on the follower (matchIndex in the paper). */
   readonly match: number;
-  /** The next entry to send; what lies between match and it is on its way. */
+  /** The next index to send (nextIndex in the paper). Entries in (match, next) are in flight. */
   readonly next: number;
-  /** In "snapshot": the index of the snapshot that was sent; otherwise 0. */
+  /** The index of the snapshot in flight, or 0. */
   readonly pendingSnapshot: number;
-  /** Something was heard of it in the present election timeout. */
+  /** Whether the follower has responded during the current election timeout. */
   readonly recentActive: boolean;
-  /** No entries are to be sent now. */
+  /** Whether sending appends is paused. */
   readonly isPaused: boolean;
   readonly isLearner: boolean;
   readonly inflights: { readonly count: number; readonly isFull: boolean };
 }
 
 export interface ProgressStart {
-  /** Default 0. */
+  /** Defaults to 0. */
   readonly match?: number;
   readonly next: number;
   readonly inflights: Inflights;
@@ -33,22 +34,19 @@ export interface ProgressStart {
   readonly recentActive: boolean;
 }
 
-/** The leader's record of one member, itself among them; starts in "probe" (etcd tracker.Progress). */
+/** The leader keeps one per member, including itself. Starts in "probe" (etcd tracker.Progress). */
 export class Progress implements ProgressView {
   recentActive: boolean;
-  /**
-   * One append is out, and no more are to follow before it is answered or a heartbeat is: set in "probe", and in
-   * "replicate" with full inflights.
-   */
+  /** Set after sending a probe, or when Inflights is full. An append response or heartbeat response clears it. */
   appendFlowPaused = false;
-  /** Set to 0 before {@link becomeProbe} when the snapshot failed: then it does not count as sent. */
+  /** If the snapshot failed, reset this to 0 before calling {@link becomeProbe}. */
   pendingSnapshot = 0;
   readonly isLearner: boolean;
   readonly inflights: Inflights;
   #state: ProgressState = "probe";
   #match: number;
   #next: number;
-  /** The highest commit that is on its way to the follower; goes back when what was sent is doubtful. */
+  /** The highest commit index sent to the follower. It regresses when messages may have been lost. */
   #sentCommit = 0;
 
   constructor({ match = 0, next, inflights, isLearner, recentActive }: ProgressStart) {
@@ -76,7 +74,7 @@ export class Progress implements ProgressView {
     return this.#state === "snapshot" || this.appendFlowPaused;
   }
 
-  /** The same record with the other role. It shares the inflights: only one of the two may be used from now on. */
+  /** Returns a copy with the given role. It shares the Inflights, so only one of the two may be used afterwards. */
   as(role: "voter" | "learner"): Progress {
     const copy = new Progress({
       match: this.#match,
@@ -92,7 +90,7 @@ export class Progress implements ProgressView {
     return copy;
   }
 
-  /** From behind what is known to match, or behind the snapshot that was sent, if one was. */
+  /** Probes from after the match index or the pending snapshot, whichever is higher. */
   becomeProbe(): void {
     const snapshot = this.#state === "snapshot" ? this.pendingSnapshot : 0;
     this.#become("probe");
@@ -105,7 +103,6 @@ export class Progress implements ProgressView {
     this.#next = this.#match + 1;
   }
 
-  /** A snapshot up to `index` is sent. */
   becomeSnapshot(index: number): void {
     this.#become("snapshot");
     this.pendingSnapshot = index;
@@ -113,11 +110,11 @@ export class Progress implements ProgressView {
     this.#sentCommit = index;
   }
 
-  /** An append with `count` entries from `next` on, of `bytes` bytes together, is sent. Not in "snapshot". */
+  /** Records that `count` entries starting at `next` were sent, with `bytes` of payload. */
   sentEntries(count: number, bytes: number): void {
     invariant(this.#state !== "snapshot", "no entries are sent while a snapshot is on its way");
     if (this.#state === "probe") {
-      // An append without entries does not pause: entries may follow it at once.
+      // An empty append doesn't pause the flow, so entries can follow immediately.
       if (count > 0) this.appendFlowPaused = true;
       return;
     }
@@ -128,17 +125,17 @@ export class Progress implements ProgressView {
     this.appendFlowPaused = this.inflights.isFull;
   }
 
-  /** A message told the follower that `index` is committed. */
+  /** Records the commit index that was sent to the follower. */
   sentCommit(index: number): void {
     this.#sentCommit = index;
   }
 
-  /** Telling the follower the commit `index` may move its own: it was not told one that reaches all it is being sent. */
+  /** Whether sending commit index `index` could advance the follower's commit index. */
   canBumpCommit(index: number): boolean {
     return index > this.#sentCommit && this.#sentCommit < this.#next - 1;
   }
 
-  /** The follower holds everything up to `index`. False: that was known. */
+  /** Handles an acknowledgement up to `index`. Returns false if it is stale. */
   maybeUpdate(index: number): boolean {
     if (index <= this.#match) return false;
     this.#match = index;
@@ -148,15 +145,15 @@ export class Progress implements ProgressView {
   }
 
   /**
-   * The follower refused an append behind `rejected`, and holds nothing beyond `hint` that could match. False: the
-   * refusal is an old one, and nothing changes.
+   * Handles a rejected append. `rejected` is its `prev.index`, and `hint` is the last index that may match. Returns
+   * false if the rejection is stale.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.#state === "replicate") {
       if (rejected <= this.#match) return false;
       this.#next = this.#match + 1;
     } else {
-      // Probes go one at a time: a refusal of another one than the last is old.
+      // Only one probe is in flight, so a rejection of any other index is stale.
       if (rejected !== this.#next - 1) return false;
       this.#next = Math.max(Math.min(rejected, hint + 1), this.#match + 1);
       this.appendFlowPaused = false;

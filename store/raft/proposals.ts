@@ -4,10 +4,10 @@ import type { RaftNode } from "./raft-node.ts";
 import { proposeConfChangeAsLeader } from "./reconfiguration.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 
-/** Followers' proposals whose ids a leader remembers: far more than can be under way to it. */
+/** How many forwarded proposal ids the leader remembers for deduplication. Far more than can be in flight. */
 const SEEN_PROPOSALS_MAX = 16_384;
 
-/** Appends to the log, or sends to the leader, who may still drop it. */
+/** Appends the entry on the leader. A follower forwards it, and the leader may still drop it. */
 export function propose(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
   if (node.role === "leader") {
     return entry.kind === "confChange"
@@ -20,8 +20,8 @@ export function propose(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
 }
 
 /**
- * A follower's proposal, of this leader's term: it is appended once, however often it comes. What came in an earlier
- * term is dropped by that term, and a leader never has two reigns in one.
+ * Appends a forwarded proposal at most once. Deduplicating per term is enough: step() drops proposals of earlier terms,
+ * and a member becomes leader at most once in a term.
  */
 export function handlePropose(node: RaftNode, { id, entry }: ProposeMessage): void {
   if (node.seenProposals.has(id) || propose(node, entry) !== "accepted") return;

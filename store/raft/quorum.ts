@@ -1,31 +1,30 @@
 /**
- * Who decides: a majority of `incoming`, and while the configuration is joint also a majority of `outgoing` (Raft thesis
- * §4.3; etcd quorum.JointConfig). An empty half imposes nothing.
+ * Decisions need a majority of `incoming` and, during joint consensus, also of `outgoing` (Raft thesis §4.3; etcd
+ * quorum.JointConfig). An empty set always agrees.
  */
 export interface JointVoters {
   readonly incoming: ReadonlySet<bigint>;
-  /** The voters that are being left; empty when the configuration is not joint. */
+  /** The old configuration's voters. Empty unless the configuration is joint. */
   readonly outgoing: ReadonlySet<bigint>;
 }
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Members that make a majority of `count` (Raft §5.1). */
 export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
 /**
- * The highest index that each half's majority holds. A voter for which `ackedOf` is undefined holds nothing.
- * Number.MAX_SAFE_INTEGER when nobody votes: there is nobody to wait for.
+ * Returns the highest index acknowledged by a majority of both sets, or Number.MAX_SAFE_INTEGER if there are no voters.
+ * An undefined `ackedOf` counts as 0.
  */
 export function committedIndex(voters: JointVoters, ackedOf: (id: bigint) => number | undefined): number {
   return Math.min(majorityIndex(voters.incoming, ackedOf), majorityIndex(voters.outgoing, ackedOf));
 }
 
 /**
- * How an election stands; `voteOf` is undefined for a voter that has not answered. Lost as soon as either half is lost,
- * won when both are. Nobody votes: won.
+ * An election is won with a majority of both sets (or with no voters), and lost once either majority is impossible.
+ * `voteOf` returns undefined for a voter that hasn't responded.
  */
 export function voteResult(voters: JointVoters, voteOf: (id: bigint) => boolean | undefined): VoteResult {
   const incoming = majorityResult(voters.incoming, voteOf);

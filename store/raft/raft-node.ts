@@ -16,12 +16,15 @@ import {
 
 type WithoutSender<Kind extends Message> = Kind extends Message ? Omit<Kind, "from" | "term"> : never;
 
-/** A message before its sender and term are put to it. */
+/** A message without `from` and `term`, which are filled in when it is sent. */
 export type Draft = WithoutSender<Message>;
 
 /**
- * What one member holds while it runs: the state of Raft's figure 2, and the messages that have not left. The rules are
- * functions over it, a file for each idea: election, replication, follower, leader, reads, reconfiguration.
+ * The Raft state of one member (figure 2 of the paper; etcd's `raft` struct) and its outgoing messages. The functions
+ * below implement the protocol on it, starting with {@link step}. RawNode is the public interface.
+ *
+ * "Raft §n" cites Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version).
+ * "Thesis §n" cites Ongaro, "Consensus: Bridging Theory and Practice".
  */
 export class RaftNode {
   readonly id: bigint;
@@ -35,27 +38,27 @@ export class RaftNode {
   term: number;
   vote: bigint;
 
-  /** Ticks since the leader was heard, or since this leader last made sure of its quorum. */
+  /** Ticks since the last contact with the leader or, on the leader, since the last quorum check. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Ticks after which this follower campaigns; drawn anew for each term. */
+  /** In ticks, in [electionTicks, 2 * electionTicks). Redrawn by every reset(). */
   electionTimeout = 0;
 
-  /** To whom this leader hands over. */
+  /** The target of the leadership transfer in progress. */
   transferee = NONE;
-  /** No change of the configuration is proposed before everything up to here has been applied. */
+  /** A configuration change can be proposed only after this index is applied. */
   pendingConfIndex = 0;
-  /** Bytes of this leader's own proposals that are not committed. */
+  /** Payload bytes that this leader has appended but not yet committed. */
   uncommittedBytes = 0;
-  /** This leader has appended proposals that it has not announced yet. */
+  /** Whether the leader has appended proposals that it hasn't broadcast yet. */
   hasGathered = false;
-  /** Followers' proposals that this leader has appended, the oldest first: a message that comes again is none. */
+  /** Ids of the forwarded proposals appended in this term, oldest first. */
   readonly seenProposals = new Set<bigint>();
 
   readStates: ReadState[] = [];
-  /** May leave at once. */
+  /** Can be sent immediately. */
   messages: Message[] = [];
-  /** Promise what is to be on disk first. */
+  /** Can be sent only after the current state is persisted (etcd msgsAfterAppend). */
   responses: Message[] = [];
 
   constructor(start: RaftStart, options: RaftOptions) {
@@ -79,24 +82,24 @@ export class RaftNode {
     return learners.has(this.id);
   }
 
-  /** May lead: a voter, whose state is whole. */
+  /** Whether this member can become leader: it is a voter and has no pending snapshot. */
   get isPromotable(): boolean {
     const own = this.tracker.progress.get(this.id);
     return own !== undefined && !own.isLearner && !this.log.hasSnapshot;
   }
 
-  /** This leader's commit, once an entry of its own term is in it: only then does it cover what others committed. */
+  /** The commit index, or undefined until an entry of this term commits. Before that it may be stale (thesis §6.4). */
   get knownCommit(): number | undefined {
     const { committed } = this.log;
     return this.log.term(committed) === this.term ? committed : undefined;
   }
 
-  /** Leaves with the next round. `term` is given for the votes alone, which may speak of another than the present one. */
+  /** Queues a message for the next Ready. Only PreVote requests override `term`. */
   send(draft: Draft, term = this.term): void {
     this.messages.push({ ...draft, from: this.id, term } as Message);
   }
 
-  /** Leaves when everything that this member has taken in so far is on its disk. */
+  /** Queues a message that depends on the current hard state and log being durable, such as a vote or an ack. */
   respond(draft: Draft, term = this.term): void {
     this.responses.push({ ...draft, from: this.id, term } as Message);
   }
@@ -107,7 +110,7 @@ export class RaftNode {
     this.leader = leader;
   }
 
-  /** A new term, or a new role in it. */
+  /** Resets the volatile state on a change of term or role. */
   reset(term: number): void {
     if (this.term !== term) {
       this.term = term;
@@ -127,7 +130,6 @@ export class RaftNode {
     this.#resetProgress();
   }
 
-  /** From where a member is followed that nothing is known of. */
   get freshProgress(): FreshProgress {
     const { inflightMessages: messages, inflightBytes: bytes } = this.options.limits;
     return { lastIndex: this.log.lastIndex, inflights: { messages, bytes } };
@@ -142,7 +144,7 @@ export class RaftNode {
     }
   }
 
-  /** Raft §5.2: randomised, so that split votes are rare. */
+  /** Randomized timeouts make split votes rare (Raft §5.2). */
   resetElectionTimer(): void {
     const { electionTicks } = this.options.limits;
     this.electionTimeout = electionTicks + Math.floor(this.options.random.next() * electionTicks);

@@ -32,13 +32,13 @@ import {
 } from "./types.ts";
 
 /**
- * The consensus core of one member (Raft, figure 2, in the shape of etcd-io/raft): deterministic, no clock, no disk, no
- * network. This file is its face: what comes in goes to the rule for it, what goes out is gathered into rounds. A member's own
- * word, a vote or an acknowledgement, counts only once it is on its own disk.
+ * The public interface of the Raft core (etcd's RawNode with AsyncStorageWrites). It is deterministic and does no I/O:
+ * the driver feeds it ticks, messages and proposals, and carries out the work that {@link ready} returns. A member's
+ * own vote or acknowledgement counts only after it is persisted.
  */
 export class Raft implements RaftCore {
   readonly #node: RaftNode;
-  /** What has been handed to the disk. */
+  /** The last hard state submitted to storage. */
   #handedOut: HardState;
   readonly #outstanding: Write[] = [];
   #reportedSoftState: SoftState;
@@ -49,7 +49,7 @@ export class Raft implements RaftCore {
     restoreConfState(node, start.confState);
     this.#handedOut = start.hardState;
     this.#reportedSoftState = node.softState;
-    // Not of a snapshot's term: what starts from a state without a log has heard of no term yet.
+    // Check only entries, not the compacted term: a member restored from a snapshot without a log starts at term 0.
     const last = start.entries.at(-1)?.term ?? 0;
     invariant(last <= node.term, `last entry's term ${last} ≤ own ${node.term}`);
   }
@@ -57,7 +57,7 @@ export class Raft implements RaftCore {
   tick(): void {
     if (this.#node.role === "leader") {
       tickHeartbeat(this.#node);
-      // A leader that was handing over could not, and nothing may be applied any more that would remind it.
+      // Retry: an aborted leadership transfer may have blocked this, and no further entry may come to trigger it.
       leaveJointIfDue(this.#node);
     } else {
       tickElection(this.#node);
@@ -125,8 +125,8 @@ export class Raft implements RaftCore {
   persisted(write: Write): void {
     const { log, term } = this.#node;
     invariant(this.#outstanding.shift() === write, "the oldest outstanding write is reported first");
-    // Behind a write of an earlier term there may be one that replaces its entries, and one that brings them back: they
-    // are on disk now, and for a moment will not be. The write of this term's hard state speaks for the whole log.
+    // Ignore `upTo` from an earlier term, to avoid an ABA problem: queued writes may overwrite these entries and then
+    // restore them. The write with the current term's hard state covers the whole log.
     if (write.term === term && write.upTo !== undefined) log.stableTo(write.upTo);
     if (write.snapshot !== undefined) {
       log.snapshotInstalled(write.snapshot.index);

@@ -1,32 +1,33 @@
 import { committedIndex, type JointVoters } from "./quorum.ts";
 
-/** A question for a read index, and who asked: this member itself, or a follower. */
+/** A ReadIndex request from the leader itself or from a follower. */
 export interface ReadRequest {
   readonly from: bigint;
   readonly context: bigint;
 }
 
 export interface AnsweredRead extends ReadRequest {
-  /** The leader's commit when it took the read. */
+  /** The leader's commit index when it accepted the request. */
   readonly index: number;
 }
 
 /**
- * Linearizable reads without a log entry (thesis §6.4), as a leader keeps them: it notes its commit, lets a quorum
- * confirm that it leads still, and the read may be served once that index is applied. Reads have positions in the order
- * of arrival; a heartbeat carries the newest, and its answer confirms all up to it, so that concurrent reads share one.
- * Before the leader has committed an entry of its own term it does not know what earlier leaders committed: reads wait.
+ * The leader's queue of ReadIndex requests (thesis §6.4; etcd readOnly). For each request the leader records its commit
+ * index, then confirms its leadership with a quorum. The read can be served once that index is applied.
+ *
+ * Requests are numbered in arrival order. A heartbeat carries the latest position, so one response confirms all earlier
+ * requests. Requests are postponed until the leader has committed an entry of its own term.
  */
 export class ReadIndexQueue {
   readonly #limit: number;
-  /** Asked before the leader knew its commit. */
+  /** Requests received before the first commit in this term. */
   #postponed: ReadRequest[] = [];
   #unconfirmed: AnsweredRead[] = [];
-  /** Position of the last read that was confirmed; the first unconfirmed one has the next. */
+  /** Position of the last confirmed request. #unconfirmed[0] has the next position. */
   #confirmed = 0;
   readonly #acked = new Map<bigint, number>();
 
-  /** `limit`: reads that may wait. */
+  /** `limit` is the maximum number of queued requests. */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -35,13 +36,13 @@ export class ReadIndexQueue {
     return this.#postponed.length + this.#unconfirmed.length >= this.#limit;
   }
 
-  /** Takes a read; `commit` is undefined while no entry of the leader's term is committed. */
+  /** `commit` is undefined until the leader has committed an entry of its own term. */
   add(request: ReadRequest, commit: number | undefined): void {
     if (commit === undefined) this.#postponed.push(request);
     else this.#unconfirmed.push({ ...request, index: commit });
   }
 
-  /** An entry of the leader's term is committed: the reads that waited for it join the others. */
+  /** Call this once the leader has committed an entry of its own term. */
   releasePostponed(commit: number): void {
     for (const request of this.#postponed) this.add(request, commit);
     this.#postponed = [];
@@ -51,17 +52,17 @@ export class ReadIndexQueue {
     return this.#postponed.length > 0;
   }
 
-  /** Position of the newest read; what a heartbeat asks to be confirmed. 0: nothing waits. */
+  /** The position to send in heartbeats: that of the latest unconfirmed request, or 0 if there is none. */
   get position(): number {
     return this.#unconfirmed.length === 0 ? 0 : this.#confirmed + this.#unconfirmed.length;
   }
 
-  /** A member confirms the leader for the reads up to `position`. */
+  /** Records a heartbeat response that confirms the requests up to `position`. */
   acknowledge(from: bigint, position: number): void {
     if (position > (this.#acked.get(from) ?? 0)) this.#acked.set(from, position);
   }
 
-  /** The reads that a quorum has confirmed, in the order of asking; they leave the queue. */
+  /** Removes and returns the requests that a quorum has confirmed, oldest first. */
   takeConfirmed(voters: JointVoters): readonly AnsweredRead[] {
     if (this.#unconfirmed.length === 0) return [];
     const confirmed = committedIndex(voters, (id) => this.#acked.get(id));
@@ -71,7 +72,7 @@ export class ReadIndexQueue {
     return taken;
   }
 
-  /** Forgets all reads: this member leads no more, or anew. */
+  /** Drops all requests, on a change of term or role. */
   clear(): void {
     this.#postponed = [];
     this.#unconfirmed = [];

@@ -3,7 +3,7 @@ import type { RaftNode } from "./raft-node.ts";
 import type { AnsweredRead, ReadRequest } from "./read-index.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
-/** The leader takes a question for a read index (thesis §6.4); false when its queue is full. */
+/** Queues a ReadIndex request on the leader (thesis §6.4). Returns false if the queue is full. */
 export function askAsLeader(node: RaftNode, request: ReadRequest): boolean {
   if (node.reads.isFull) return false;
   const commit = node.knownCommit;
@@ -12,12 +12,12 @@ export function askAsLeader(node: RaftNode, request: ReadRequest): boolean {
   return true;
 }
 
-/** A follower's question; when the queue is full it is dropped, and asked again by who waits for it. */
+/** Drops the request if the queue is full. The follower retries. */
 export function handleReadIndex(node: RaftNode, { from, context }: ReadIndexMessage): void {
   askAsLeader(node, { from, context });
 }
 
-/** The leader has committed an entry of its term: it knows now what it could not tell before. */
+/** Starts confirming the reads that were waiting for the first commit in this term. */
 export function releasePostponedReads(node: RaftNode): void {
   const commit = node.knownCommit;
   if (commit === undefined || !node.reads.hasPostponed) return;
@@ -25,12 +25,11 @@ export function releasePostponedReads(node: RaftNode): void {
   confirmReads(node);
 }
 
-/** Answers the reads that a quorum has confirmed. */
 export function answerConfirmed(node: RaftNode): void {
   for (const read of node.reads.takeConfirmed(node.tracker.config.voters)) answer(node, read);
 }
 
-/** The leader's own word is given at once; the others are asked, unless it is enough. */
+/** Counts the leader's own acknowledgement, and sends heartbeats unless that is already a quorum. */
 function confirmReads(node: RaftNode): void {
   node.reads.acknowledge(node.id, node.reads.position);
   answerConfirmed(node);

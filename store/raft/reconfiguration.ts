@@ -7,12 +7,12 @@ import { broadcastAppend, broadcastNews } from "./replication.ts";
 import type { TrackerState } from "./tracker.ts";
 import { type ConfState, NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 
-/** Leaves the joint configuration; without data no limit on bytes can refuse it. */
+/** Has no payload, so the limit on uncommitted bytes never drops it. */
 const LEAVE_JOINT: ProposedEntry = { kind: "confChange", data: new Uint8Array(0) };
 
 /**
- * A leader takes a change of the configuration: one at a time (thesis §4.1), from the last proposed until it is applied.
- * A change that does not fit becomes an empty entry: its proposer learns that when the entry is applied.
+ * Allows one unapplied configuration change at a time (thesis §4.1). As in etcd, a change that isn't allowed is
+ * replaced with a no-op entry.
  */
 export function proposeConfChangeAsLeader(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
   const index = node.log.lastIndex + 1;
@@ -23,7 +23,7 @@ export function proposeConfChangeAsLeader(node: RaftNode, entry: ProposedEntry):
   return outcome;
 }
 
-/** Puts a committed change into effect on this member. Throws CodedError "ECONFCHANGE" when it can't be applied. */
+/** Applies a committed change. Throws CodedError ECONFCHANGE if it is invalid for the current configuration. */
 export function applyConfChange(node: RaftNode, change: ConfChange): ConfState {
   const { config, progress } = node.tracker;
   const now = { config, progress, fresh: node.freshProgress };
@@ -36,7 +36,7 @@ export function applyConfChange(node: RaftNode, change: ConfChange): ConfState {
   return switchToConfig(node, next);
 }
 
-/** Goes over to a configuration, and does what follows from it at once. */
+/** Installs a configuration. On the leader, also reacts to the new quorum. */
 export function switchToConfig(node: RaftNode, { config, progress }: TrackerState): ConfState {
   node.tracker.config = config;
   node.tracker.progress = progress;
@@ -48,16 +48,16 @@ export function switchToConfig(node: RaftNode, { config, progress }: TrackerStat
     return confState;
   }
   if (confState.voters.length === 0) return confState;
-  // A smaller quorum may have committed more; a new member is not made to wait for the next heartbeat.
+  // A smaller quorum may commit more entries. Otherwise probe new members without waiting for a heartbeat.
   if (advanceCommit(node)) broadcastAppend(node);
   else broadcastNews(node);
-  // Who is left may have confirmed reads already; where nobody else is left, no later answer would come to tell.
+  // The new quorum may already have confirmed reads, and a sole voter gets no heartbeat response to trigger this.
   answerConfirmed(node);
   if (!node.tracker.voterIds().includes(node.transferee)) node.transferee = NONE;
   return confState;
 }
 
-/** A joint configuration that was entered to be left by itself is left as soon as everybody may have entered it. */
+/** Proposes to leave an auto-leave joint configuration once the leader has applied the entry that entered it. */
 export function leaveJointIfDue(node: RaftNode): void {
   const isDue = node.tracker.config.autoLeave && node.log.applied >= node.pendingConfIndex;
   if (isDue && node.role === "leader") proposeConfChangeAsLeader(node, LEAVE_JOINT);

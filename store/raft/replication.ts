@@ -1,14 +1,14 @@
 import { bytesOf } from "./entry-bytes.ts";
 import type { RaftNode } from "./raft-node.ts";
 
-/** Sends entries, or the commit, to every other member that may be sent something. */
+/** Sends an append, possibly empty, to every follower that isn't paused. */
 export function broadcastAppend(node: RaftNode): void {
   const { progress } = node.tracker;
   if (progress.size === 1 && progress.has(node.id)) return;
   for (const id of node.tracker.ids()) if (id !== node.id) sendAppend(node, id);
 }
 
-/** To members that lag: what they lack; nothing to the others. */
+/** Like broadcastAppend, but skips followers that have no entries to receive. */
 export function broadcastNews(node: RaftNode): void {
   for (const id of node.tracker.ids()) if (id !== node.id) sendAppend(node, id, { evenIfEmpty: false });
 }
@@ -18,8 +18,8 @@ export function broadcastHeartbeat(node: RaftNode): void {
 }
 
 /**
- * Sends the entries behind what is on the way to `to` already, or the snapshot when they are gone. Returns false when
- * nothing was sent: the follower's window is full, it waits for an answer to a probe, or there is nothing to say.
+ * Sends the entries starting at the follower's `next`, or a snapshot if they are compacted. Returns whether a message
+ * was sent.
  */
 export function sendAppend(node: RaftNode, to: bigint, { evenIfEmpty } = { evenIfEmpty: true }): boolean {
   const progress = node.tracker.progress.get(to);
@@ -28,7 +28,7 @@ export function sendAppend(node: RaftNode, to: bigint, { evenIfEmpty } = { evenI
   const previous = progress.next - 1;
   const term = log.term(previous);
   if (term === undefined) return sendSnapshot(node, to);
-  // With a full window an append without entries still goes out: should all that is under way be lost, its answer shows it.
+  // Send an empty append even if the window is full. Otherwise losing all in-flight appends would stall replication.
   const isFull = progress.state === "replicate" && progress.inflights.isFull;
   const entries = isFull ? [] : log.entriesFrom(progress.next, node.options.limits.appendBytes);
   if (entries.length === 0 && !evenIfEmpty) return false;
@@ -38,7 +38,7 @@ export function sendAppend(node: RaftNode, to: bigint, { evenIfEmpty } = { evenI
   return true;
 }
 
-/** A member that is not heard gets none: it would be made in vain. */
+/** Skips inactive followers, because snapshots are expensive. */
 function sendSnapshot(node: RaftNode, to: bigint): boolean {
   const progress = node.tracker.progress.get(to);
   if (progress === undefined || !progress.recentActive) return false;
@@ -49,7 +49,7 @@ function sendSnapshot(node: RaftNode, to: bigint): boolean {
   return true;
 }
 
-/** The commit goes along only as far as the member's log is known to equal this one. */
+/** Caps the commit index at `match`, because the follower's log may diverge after that. */
 function sendHeartbeat(node: RaftNode, to: bigint): void {
   const progress = node.tracker.progress.get(to);
   if (progress === undefined) return;

@@ -7,10 +7,10 @@ import type { RaftNode } from "./raft-node.ts";
 import { handleReadIndex } from "./reads.ts";
 import { NONE } from "./types.ts";
 
-/** A message comes in: its term says whether it is taken at all, its kind and this member's role by which rule. */
+/** Handles an incoming message: first its term (Raft §5.1), then its kind. */
 export function step(node: RaftNode, message: Message): void {
-  // A removed member's answer is none, whatever its term: it could depose the leader with it. Its requests are read: this
-  // member's configuration may be the one that is behind.
+  // Drop responses from non-members, whose term could depose the leader. Accept their requests, because the local
+  // configuration may be the outdated one.
   if (isResponse(message) && !node.tracker.progress.has(message.from)) return;
   if (message.term < node.term) answerPast(node, message);
   else if (message.term === node.term || adopts(node, message)) take(node, message);
@@ -29,29 +29,29 @@ function isResponse({ kind }: Message): boolean {
   }
 }
 
-/** A message of a term that is over. */
+/** Ignores a message from an earlier term, except where the sender needs to learn the current term. */
 function answerPast(node: RaftNode, message: Message): void {
   const { preVote, checkQuorum } = node.options.policy;
   if (message.kind === "append" || message.kind === "heartbeat") {
-    // This member is ahead of its leader, which it would not follow, and whom by these rules it cannot depose with its
-    // votes alone: the answer's term makes the leader step down, and a new election frees both.
+    // With PreVote or CheckQuorum, this member's vote requests don't advance the others' terms, so it would be stuck
+    // ahead of the leader. Respond with the higher term to make the leader step down.
     if (!preVote && !checkQuorum) return;
     node.respond({ kind: "appendResponse", to: message.from, reject: false, index: 0 });
   } else if (message.kind === "preVote") {
-    // Without an answer, members of which one has a longer log and the other a higher term would wait for ever.
+    // Reject explicitly. Otherwise a member with the longer log and one with the higher term would deadlock.
     node.respond({ kind: "preVoteResponse", to: message.from, reject: true });
   }
 }
 
-/** A message of a later term: true when it is to be taken, in that term or, of the pre-votes, in the present one. */
+/** Becomes a follower in the message's term, with the exceptions below. Returns false to drop the message. */
 function adopts(node: RaftNode, message: Message): boolean {
   const { kind, from, term } = message;
   if (kind === "vote" || kind === "preVote") {
-    // Thesis §6.2 and §4.2.3: a member that hears a leader helps nobody depose it, such as one that has been removed.
+    // Ignore vote requests while the leader is live, so a removed member can't disrupt it (thesis §4.2.3).
     const hearsLeader = node.leader !== NONE && node.electionElapsed < node.options.limits.electionTicks;
     if (node.options.policy.checkQuorum && hearsLeader && !message.isTransfer) return false;
   }
-  // Neither a wish nor its fulfilment is a term yet; a refusal comes in the refusing member's own.
+  // PreVote requests and grants don't advance the term (thesis §9.6). A rejection carries the voter's real term.
   if (kind === "preVote" || (kind === "preVoteResponse" && !message.reject)) return true;
   const isFromLeader = kind === "append" || kind === "heartbeat" || kind === "snapshot";
   node.becomeFollower(term, isFromLeader ? from : NONE);
@@ -72,7 +72,7 @@ function take(node: RaftNode, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      // Raft §5.2: one leader a term; what claims to come from another one of this term is not taken.
+      // There is at most one leader per term (Raft §5.2), so a leader ignores these.
       if (node.role !== "leader") takeFromLeader(node, message);
       break;
     case "timeoutNow":

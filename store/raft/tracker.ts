@@ -2,71 +2,70 @@ import type { Progress } from "./progress.ts";
 import { committedIndex, type JointVoters, type VoteResult, voteResult } from "./quorum.ts";
 import type { ConfState } from "./types.ts";
 
-/** Who votes and who listens, for a leader to count with (etcd tracker.Config); {@link ConfState} is its form at rest. */
+/** The active configuration (etcd tracker.Config). {@link ConfState} is its serialized form. */
 export interface TrackerConfig {
   readonly voters: JointVoters;
-  /** Not one of them votes, in neither half. */
+  /** Disjoint from both voter sets. */
   readonly learners: ReadonlySet<bigint>;
   /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: ReadonlySet<bigint>;
-  /** The leader leaves the joint configuration by itself. False when it is not joint. */
+  /** Whether the leader leaves the joint configuration automatically. False unless it is joint. */
   readonly autoLeave: boolean;
 }
 
-/** What a tracker holds of a configuration: itself, and the records of exactly its members. */
+/** A configuration, and one Progress for each of its members. */
 export interface TrackerState {
   readonly config: TrackerConfig;
   readonly progress: Map<bigint, Progress>;
 }
 
 export interface VoteTally {
-  /** Of the present voters; an answer of somebody else is not counted. */
+  /** Counts only the current voters. */
   readonly granted: number;
   readonly rejected: number;
   readonly result: VoteResult;
 }
 
-/** What a member knows of the others: the configuration, how far each is, and how they voted (etcd tracker.ProgressTracker). */
+/** Tracks the configuration, each member's Progress, and the votes of an election (etcd tracker.ProgressTracker). */
 export class ProgressTracker {
   config: TrackerConfig;
-  /** Of every member of the configuration, this one included. */
+  /** Includes the local member. */
   progress: Map<bigint, Progress>;
   #votes = new Map<bigint, boolean>();
 
-  /** Starts empty unless a configuration is given. */
   constructor({ config, progress }: TrackerState = emptyTrackerState()) {
     this.config = config;
     this.progress = progress;
   }
 
-  /** The answers since {@link resetVotes}. */
+  /** The votes received since {@link resetVotes}. */
   get votes(): ReadonlyMap<bigint, boolean> {
     return this.#votes;
   }
 
-  /** One member decides alone. */
+  /** Whether there is exactly one voter and the configuration isn't joint. */
   get isSingleton(): boolean {
     const { incoming, outgoing } = this.config.voters;
     return incoming.size === 1 && outgoing.size === 0;
   }
 
-  /** Every member, in ascending order. */
+  /** All voters and learners, in ascending order. */
   ids(): bigint[] {
     return ascending(this.progress.keys());
   }
 
-  /** Who votes, in either half, in ascending order. */
+  /** Incoming and outgoing voters, in ascending order. */
   voterIds(): bigint[] {
     const { incoming, outgoing } = this.config.voters;
     return ascending(incoming.union(outgoing));
   }
 
-  /** The highest index that a quorum holds. */
+  /** The highest index replicated on a quorum. */
   committed(): number {
     return committedIndex(this.config.voters, (id) => this.progress.get(id)?.match);
   }
 
-  /** A quorum was heard of recently. */
+  /** Whether a quorum has responded recently. */
   quorumActive(): boolean {
     const activeOf = (id: bigint) => {
       const progress = this.progress.get(id);
@@ -75,7 +74,6 @@ export class ProgressTracker {
     return voteResult(this.config.voters, activeOf) === "won";
   }
 
-  /** As the configuration is written into snapshots and kept with applied state. */
   confState(): ConfState {
     const { voters, learners, learnersNext, autoLeave } = this.config;
     return {
@@ -91,7 +89,7 @@ export class ProgressTracker {
     this.#votes = new Map();
   }
 
-  /** Only the first answer of a member counts. */
+  /** Only a member's first vote counts. */
   recordVote(id: bigint, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
@@ -109,7 +107,6 @@ export class ProgressTracker {
   }
 }
 
-/** Of a configuration with nobody in it. */
 export function emptyTrackerState(): TrackerState {
   return {
     config: {

@@ -2,13 +2,10 @@ import type { ConfChange } from "./conf-change.ts";
 import type { Message } from "./message.ts";
 import type { ProgressView } from "./progress.ts";
 
-/** "No member": an unknown leader, a vote not given. */
+/** The null member id: no known leader, or no vote cast. */
 export const NONE = 0n;
 
-/**
- * The words of the consensus core, after etcd-io/raft's `doc.go` (AsyncStorageWrites). Terms and indexes are safe
- * integers; index 0 is "before the first entry". Member ids are 64-bit; 0n is {@link NONE}.
- */
+/** A log entry. Terms and indexes are safe integers, and the first index is 1. Member ids are 64-bit. */
 export interface Entry extends ProposedEntry {
   readonly term: number;
   readonly index: number;
@@ -16,87 +13,84 @@ export interface Entry extends ProposedEntry {
 
 export interface ProposedEntry {
   readonly kind: EntryKind;
-  /**
-   * The proposal's bytes, shared, never written to; empty in the entry with which a leader opens its term, and in the
-   * "confChange" that leaves a joint configuration.
-   */
+  /** Shared and read-only. Empty in a new leader's no-op entry and in a leave-joint "confChange". */
   readonly data: Uint8Array;
 }
 
 /** The data of a "confChange" is an encoded {@link ConfChange}. */
 export type EntryKind = "normal" | "confChange";
 
-/** An entry without its data; {0, 0} is "before the first entry". */
+/** Identifies an entry. {0, 0} is the position before the first entry. */
 export interface EntryId {
   readonly term: number;
   readonly index: number;
 }
 
-/** What must be on disk before a message that depends on it leaves (Raft, figure 2, "Persistent state"). */
+/** Must be persisted before sending any message that depends on it (Raft figure 2, "Persistent state"). */
 export interface HardState {
   readonly term: number;
   readonly vote: bigint;
   readonly commit: number;
 }
 
-/** Who votes and who listens, as of an applied entry (etcd raftpb ConfState). Ids in ascending order. */
+/** The configuration as of an applied entry (etcd raftpb.ConfState). Ids are in ascending order. */
 export interface ConfState {
   readonly voters: readonly bigint[];
-  /** Voters of the configuration that a joint one is leaving; empty when it is not joint. */
+  /** The old configuration's voters. Empty unless the configuration is joint. */
   readonly votersOutgoing: readonly bigint[];
   readonly learners: readonly bigint[];
   /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly bigint[];
-  /** The leader leaves the joint configuration by itself. */
+  /** Whether the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
-/** What a snapshot of the state holds: every entry up to this one, and the configuration as of it. */
+/** A snapshot's last included entry, and the configuration as of that entry. */
 export interface SnapshotMeta extends EntryId {
   readonly confState: ConfState;
 }
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** A linearizable read's answer: state applied up to `index` may serve the read that asked with `context`. */
+/** The result of the ReadIndex request `context`: the read can be served once `index` is applied. */
 export interface ReadState {
   readonly index: number;
   readonly context: bigint;
 }
 
-/** What one round wants on disk, in one write; reported with {@link RaftCore.persisted}, in the order of the rounds. */
+/** The storage work of one Ready (etcd MsgStorageAppend). Report writes in order with {@link RaftCore.persisted}. */
 export interface Write {
-  /** Undefined when nothing changed. Its commit is never ahead of the entries that are handed out. */
+  /** Undefined if unchanged. Its commit index never exceeds the entries submitted so far. */
   readonly hardState: HardState | undefined;
-  /** They may overwrite a tail that was written before. */
+  /** May overwrite a previously written suffix. */
   readonly entries: readonly Entry[];
-  /** Replaces log and state: to be installed before it is reported. Entries follow it. */
+  /** Replaces the log and the state machine. Install it before appending `entries` and reporting the write. */
   readonly snapshot: SnapshotMeta | undefined;
-  /** False when only the commit moved, or nothing: the disk may wait for a later round. */
+  /** False if at most the commit index changed, in which case the write can be deferred. */
   readonly mustSync: boolean;
   /**
-   * To leave when this write and those before it are on disk: each promises something that they hold. One addressed to
-   * this member itself goes to {@link RaftCore.step}, before the write is reported.
+   * Send these after this write and all earlier ones are durable. Pass self-addressed ones to {@link RaftCore.step}
+   * before reporting the write.
    */
   readonly responses: readonly Message[];
-  /** Last entry of the log as of this round; undefined when all of it was reported on disk already. */
+  /** The last log entry when the write was created, or undefined if the whole log was already stable. */
   readonly upTo: EntryId | undefined;
-  /** This member's term as of this round. */
+  /** The current term when the write was created. */
   readonly term: number;
 }
 
 /**
- * One round of work. `ready()` may be taken again while earlier rounds' writes are outstanding; `persisted` and
- * `applied` report them done, in order.
+ * A batch of work for the driver. It may call `ready()` again while earlier batches are outstanding, and reports their
+ * completion in order with `persisted` and `applied`.
  */
 export interface Ready {
   readonly write: Write | undefined;
-  /** To leave at once; none is addressed to this member. */
+  /** Can be sent immediately. None is self-addressed. */
   readonly messages: readonly Message[];
-  /** Committed and persisted here, to be applied, in order, each once. */
+  /** Entries to apply, in order and exactly once. They are committed and locally persisted. */
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Role, leader and term, when they changed. */
+  /** Undefined if unchanged. */
   readonly softState: SoftState | undefined;
 }
 
@@ -106,17 +100,17 @@ export interface SoftState {
   readonly term: number;
 }
 
-/** What a member knows of itself after a restart: hard state, and the entries behind what its backend has applied. */
+/** The persisted state that a member starts from. */
 export interface RaftStart {
   readonly id: bigint;
-  /** As of `applied`; nobody in it: a member that has yet to apply the entries (or the snapshot) that name the first ones. */
+  /** As of `applied`. Empty if the member hasn't applied the bootstrap entries or a snapshot yet. */
   readonly confState: ConfState;
   readonly hardState: HardState;
-  /** All on disk; contiguous, the first directly after `compacted`. */
+  /** Persisted, and contiguous from `compacted`. */
   readonly entries: readonly Entry[];
-  /** Last index (and its term) that is no longer in the log, because the backend holds its effect durably. */
+  /** The last entry dropped from the log. The backend durably contains its effect. */
   readonly compacted: EntryId;
-  /** Applied and flushed by the backend; not handed out for applying again. */
+  /** The backend's durable applied index. Entries up to it aren't applied again. */
   readonly applied: number;
 }
 
@@ -124,103 +118,107 @@ export interface RaftOptions {
   readonly limits: RaftLimits;
   readonly policy: RaftPolicy;
   readonly random: { next(): number; uint64(): bigint };
-  /** What a snapshot made now would hold, for a follower whose entries are gone; undefined: none can be made now. */
+  /** Returns the metadata of a snapshot taken now, or undefined if none is available. */
   readonly snapshot: () => SnapshotMeta | undefined;
 }
 
-/** The consensus core as its driver sees it: pure, no clock, no disk, no network. */
+/** The Raft core as its driver sees it. It has no clock and does no I/O. */
 export interface RaftCore {
-  /** One tick of the election and heartbeat clock. */
+  /** Advances the logical clock that drives elections and heartbeats. */
   tick(): void;
-  /** Takes in a message of another member, or one of {@link Write.responses} that is addressed to this one. */
+  /** Handles a message from a peer, or a self-addressed one from {@link Write.responses}. */
   step(message: Message): void;
-  /** Starts an election now, unless it leads or may not vote. */
+  /** Starts an election now, unless this member is the leader or isn't promotable. */
   campaign(): void;
-  /** Appends a proposal, or sends it to the leader (the bytes are the core's from now on), or says why not. */
+  /** Appends a proposal, or forwards it to the leader. Takes ownership of `data`. */
   propose(data: Uint8Array): ProposeOutcome;
-  /** Like propose. One change at a time: while another may be unapplied, an empty entry is appended in its place. */
+  /** Like `propose`. If an earlier change may still be unapplied, the leader appends a no-op instead. */
   proposeConfChange(change: ConfChange): ProposeOutcome;
   /**
-   * To be called for each committed "confChange" that is to take effect, when it is applied and before `applied` tells
-   * so. Returns the configuration from now on, which the state keeps with the applied index.
+   * Call this while applying each "confChange" that the state machine accepts, before reporting it with `applied`.
+   * Returns the new configuration, which must be persisted with the applied index.
    */
   applyConfChange(change: ConfChange): ConfState;
   /**
-   * Asks for a read index; answered by a {@link ReadState} with the same context, which is unique among all that members
-   * ever ask. "noLeader": nobody to ask. "tooMany": {@link RaftLimits.pendingReads} wait. An accepted question may get lost
-   * with a message or a leader, and is then to be asked again, with a new context.
+   * Requests a read index, which arrives as a {@link ReadState} with the same `context`. Contexts must be unique across
+   * members and restarts. An accepted request can be lost, so retry with a new context. Returns "tooMany" at {@link
+   * RaftLimits.pendingReads}.
    */
   readIndex(context: bigint): "accepted" | "noLeader" | "tooMany";
-  /** Hands leadership to a voter (thesis §3.10); nothing happens without a leader. See {@link RaftStatus.transferee}. */
+  /** Transfers leadership to a voter (thesis §3.10). A no-op without a leader. See {@link RaftStatus.transferee}. */
   transferLeader(transferee: bigint): void;
-  /** A message could not be delivered: the leader goes back to probing. */
+  /** Reports a failed send, which makes the leader probe that follower again. */
   reportUnreachable(id: bigint): void;
-  /** A snapshot was delivered and taken, or not. */
+  /** Reports the outcome of sending a snapshot. */
   reportSnapshot(id: bigint, outcome: "delivered" | "failed"): void;
-  /** The work that is due; undefined when there is none. */
+  /** Returns the pending work, or undefined if there is none. */
   ready(): Ready | undefined;
-  /** The oldest outstanding write is on disk, its snapshot installed, its own responses stepped. */
+  /** Reports the oldest outstanding write as durable, with its snapshot installed and its local responses stepped. */
   persisted(write: Write): void;
-  /** Everything up to `index` has been applied. */
+  /** Reports that all entries up to `index` are applied. */
   applied(index: number): void;
   /**
-   * The backend holds everything up to `index` durably: the log up to there may be forgotten, but for the newest of it
-   * that `keep` allows. Returns the last index that is forgotten.
+   * Discards entries up to `index`, which must be durable in the backend, except the tail that `keep` retains. Returns
+   * the compacted index.
    */
   compact(index: number, keep: KeptEntries): number;
   readonly status: RaftStatus;
-  /** These three are in `status` too. Each request asks for them, and a status is a new object. */
+  /** The next three are read for every request, so they avoid the allocation of `status`. */
   readonly term: number;
   readonly leader: bigint;
   readonly unappliedEntries: number;
   readonly confState: ConfState;
-  /** How far each member is, as the leader knows; empty at others. In ascending order of ids. */
+  /** Each member's replication progress, in ascending id order. Empty unless this member is the leader. */
   progress(): ReadonlyMap<bigint, ProgressView>;
 }
 
 /**
- * "noLeader": nobody to give it to. "transferring": the leader hands over, and takes none. "tooManyUncommitted":
- * {@link RaftLimits.uncommittedBytes} are waiting already. "removed": this member leads, and is no longer in the configuration.
+ * - "transferring": a leadership transfer is in progress.
+ * - "tooManyUncommitted": the proposal would exceed {@link RaftLimits.uncommittedBytes}.
+ * - "removed": this member is the leader, but no longer in the configuration.
  */
 export type ProposeOutcome = "accepted" | "noLeader" | "transferring" | "tooManyUncommitted" | "removed";
 
-/** How much of a log stays though it is applied and flushed, for followers that lag: a snapshot would cost more. */
+/** How much of the applied log to retain, so that slow followers can catch up without a snapshot. */
 export interface KeptEntries {
   readonly entries: number;
-  /** Of their data. */
+  /** Payload bytes. */
   readonly bytes: number;
 }
 
-/** The bounds of what the core holds and hands out. A single entry above a byte limit passes alone. */
+/** A single entry may exceed any of the byte limits. */
 export interface RaftLimits {
-  /** Ticks without a leader before a follower campaigns; each wait is drawn from [n, 2n) (Raft §5.2). */
+  /** The election timeout in ticks. The actual timeout is randomized in [n, 2n) (Raft §5.2). */
   readonly electionTicks: number;
-  /** Ticks between two heartbeats of a leader. */
+  /** The heartbeat interval in ticks. */
   readonly heartbeatTicks: number;
-  /** Bytes of proposals that are in the leader's log and not committed, or not on its disk. */
+  /** Payload bytes in the leader's log that are uncommitted, or not yet persisted locally. */
   readonly uncommittedBytes: number;
-  /** Bytes of entries in one append message. */
+  /** Payload bytes per append message. */
   readonly appendBytes: number;
-  /** Append messages, and bytes in them, that are on their way to one follower. */
+  /** Unacknowledged append messages per follower, and their payload bytes. */
   readonly inflightMessages: number;
   readonly inflightBytes: number;
-  /** Bytes of entries that are handed out for applying and not reported as applied. */
+  /** Payload bytes returned in `Ready.committed` but not yet reported as applied. */
   readonly applyingBytes: number;
-  /** Reads that wait for their index. */
+  /** ReadIndex requests queued on the leader. */
   readonly pendingReads: number;
 }
 
-/** The rules that etcd-io/raft leaves to choice; a server has all of them on. */
+/** Optional protocol features, as in etcd's raft.Config. */
 export interface RaftPolicy {
-  /** Ask whether an election could be won before a term is spent on it (thesis §9.6). */
+  /** Check that an election can be won before incrementing the term (thesis §9.6). */
   readonly preVote: boolean;
-  /** A leader that hears no quorum steps down; a follower that hears one helps nobody depose it (thesis §6.2). */
+  /**
+   * A leader steps down without an active quorum, and followers of a live leader ignore vote requests (thesis §6.2,
+   * §4.2.3).
+   */
   readonly checkQuorum: boolean;
-  /** A leader that is removed, or made a learner, steps down as soon as it has applied that. */
+  /** A leader steps down when it applies its own removal or demotion. */
   readonly stepDownOnRemoval: boolean;
-  /** Refuse, when it is proposed, a change that does not fit the configuration. */
+  /** Check configuration changes when they are proposed. */
   readonly validateConfChanges: boolean;
-  /** Ours: the proposals of one round share one append and one acknowledgement. Without it, each has its own. */
+  /** Not in etcd: all proposals in one Ready share an append and an acknowledgement. */
   readonly gatherProposals?: boolean;
 }
 
@@ -231,6 +229,6 @@ export interface RaftStatus extends SoftState {
   readonly applied: number;
   readonly lastIndex: number;
   readonly isLearner: boolean;
-  /** To whom this leader hands over; 0n: nobody. */
+  /** The target of the leadership transfer in progress, or 0n. */
   readonly transferee: bigint;
 }
