@@ -1,6 +1,6 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { judgeAgent } from "./checks/agent.ts";
+import { checkAgent } from "./checks/agent.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import { wholeLimitMs, within } from "./examination.ts";
 import { runExaminer } from "./examiner.ts";
@@ -37,5 +37,5 @@ export async function diagnose(
     { timeoutMs, inotify, isSynchronized: await isClockSynchronized() },
     whole,
   );
-  return [{ check: "agent", findings: judgeAgent(subject, { ...facts, words }) }, ...examined];
+  return [{ check: "agent", findings: checkAgent(subject, { ...facts, words }) }, ...examined];
 }

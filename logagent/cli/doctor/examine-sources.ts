@@ -6,9 +6,9 @@ import { variablesIn } from "../../../conf/collect/variables.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
-import { judgeFiles } from "./checks/files.ts";
+import { checkFiles } from "./checks/files.ts";
 import { type Finding, failed, skipped, warning } from "./checks/finding.ts";
-import { judgeJournal, judgeSyslog } from "./checks/messages.ts";
+import { checkJournal, checkSyslog } from "./checks/messages.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
 import { type FileLook, lookAtFiles } from "./facts/files.ts";
@@ -71,14 +71,14 @@ export async function examineSources(
 async function examineEntry(entry: Entry, look: FileLook, { subject, config }: Visit): Promise<Looked> {
   look.signal.throwIfAborted();
   if (entry.journal !== undefined)
-    return { findings: judgeJournal(await lookAtJournal(entry, look), subject) };
+    return { findings: checkJournal(await lookAtJournal(entry, look), subject) };
   if (entry.syslog !== undefined) {
     const { cert, key } = config.syslog.tls;
     const hasCertificate = cert !== undefined && key !== undefined;
-    return { findings: judgeSyslog(await lookAtSyslog(entry, look), { subject, hasCertificate }) };
+    return { findings: checkSyslog(await lookAtSyslog(entry, look), { subject, hasCertificate }) };
   }
   const facts = await lookAtFiles(entry, look);
-  return { findings: judgeFiles(facts, subject), topics: facts.topics, folders: facts.folders };
+  return { findings: checkFiles(facts, subject), topics: facts.topics, folders: facts.folders };
 }
 
 function topicsOf(

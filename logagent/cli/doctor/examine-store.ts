@@ -8,9 +8,9 @@ import { parseEndpoint } from "../../../store/client/endpoint.ts";
 import type { FollowedHost } from "../../control/config/host-follower.ts";
 import { hostOf } from "../../control/identity/member-deps.ts";
 import { skipped } from "./checks/finding.ts";
-import { judgeIdentity, judgeList, judgeNoIdentity } from "./checks/list.ts";
-import { judgeEndpoints, judgeRefusedLogin, judgeRights } from "./checks/store.ts";
-import { judgeClock } from "./checks/time.ts";
+import { checkIdentity, checkList, checkNoIdentity } from "./checks/list.ts";
+import { checkEndpoints, checkPermissions, checkRefusedLogin } from "./checks/store.ts";
+import { checkClock } from "./checks/time.ts";
 import { LOOKUP_STEPS, type Visit, within } from "./examination.ts";
 import { askClaimants, askList, findIdentity, keptEntries } from "./facts/list.ts";
 import { lookUpAhead } from "./facts/lookups.ts";
@@ -46,7 +46,7 @@ export async function examineStore(visit: Visit): Promise<StoreOutcome> {
   tell(
     "store",
     isUsable
-      ? judgeEndpoints(endpoints, { store, subject })
+      ? checkEndpoints(endpoints, { store, subject })
       : [skipped("a file under store.tls cannot be used")],
   );
   const reached = endpoints
@@ -61,9 +61,9 @@ export async function examineStore(visit: Visit): Promise<StoreOutcome> {
     client ?? (refusal === undefined ? "no member of the store serves" : "the store refuses the login");
   const { ip, doubts } = await findIdentity({ ...within(timeoutMs), config, client });
   const isRefused = client === undefined && refusal !== undefined;
-  if (isRefused) tell("login", [judgeRefusedLogin(refusal, ip, { store, subject })]);
+  if (isRefused) tell("login", [checkRefusedLogin(refusal, ip, { store, subject })]);
   if (ip === undefined) {
-    tell("identity", [judgeNoIdentity(doubts, subject)]);
+    tell("identity", [checkNoIdentity(doubts, subject)]);
     for (const check of isRefused ? (["list"] as const) : (["login", "list"] as const))
       tell(check, [skipped("the agent has no identity")]);
     await clock;
@@ -85,7 +85,7 @@ async function examineClock(
 ): Promise<void> {
   const skew =
     endpoint === undefined ? "no member answers" : await askClock(endpoint, config.store, within(timeoutMs));
-  tell("clock", judgeClock({ isSynchronized, skew }, subject));
+  tell("clock", checkClock({ isSynchronized, skew }, subject));
 }
 
 async function examineRights(host: FollowedHost, access: Access, visit: Visit): Promise<void> {
@@ -104,7 +104,7 @@ async function examineRights(host: FollowedHost, access: Access, visit: Visit): 
   const user = store.username || /^CN=(.*)$/m.exec(subjects.store ?? "")?.[1];
   const answers = await askRights(access, rightsNeeded(host, statusKey), within(timeoutMs));
   tell("login", [
-    judgeRights({ ...answers, ip, user, prefix: isUsual ? keys.prefix : undefined }, { store, subject }),
+    checkPermissions({ ...answers, ip, user, prefix: isUsual ? keys.prefix : undefined }, { store, subject }),
   ]);
 }
 
@@ -118,7 +118,7 @@ async function examineList(
       ? { state: { kind: "unread", why: access } as const, entries: undefined }
       : await askList(host, { ...within(timeoutMs), config, client: access });
   const kept = entries === undefined ? await keptEntries(host, config) : undefined;
-  tell("list", judgeList({ state, keptEntries: kept?.length }, { store: config.store, subject }));
+  tell("list", checkList({ state, keptEntries: kept?.length }, { store: config.store, subject }));
   return entries ?? kept;
 }
 
@@ -136,5 +136,5 @@ async function examineIdentity(
           config,
           client: access,
         }).catch((error: unknown) => `the status cannot be read: ${storeTrouble(error).message}`);
-  tell("identity", judgeIdentity({ ...identity, hostname: hostname(), claimants }, { store, subject }));
+  tell("identity", checkIdentity({ ...identity, hostname: hostname(), claimants }, { store, subject }));
 }

@@ -7,14 +7,14 @@ import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { logOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
-import { judgeBrokers } from "./checks/brokers.ts";
-import { judgeConfig } from "./checks/config.ts";
+import { checkBrokers } from "./checks/brokers.ts";
+import { checkConfig } from "./checks/config.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "./checks/finding.ts";
-import { judgeData, judgeFolder, judgeRoom } from "./checks/folders.ts";
-import { judgeDescriptors, judgeInotify } from "./checks/limits.ts";
-import { type CertificateFacts, judgeCertificates, judgeClock } from "./checks/time.ts";
-import { judgeTopic } from "./checks/topics.ts";
-import { judgeTransactions } from "./checks/transactions.ts";
+import { checkData, checkFolder, checkFreeSpace } from "./checks/folders.ts";
+import { checkDescriptors, checkInotify } from "./checks/limits.ts";
+import { type CertificateFacts, checkCertificates, checkClock } from "./checks/time.ts";
+import { checkTopic } from "./checks/topics.ts";
+import { checkTransactions } from "./checks/transactions.ts";
 import {
   type Examination,
   LOOKUP_STEPS,
@@ -38,10 +38,10 @@ export async function examine(examination: Examination, tell: Tell): Promise<voi
   const isUnknown =
     !subject.hasRights &&
     (facts.kind === "refused" ? [facts.problem] : facts.problems).some(({ obstacle }) => obstacle);
-  tell("config", isUnknown ? [skipped(WITHOUT_RIGHTS)] : judgeConfig(facts, subject));
+  tell("config", isUnknown ? [skipped(WITHOUT_RIGHTS)] : checkConfig(facts, subject));
   if (config === undefined) {
     const why = "the config cannot be used";
-    tell("clock", judgeClock({ isSynchronized, skew: why }, subject));
+    tell("clock", checkClock({ isSynchronized, skew: why }, subject));
     for (const check of CHECKS)
       if (!["agent", "config", "clock"].includes(check)) tell(check, [skipped(why)]);
     return;
@@ -71,7 +71,7 @@ async function examineSink({
   const { sink } = config;
   if (isKafka(config) && !unusable.has("sink")) {
     const cluster = await askBrokers(config, () => within(timeoutMs), within(LOOKUP_STEPS * timeoutMs));
-    tell("sink", judgeBrokers(cluster, { sink, subject }));
+    tell("sink", checkBrokers(cluster, { sink, subject }));
     return cluster;
   }
   if (isKafka(config)) tell("sink", [skipped("a file under sink: cannot be used")]);
@@ -79,8 +79,8 @@ async function examineSink({
   else if (!subject.hasRights) tell("sink", [skipped(WITHOUT_RIGHTS)]);
   else {
     const folder = await lookAtFolder(sink.path, { ...within(timeoutMs), account: subject.account });
-    const room = judgeRoom(folder);
-    tell("sink", [judgeFolder(folder, subject), ...(room.status === "ok" ? [] : [room])]);
+    const room = checkFreeSpace(folder);
+    tell("sink", [checkFolder(folder, subject), ...(room.status === "ok" ? [] : [room])]);
   }
   return undefined;
 }
@@ -105,9 +105,9 @@ async function examineTopics(
     const transactions = names && (await askTransactions(names, reached, within(visit.timeoutMs)));
     return orOk(
       [
-        ...topics.flatMap((topic) => judgeTopic(topic, context)),
+        ...topics.flatMap((topic) => checkTopic(topic, context)),
         ...unknown,
-        ...(transactions === undefined ? [] : judgeTransactions(transactions, context)),
+        ...(transactions === undefined ? [] : checkTransactions(transactions, context)),
       ],
       "the list names none",
     );
@@ -128,8 +128,8 @@ async function examineData(
   { config, subject, timeoutMs, tell }: Visit,
 ): Promise<void> {
   const data = await lookAtData(config.dataDir, { ...within(timeoutMs), account: subject.account });
-  tell("data", subject.hasRights ? judgeData(data, subject) : [skipped(WITHOUT_RIGHTS)]);
-  tell("disk", [judgeRoom(data, sources?.buffersBytes)]);
+  tell("data", subject.hasRights ? checkData(data, subject) : [skipped(WITHOUT_RIGHTS)]);
+  tell("disk", [checkFreeSpace(data, sources?.buffersBytes)]);
 }
 
 function examineLimits(sources: Sources | undefined, { config, subject, inotify, tell }: Visit): void {
@@ -145,13 +145,13 @@ function examineLimits(sources: Sources | undefined, { config, subject, inotify,
   const { openFilesMax } = config;
   const heldMax = openFilesLimit(openFilesMax, subject.descriptorsMax).limit;
   tell("open-files", [
-    judgeDescriptors({ files, heldMax, wantedMax: openFilesMax ?? OPEN_FILES_DEFAULT_MAX }, subject),
+    checkDescriptors({ files, heldMax, wantedMax: openFilesMax ?? OPEN_FILES_DEFAULT_MAX }, subject),
   ]);
   tell(
     "inotify",
     inotify === undefined
       ? [skipped("the kernel does not tell its limits")]
-      : judgeInotify(inotify, folders, subject),
+      : checkInotify(inotify, folders, subject),
   );
 }
 
@@ -185,6 +185,6 @@ async function examineCertificates(
       ),
     ),
   ]);
-  const judged = found.length === 0 ? [] : judgeCertificates(found, systemClock.wallMs());
-  return orOk([...judged, ...unseen.map((what) => skipped(`those of ${what}`))], "none is used");
+  const findings = found.length === 0 ? [] : checkCertificates(found, systemClock.wallMs());
+  return orOk([...findings, ...unseen.map((what) => skipped(`those of ${what}`))], "none is used");
 }

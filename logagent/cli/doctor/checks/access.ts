@@ -1,5 +1,5 @@
 /** Explains why the agent can't access a path, and suggests the smallest change that fixes it. */
-import type { Mend } from "./finding.ts";
+import type { Fix } from "./finding.ts";
 import { changeUnit, install, restart, unitPath } from "./mends.ts";
 import { isInside, type Subject } from "./subject.ts";
 import { command } from "./words.ts";
@@ -27,7 +27,7 @@ export function obstacleText({ path, owner, group, mode }: Obstacle, named: stri
 }
 
 /** Gives the agent read access past an obstacle: by a log group if possible, or else by ACLs and `grants`. */
-export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly string[]): Mend {
+export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly string[]): Fix {
   const { group, mode } = obstacle;
   if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !subject.groupNames.includes(group)) {
     return {
@@ -48,7 +48,7 @@ export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly s
   };
 }
 
-export function letReadFile(subject: Subject, obstacle: Obstacle): Mend {
+export function letReadFile(subject: Subject, obstacle: Obstacle): Fix {
   return letRead(subject, obstacle, [command("setfacl", "-m", `u:${subject.user}:r`, obstacle.wanted)]);
 }
 
@@ -56,7 +56,7 @@ export function letReadFile(subject: Subject, obstacle: Obstacle): Mend {
 export function hiddenBy(
   subject: Subject,
   path: string,
-): { readonly setting: string; readonly mend: Mend } | undefined {
+): { readonly setting: string; readonly fix: Fix } | undefined {
   const sandbox = subject.unit?.sandbox;
   const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
   if (sandbox === undefined) return undefined;

@@ -21,7 +21,7 @@ export interface AgentFacts {
 }
 
 /** Checks whether the agent is running, and reports the account under which the other checks run. */
-export function judgeAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
+export function checkAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
   if (subject.isUnseen) {
     const advice = "Run the doctor as root, or in the agent's container.";
     return [failed("a process that cannot be seen from here holds the data folder", { advice })];

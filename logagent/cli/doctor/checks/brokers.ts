@@ -1,8 +1,8 @@
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import { connectionMend } from "./connections.ts";
-import { type Finding, failed, type Mend, ok, type Trouble, warning } from "./finding.ts";
+import { connectionFix } from "./connections.ts";
+import { type Finding, type Fix, failed, ok, type Trouble, warning } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
@@ -28,7 +28,7 @@ interface Context {
 }
 
 /** Records go to the advertised addresses. The configured ones are bootstrap servers, and one of them is enough. */
-export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): readonly Finding[] {
+export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): readonly Finding[] {
   const ids = brokers.flatMap(({ answer }) => ("clusterId" in answer ? answer.clusterId : []));
   const ours = pin?.clusterId ?? ids[0];
   const { tls, sasl } = context.sink;
@@ -42,7 +42,7 @@ export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): 
     if ("trouble" in answer) {
       const bad = nodeId === undefined && ids.length > 0 ? warning : failed;
       const advertised = isConfigured ? "" : " (the address that it advertises)";
-      return bad(`${name}${advertised}: ${answer.trouble.message}`, mendOf(broker, answer.trouble, context));
+      return bad(`${name}${advertised}: ${answer.trouble.message}`, fixFor(broker, answer.trouble, context));
     }
     if (answer.clusterId === ours)
       return ok(`${name} answers${how.length === 0 ? "" : ` (${how.join(", ")})`}`);
@@ -54,7 +54,7 @@ export function judgeBrokers({ brokers, pin }: ClusterFacts, context: Context): 
   });
 }
 
-function mendOf({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subject }: Context): Mend {
+function fixFor({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subject }: Context): Fix {
   const { code, option } = trouble;
   if (option === "sink.sasl.mechanism")
     return editConfig(subject, "Set sink.sasl.mechanism to one that the broker offers at this port.");
@@ -63,10 +63,10 @@ function mendOf({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subj
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice: "Correct the login under sink.sasl.",
     });
-  const mend = connectionMend(trouble, { section: "sink", address }, subject);
-  if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return mend;
+  const fix = connectionFix(trouble, { section: "sink", address }, subject);
+  if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return fix;
   // Kafka's own tools would be redirected to the same address.
   const advice =
     "Open the way to that address, or set advertised.listeners of the broker to one that this machine reaches.";
-  return { ...mend, advice };
+  return { ...fix, advice };
 }

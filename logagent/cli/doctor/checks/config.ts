@@ -29,17 +29,17 @@ export type ConfigFacts =
       readonly savedFile: string | undefined;
     };
 
-export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Finding[] {
-  if (facts.kind === "refused") return [judgeFile(facts.problem, subject)];
+export function checkConfig(facts: ConfigFacts, subject: Subject): readonly Finding[] {
+  if (facts.kind === "refused") return [checkFile(facts.problem, subject)];
   const { configFile, variables, variablesFrom } = subject;
   const count = Object.keys(variables).filter((name) => name.startsWith("LOGAGENT_")).length;
   const overrides = count === 0 ? "" : `, with ${counted(count, "variable")} from ${variablesFrom}`;
   const unseen = facts.namedFiles.filter((path) => !facts.problems.some((one) => one.path === path));
   return [
     ok(`${configFile} is valid${overrides}`),
-    ...(facts.savedFile === undefined ? [] : [judgeSaved(facts.savedFile, subject)]),
-    ...facts.problems.map((problem) => judgeFile(problem, subject)),
-    ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => judgeHidden(path, subject) ?? [])),
+    ...(facts.savedFile === undefined ? [] : [checkSaved(facts.savedFile, subject)]),
+    ...facts.problems.map((problem) => checkFile(problem, subject)),
+    ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => checkHidden(path, subject) ?? [])),
     ...facts.warnings.map((text) =>
       facts.variableWarnings.includes(text)
         ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(subject) })
@@ -48,11 +48,11 @@ export function judgeConfig(facts: ConfigFacts, subject: Subject): readonly Find
   ];
 }
 
-function judgeFile(
+function checkFile(
   { path, message, obstacle, isMissing, isFromVariable }: FileProblem,
   subject: Subject,
 ): Finding {
-  const hidden = judgeHidden(path, subject);
+  const hidden = checkHidden(path, subject);
   if (hidden !== undefined) return hidden;
   if (obstacle !== undefined) {
     const text = `user ${subject.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
@@ -72,16 +72,16 @@ function judgeFile(
   return failed(message, { commands });
 }
 
-function judgeSaved(savedFile: string, { configFile }: Subject): Finding {
+function checkSaved(savedFile: string, { configFile }: Subject): Finding {
   return warning(`rpm has put an edited config aside as ${savedFile}, and the agent does not read it`, {
     advice: "Take over what you need of it, and delete it.",
     commands: [command("diff", configFile, savedFile)],
   });
 }
 
-function judgeHidden(path: string, subject: Subject): Finding | undefined {
+function checkHidden(path: string, subject: Subject): Finding | undefined {
   const hidden = hiddenBy(subject, path);
-  return hidden && failed(`${hidden.setting} hides ${path} from the agent`, hidden.mend);
+  return hidden && failed(`${hidden.setting} hides ${path} from the agent`, hidden.fix);
 }
 
 function editVariables({ variablesFrom }: Subject): readonly string[] {

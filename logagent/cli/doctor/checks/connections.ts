@@ -3,7 +3,7 @@
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
-import type { Mend, Trouble } from "./finding.ts";
+import type { Fix, Trouble } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
@@ -18,11 +18,11 @@ export interface Peer {
 }
 
 /** `code` is a Node error code: an errno or a TLS error. */
-export function connectionMend(
+export function connectionFix(
   { code = "", option: suspect }: Omit<Trouble, "message">,
   { section, address }: Peer,
   subject: Subject,
-): Mend {
+): Fix {
   const [server, option] = section === "store" ? ["store", "store.endpoints"] : ["broker", "sink.brokers"];
   const variable = section === "store" ? "LOGAGENT_STORE_ENDPOINTS" : "LOGAGENT_SINK_BROKERS";
   if ("path" in address)

@@ -34,16 +34,16 @@ export interface FileFacts {
   readonly topics: readonly string[];
 }
 
-export function judgeFiles(facts: FileFacts, subject: Subject): readonly Finding[] {
+export function checkFiles(facts: FileFacts, subject: Subject): readonly Finding[] {
   const { pattern, root, readable, compressed, denials, problems } = facts;
   const hidden = subject.hasMounts && readable > 0 ? undefined : hiddenBy(subject, root);
   if (hidden !== undefined)
-    return [failed(`${pattern}: ${hidden.setting} hides it from the agent`, hidden.mend)];
+    return [failed(`${pattern}: ${hidden.setting} hides it from the agent`, hidden.fix)];
   const unshown =
     Math.max(0, denials.length - PROBLEMS_SHOWN_MAX) + Math.max(0, problems.length - PROBLEMS_SHOWN_MAX);
   const findings = [
-    ...denials.slice(0, PROBLEMS_SHOWN_MAX).map((denial) => judgeDenial(denial, { facts, subject })),
-    ...problems.slice(0, PROBLEMS_SHOWN_MAX).map((problem) => judgeProblem(problem, subject)),
+    ...denials.slice(0, PROBLEMS_SHOWN_MAX).map((denial) => checkDenial(denial, { facts, subject })),
+    ...problems.slice(0, PROBLEMS_SHOWN_MAX).map((problem) => checkProblem(problem, subject)),
   ];
   if (unshown > 0)
     findings.push(
@@ -67,7 +67,7 @@ export function judgeFiles(facts: FileFacts, subject: Subject): readonly Finding
   ];
 }
 
-function judgeDenial(
+function checkDenial(
   { obstacle, kind, paths }: Denial,
   { facts, subject }: { facts: FileFacts; subject: Subject },
 ): Finding {
@@ -84,7 +84,7 @@ function judgeDenial(
         : []
       : [`${command("find", folder, "-maxdepth", 1, "-type", "f", "-name", name, "-exec", ...grant)} {} +`];
   // The default ACL covers files that rotation creates later.
-  const mend = letRead(subject, obstacle, [
+  const fix = letRead(subject, obstacle, [
     command("setfacl", "-m", `u:${user}:rx,d:u:${user}:rX`, folder),
     ...ofFiles,
   ]);
@@ -92,10 +92,10 @@ function judgeDenial(
   const text = `${facts.pattern}: user ${user} may not read ${named === facts.pattern ? "it" : named}: ${obstacleText(obstacle, named)}`;
   const advice =
     "New files get the right too, unless they are made with mode 0600. Only CAP_DAC_READ_SEARCH reads those.";
-  return failed(text, { advice, ...mend });
+  return failed(text, { advice, ...fix });
 }
 
-function judgeProblem({ code, message }: Problem, subject: Subject): Finding {
+function checkProblem({ code, message }: Problem, subject: Subject): Finding {
   const { severity, advice } = definitionOf(code);
   const sentence = `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
   const isFixedInAgentFile = code === "path-not-allowed" || code === "network-mount";

@@ -26,13 +26,13 @@ export type Check = (typeof CHECKS)[number];
  */
 export type Status = "ok" | "warning" | "failed" | "skipped";
 
-export interface Mend {
+export interface Fix {
   readonly advice?: string;
   /** Shell commands, to be run in order. */
   readonly commands?: readonly string[];
 }
 
-export interface Finding extends Mend {
+export interface Finding extends Fix {
   readonly status: Status;
   readonly text: string;
 }
@@ -55,12 +55,12 @@ export function ok(text: string): Finding {
   return { status: "ok", text };
 }
 
-export function warning(text: string, mend: Mend): Finding {
-  return { status: "warning", text, ...mend };
+export function warning(text: string, fix: Fix): Finding {
+  return { status: "warning", text, ...fix };
 }
 
-export function failed(text: string, mend: Mend): Finding {
-  return { status: "failed", text, ...mend };
+export function failed(text: string, fix: Fix): Finding {
+  return { status: "failed", text, ...fix };
 }
 
 /** `why` is a clause: "the store does not answer". */

@@ -46,8 +46,8 @@ export interface DataFacts extends FolderFacts {
   }[];
 }
 
-export function judgeData(facts: DataFacts, subject: Subject): readonly Finding[] {
-  const folder = judgeFolder(facts, subject);
+export function checkData(facts: DataFacts, subject: Subject): readonly Finding[] {
+  const folder = checkFolder(facts, subject);
   const { strangers, unreadable } = facts;
   const owner = `${subject.user}:${subject.account.gid}`;
   const named = strangers.slice(0, STRANGERS_NAMED_MAX);
@@ -65,14 +65,14 @@ export function judgeData(facts: DataFacts, subject: Subject): readonly Finding[
 }
 
 /** Checks that the agent can write to the folder. */
-export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Finding {
+export function checkFolder({ path, state }: FolderFacts, subject: Subject): Finding {
   const { user, account, unit } = subject;
   const isOfSystemd = subject.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
   if (isOfSystemd && (state.kind === "missing" || state.kind === "denied"))
     return ok(`systemd gives ${path} to user ${user} at the start`);
   const make = command("install", "-d", "-m", "0700", "-o", user, "-g", account.gid, path);
   const hidden = hiddenBy(subject, path);
-  if (hidden !== undefined) return failed(`${hidden.setting} hides ${path} from the agent`, hidden.mend);
+  if (hidden !== undefined) return failed(`${hidden.setting} hides ${path} from the agent`, hidden.fix);
   if (isReadOnlyByUnit(subject, path) && !(subject.hasMounts && state.kind === "writable")) {
     const opened = changeUnit(subject, [`ReadWritePaths=${unitPath(path)}`]);
     const commands = state.kind === "missing" ? [make, ...opened] : opened;
@@ -93,8 +93,8 @@ export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Fin
     case "denied": {
       const { obstacle } = state;
       const own = [command("chown", `${user}:${account.gid}`, path), command("chmod", "u+rwx", path)];
-      const mend = obstacle.path === obstacle.wanted ? { commands: own } : letRead(subject, obstacle, [make]);
-      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, mend);
+      const fix = obstacle.path === obstacle.wanted ? { commands: own } : letRead(subject, obstacle, [make]);
+      return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, fix);
     }
     case "unusable":
       return failed(`cannot use ${path}: ${state.message}`, editConfig(subject, "Name a folder."));
@@ -104,7 +104,7 @@ export function judgeFolder({ path, state }: FolderFacts, subject: Subject): Fin
 }
 
 /** `buffersBytes` is how much the syslog buffers may still grow. */
-export function judgeRoom({ path, room }: FolderFacts, buffersBytes = 0): Finding {
+export function checkFreeSpace({ path, room }: FolderFacts, buffersBytes = 0): Finding {
   if (room === undefined) return skipped(`${path} cannot be looked at`);
   const { freeBytes, freeInodes, mountPoint } = room;
   const inodes = freeInodes === undefined ? "" : ` and ${freeInodes} inodes`;

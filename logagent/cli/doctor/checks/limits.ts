@@ -33,7 +33,7 @@ export interface InotifyFacts {
   readonly watches: InotifyLimit;
 }
 
-export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, subject: Subject): Finding {
+export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, subject: Subject): Finding {
   const { descriptorsMax: limit, running, unit } = subject;
   if (limit === undefined) return skipped(`the limit of ${holderOf(subject)} cannot be read`);
   const advised = Math.max(DESCRIPTORS_ADVISED, 2 * limit, 2 * files);
@@ -54,7 +54,7 @@ export function judgeDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
 }
 
 /** Without inotify the agent polls, which adds latency but loses nothing. */
-export function judgeInotify(facts: InotifyFacts, folders: number, { user }: Subject): readonly Finding[] {
+export function checkInotify(facts: InotifyFacts, folders: number, { user }: Subject): readonly Finding[] {
   const needs = [
     { ...facts.instances, what: "instances", needed: Math.min(1, folders) },
     { ...facts.watches, what: "watches", needed: folders },

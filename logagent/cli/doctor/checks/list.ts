@@ -64,7 +64,7 @@ interface Context {
   readonly subject: Subject;
 }
 
-export function judgeList(
+export function checkList(
   { state, keptEntries }: ListFacts,
   { store, subject }: Context,
 ): readonly Finding[] {
@@ -124,12 +124,12 @@ export function judgeList(
 }
 
 /** `why` lists the reasons why no endpoint has a route. */
-export function judgeNoIdentity(why: readonly string[], subject: Subject): Finding {
+export function checkNoIdentity(why: readonly string[], subject: Subject): Finding {
   const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
   return failed(text, editConfig(subject, "Look at the network, or set ip: to a name."));
 }
 
-export function judgeIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
+export function checkIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
   const { ip, claimants } = facts;
   const { subject, store } = context;
   const doubts = facts.doubts.map((text) =>
@@ -154,11 +154,11 @@ export function judgeIdentity(facts: IdentityFacts, context: Context): readonly 
     const names = others.map(({ status }) =>
       status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",
     );
-    const mend = editOption(subject, {
+    const fix = editOption(subject, {
       variable: "LOGAGENT_IP",
       advice: "Give one of them another ip:, and put a list for it.",
     });
-    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, mend), ...doubts];
+    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, fix), ...doubts];
   }
   if (subject.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
   if (own?.status === undefined) {

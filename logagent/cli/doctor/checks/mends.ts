@@ -1,6 +1,6 @@
 /** Shell commands that several checks suggest. */
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import type { Mend } from "./finding.ts";
+import type { Fix } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 import { command } from "./words.ts";
 
@@ -12,7 +12,7 @@ export function edit(file: string): string {
 }
 
 /** Includes a restart, because the agent reads its config only at startup. */
-export function editConfig(subject: Subject, advice: string): Mend {
+export function editConfig(subject: Subject, advice: string): Fix {
   return { advice, commands: [edit(subject.configFile), ...restart(subject)] };
 }
 
@@ -20,7 +20,7 @@ export function editConfig(subject: Subject, advice: string): Mend {
 export function editOption(
   subject: Subject,
   change: { readonly variable: string; readonly advice: string },
-): Mend {
+): Fix {
   const { variable, advice } = change;
   if (!Object.hasOwn(subject.variables, variable)) return editConfig(subject, advice);
   const { variablesFrom: from } = subject;

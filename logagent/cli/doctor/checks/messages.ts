@@ -1,6 +1,6 @@
 import { counted } from "../../../../base/text/format.ts";
 import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
-import { type FileFacts, judgeFiles } from "./files.ts";
+import { checkFiles, type FileFacts } from "./files.ts";
 import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
 import { changeUnit, editConfig, install } from "./mends.ts";
 import type { Subject } from "./subject.ts";
@@ -33,7 +33,7 @@ export interface SyslogFacts {
   readonly listeners: readonly Listener[];
 }
 
-export function judgeJournal(
+export function checkJournal(
   { path, folders, files, words, answer }: JournalFacts,
   subject: Subject,
 ): readonly Finding[] {
@@ -47,7 +47,7 @@ export function judgeJournal(
     ];
   }
   const refused = files
-    .flatMap((one) => judgeFiles({ ...one, pattern: path }, subject))
+    .flatMap((one) => checkFiles({ ...one, pattern: path }, subject))
     .filter(({ status }) => status === "failed");
   if (refused.length > 0) return refused;
   const count = files.reduce((sum, { readable }) => sum + readable, 0);
@@ -68,7 +68,7 @@ export function judgeJournal(
 }
 
 /** `hasCertificate` means that the config sets `syslog.tls.cert` and `syslog.tls.key`. */
-export function judgeSyslog(
+export function checkSyslog(
   facts: SyslogFacts,
   { subject, hasCertificate }: { subject: Subject; hasCertificate: boolean },
 ): readonly Finding[] {

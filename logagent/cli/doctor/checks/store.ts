@@ -1,6 +1,6 @@
 import { someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import { connectionMend, type Peer } from "./connections.ts";
+import { connectionFix, type Peer } from "./connections.ts";
 import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";
 import { editConfig, editOption, logctl } from "./mends.ts";
 import type { Subject } from "./subject.ts";
@@ -44,7 +44,7 @@ interface Context {
 }
 
 /** An offline member is only a warning while another one works, because the agent fails over. */
-export function judgeEndpoints(
+export function checkEndpoints(
   endpoints: readonly EndpointFacts[],
   { store, subject }: Context,
 ): readonly Finding[] {
@@ -55,7 +55,7 @@ export function judgeEndpoints(
       const { message } = state.trouble;
       return bad(
         `${endpoint}: ${message}`,
-        connectionMend(state.trouble, { section: "store", address }, subject),
+        connectionFix(state.trouble, { section: "store", address }, subject),
       );
     }
     if (state.kind !== "not-serving") return ok(`${endpoint} answers`);
@@ -85,7 +85,7 @@ export function judgeEndpoints(
   return findings;
 }
 
-export function judgeRefusedLogin(
+export function checkRefusedLogin(
   { message }: Trouble,
   ip: string | undefined,
   { store, subject }: Context,
@@ -110,7 +110,7 @@ export function judgeRefusedLogin(
   });
 }
 
-export function judgeRights(facts: LoginFacts, { store }: Context): Finding {
+export function checkPermissions(facts: LoginFacts, { store }: Context): Finding {
   const { ip, user, prefix, denied, trouble } = facts;
   const who = user === undefined ? "the agent" : `user ${user}`;
   if (denied.length === 0) {

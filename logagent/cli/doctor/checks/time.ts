@@ -27,7 +27,7 @@ export interface CertificateFacts {
   readonly shownBy: string;
 }
 
-export function judgeClock({ isSynchronized, skew }: ClockFacts, subject: Subject): readonly Finding[] {
+export function checkClock({ isSynchronized, skew }: ClockFacts, subject: Subject): readonly Finding[] {
   const commands = subject.programs.includes("chronyc")
     ? ["chronyc makestep", "chronyc sources"]
     : [...install(subject, { program: "systemd-timesyncd", from: "chrony" }), "timedatectl set-ntp true"];
@@ -53,7 +53,7 @@ export function judgeClock({ isSynchronized, skew }: ClockFacts, subject: Subjec
 }
 
 /** `certificates` must not be empty. */
-export function judgeCertificates(
+export function checkCertificates(
   certificates: readonly CertificateFacts[],
   nowMs: number,
 ): readonly Finding[] {

@@ -36,7 +36,7 @@ interface Context {
 
 export const TOPIC_SETTINGS = ["min.insync.replicas", "cleanup.policy"] as const;
 
-export function judgeTopic(topic: TopicFacts, context: Context): readonly Finding[] {
+export function checkTopic(topic: TopicFacts, context: Context): readonly Finding[] {
   const { name, error, partitions, mayWrite, settings } = topic;
   const { sink, principal } = context;
   const grant = {
@@ -51,7 +51,7 @@ export function judgeTopic(topic: TopicFacts, context: Context): readonly Findin
       ),
     ],
   };
-  if (error === "UNKNOWN_TOPIC_OR_PARTITION") return [judgeMissing(name, sink)];
+  if (error === "UNKNOWN_TOPIC_OR_PARTITION") return [checkMissing(name, sink)];
   // Kafka doesn't reveal to an unauthorized principal whether a topic exists.
   if (error === "TOPIC_AUTHORIZATION_FAILED")
     return [failed(`${name}: ${principal} has no right on it`, grant)];
@@ -59,7 +59,7 @@ export function judgeTopic(topic: TopicFacts, context: Context): readonly Findin
     return [failed(`${name}: the broker answers ${error}`, { commands: [describe(name, sink)] })];
   const problems = [
     ...(mayWrite === false ? [failed(`${name}: ${principal} may not write it`, grant)] : []),
-    ...judgePartitions(topic, sink),
+    ...checkPartitions(topic, sink),
   ];
   if (topic.hasLinesWithoutKey && settings["cleanup.policy"]?.includes("compact")) {
     problems.push(
@@ -78,7 +78,7 @@ export function judgeTopic(topic: TopicFacts, context: Context): readonly Findin
   ];
 }
 
-function judgeMissing(name: string, sink: AgentConfig["sink"]): Finding {
+function checkMissing(name: string, sink: AgentConfig["sink"]): Finding {
   if (sink.createTopics) return skipped(`${name} does not exist yet, and the agent will try to create it`);
   return failed(`${name}: it does not exist, and sink.createTopics is false`, {
     advice: "Correct its name in the list, or create it:",
@@ -86,7 +86,7 @@ function judgeMissing(name: string, sink: AgentConfig["sink"]): Finding {
   });
 }
 
-function judgePartitions(
+function checkPartitions(
   { name, partitions, settings }: TopicFacts,
   sink: AgentConfig["sink"],
 ): readonly Finding[] {

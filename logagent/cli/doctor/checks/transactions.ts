@@ -1,7 +1,7 @@
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { type Finding, failed, ok, skipped, type Trouble } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
-import { judgeTopic, type TopicFacts } from "./topics.ts";
+import { checkTopic, type TopicFacts } from "./topics.ts";
 
 export interface TransactionFacts {
   /** The `transactional.id`. */
@@ -19,11 +19,17 @@ interface Context {
 }
 
 /** Checks that exactly-once entries can commit. */
-export function judgeTransactions(facts: TransactionFacts, context: Context): readonly Finding[] {
-  return [judgeId(facts, context), ...facts.topics.flatMap((topic) => judgePositions(topic, context))];
+export function checkTransactions(facts: TransactionFacts, context: Context): readonly Finding[] {
+  return [
+    checkTransactionalId(facts, context),
+    ...facts.topics.flatMap((topic) => checkPositions(topic, context)),
+  ];
 }
 
-function judgeId({ id, coordinatorTrouble: trouble }: TransactionFacts, context: Context): Finding {
+function checkTransactionalId(
+  { id, coordinatorTrouble: trouble }: TransactionFacts,
+  context: Context,
+): Finding {
   if (trouble === undefined) return ok(`transactional id ${id}: it has a coordinator`);
   if (trouble.code === "TRANSACTIONAL_ID_AUTHORIZATION_FAILED") {
     const commands = [grant(["Write", "Describe"], `--transactional-id=${id}`, context)];
@@ -34,7 +40,7 @@ function judgeId({ id, coordinatorTrouble: trouble }: TransactionFacts, context:
   });
 }
 
-function judgePositions(topic: TopicFacts, context: Context): readonly Finding[] {
+function checkPositions(topic: TopicFacts, context: Context): readonly Finding[] {
   const { name, error, mayWrite, mayRead, settings } = topic;
   const policy = settings["cleanup.policy"];
   if (error === "UNKNOWN_TOPIC_OR_PARTITION")
@@ -44,7 +50,7 @@ function judgePositions(topic: TopicFacts, context: Context): readonly Finding[]
     const commands = [grant(["Read", "Write", "DescribeConfigs"], `--topic=${name}`, context)];
     return [failed(`${name}: ${context.principal} lacks a right on the positions topic`, { commands })];
   }
-  if (policy === undefined || policy.trim() === "compact") return judgeTopic(topic, context);
+  if (policy === undefined || policy.trim() === "compact") return checkTopic(topic, context);
   const change = [
     "--alter",
     "--entity-type=topics",

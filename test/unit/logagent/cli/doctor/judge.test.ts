@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { letReadFile } from "../../../../../logagent/cli/doctor/checks/access.ts";
-import { type AgentFacts, judgeAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
-import { connectionMend } from "../../../../../logagent/cli/doctor/checks/connections.ts";
+import { type AgentFacts, checkAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
+import { connectionFix } from "../../../../../logagent/cli/doctor/checks/connections.ts";
 import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/checks/finding.ts";
-import { judgeIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
-import { judgeSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
+import { checkIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
+import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
 import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
 import type { Subject } from "../../../../../logagent/cli/doctor/checks/subject.ts";
-import { judgeCertificates, judgeClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
-import { judgeTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
+import { checkCertificates, checkClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
+import { checkTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { command } from "../../../../../logagent/cli/doctor/checks/words.ts";
 import { unitIn } from "../../../../../logagent/cli/doctor/facts/unit.ts";
 import { statusOf } from "../../../ctl/fleet-keys.ts";
@@ -48,15 +48,15 @@ const unitThatIs = (fileState: string) =>
   unitIn(`Id=logagent.service\nLoadState=loaded\nActiveState=inactive\nUnitFileState=${fileState}`);
 
 test("judgeAgent() fails a unit that is masked, or enabled and not started", () => {
-  const of = (fileState: string) => judgeAgent({ ...SUBJECT, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
+  const of = (fileState: string) => checkAgent({ ...SUBJECT, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
   assert.deepEqual([of("disabled"), of("enabled")], ["warning", "failed"]);
-  const [masked] = judgeAgent(SUBJECT, { ...FACTS, maskedUnit: "logagent.service" });
+  const [masked] = checkAgent(SUBJECT, { ...FACTS, maskedUnit: "logagent.service" });
   assert.equal(masked?.status, "failed");
   assert.equal(masked.commands?.[0], "systemctl unmask logagent.service");
 });
 
 test("judgeAgent() does not have root run the agent of another user", () => {
-  const of = (user: string) => judgeAgent({ ...SUBJECT, user }, FACTS)[0]?.commands?.join() ?? "";
+  const of = (user: string) => checkAgent({ ...SUBJECT, user }, FACTS)[0]?.commands?.join() ?? "";
   assert.match(of("logagent"), /^runuser -u logagent -- logagent run /);
   assert.match(of("999"), /^setpriv --reuid=999 .* logagent run /);
 });
@@ -74,7 +74,7 @@ test("judgeAgent() offers no restart into a config that cannot be loaded", () =>
   };
   const subject = { ...SUBJECT, running, unit: unitThatIs("enabled") };
   const of = (isConfigUsable: boolean) =>
-    judgeAgent(subject, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
+    checkAgent(subject, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
       ({ commands = [] }) => commands,
     );
   assert.deepEqual([of(true), of(false)], [["systemctl restart logagent.service"], []]);
@@ -83,7 +83,7 @@ test("judgeAgent() offers no restart into a config that cannot be loaded", () =>
 test("connectionMend() names the place where the address is set", () => {
   const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
   assert.match(
-    connectionMend({ code: "ECONNREFUSED" }, peer, SUBJECT).advice ?? "",
+    connectionFix({ code: "ECONNREFUSED" }, peer, SUBJECT).advice ?? "",
     /sink.brokers in \/etc\/logagent\/agent.yaml/,
   );
   const byVariable = {
@@ -92,7 +92,7 @@ test("connectionMend() names the place where the address is set", () => {
     variablesFrom: "/etc/a.env",
   };
   assert.match(
-    connectionMend({ code: "ECONNRESET" }, peer, byVariable).commands?.join() ?? "",
+    connectionFix({ code: "ECONNRESET" }, peer, byVariable).commands?.join() ?? "",
     /\/etc\/a.env$/,
   );
 });
@@ -118,12 +118,12 @@ test("letReadFile() offers a group only if it is one for logs, and installs setf
 
 test("judgeClock() blames the clock only for what a slow answer cannot explain", () => {
   const of = (ms: number, errorMs: number) =>
-    statuses(judgeClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, SUBJECT));
+    statuses(checkClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, SUBJECT));
   assert.equal(of(9_000, 4_500), "ok,ok");
   assert.equal(of(-9_000, 500), "ok,warning");
   assert.equal(of(4_000_000, 500), "ok,failed");
   assert.equal(
-    statuses(judgeClock({ isSynchronized: "no libc", skew: "no answer" }, SUBJECT)),
+    statuses(checkClock({ isSynchronized: "no libc", skew: "no answer" }, SUBJECT)),
     "skipped,skipped",
   );
 });
@@ -131,7 +131,7 @@ test("judgeClock() blames the clock only for what a slow answer cannot explain",
 test("judgeCertificates() warns a month ahead, and later for one that lasts only days", () => {
   const of = (fromDay: number, toDay: number) =>
     statuses(
-      judgeCertificates(
+      checkCertificates(
         [{ where: "a", name: "b", shownBy: "c", fromMs: fromDay * DAY_MS, toMs: toDay * DAY_MS }],
         0,
       ),
@@ -152,7 +152,7 @@ test("judgeTopic() does not pass a right that the broker has not told", () => {
     mayWrite: undefined,
     settings: {},
   };
-  const findings = judgeTopic(topic, { sink: agentConfigSchema.parse({}).sink, principal: "User:a" });
+  const findings = checkTopic(topic, { sink: agentConfigSchema.parse({}).sink, principal: "User:a" });
   assert.equal(statuses(findings), "ok,skipped");
   assert.doesNotMatch(findings[0]?.text ?? "", /written/);
 });
@@ -167,7 +167,7 @@ test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
       unprivilegedFrom: 1024,
       listeners: [{ host: other, inode: 1 }],
     };
-    return statuses(judgeSyslog(facts, { subject: SUBJECT, hasCertificate: false }));
+    return statuses(checkSyslog(facts, { subject: SUBJECT, hasCertificate: false }));
   };
   assert.deepEqual(
     [of("127.0.0.1", "127.0.0.2"), of("::1", "0.0.0.0"), of("127.0.0.1", "0.0.0.0"), of("127.0.0.1", "::")],
@@ -203,7 +203,7 @@ test("judgeIdentity() advises another identity only when the holder of the key h
       { status: statusOf(), hasOurLease: false },
       { status: statusOf({ flags: [flag] }), hasOurLease: true },
     ];
-    return judgeIdentity({ ip: "a", hostname: "web-1", doubts: [], claimants }, context)[0]?.advice ?? "";
+    return checkIdentity({ ip: "a", hostname: "web-1", doubts: [], claimants }, context)[0]?.advice ?? "";
   };
   assert.match(adviceAt("identity-awaited"), /^Keep the identity/);
   assert.match(adviceAt("identity-conflict"), /another ip:/);

@@ -4,7 +4,7 @@ import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { LIST_FIELDS } from "../../../../../conf/collect/parse-config.ts";
 import { checkConfig, checkKnownFields } from "../../../../../ctl/fleet/lists/check-config.ts";
 import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topics.ts";
-import { judgeTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
+import { checkTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
 import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
 import { explained } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
@@ -78,7 +78,7 @@ suite("judgeTransactions()", () => {
   };
   const mendsOf = (topic: Partial<TopicFacts>, code?: string) => {
     const coordinatorTrouble = code === undefined ? undefined : { code, message: code };
-    return judgeTransactions({ id: "a", coordinatorTrouble, topics: [{ ...fit, ...topic }] }, context)
+    return checkTransactions({ id: "a", coordinatorTrouble, topics: [{ ...fit, ...topic }] }, context)
       .filter(({ status }) => status === "failed")
       .map(({ commands, text }) => commands?.join() ?? text)
       .join("\n");
