@@ -8,24 +8,24 @@ import { toTop } from "../shell/route.ts";
 
 /** With this many live hosts or more, a stepped rollout is preselected. */
 const STEPS_FROM_HOSTS = 10;
-const USUAL_PACE = { steps: "1%, 10%, 50%, 100%", bake: "2m" };
+const DEFAULT_PACE = { steps: "1%, 10%, 50%, 100%", bake: "2m" };
 
 interface Props {
   readonly draft: Omit<ApplyRequest, "pace">;
   /** Changes whenever the store does, which allows the same draft to be submitted again. */
   readonly against: string;
-  readonly livingHosts: number;
+  readonly liveHosts: number;
   /** Why the draft cannot be applied now. */
   readonly obstacle: string | undefined;
   readonly onReason: (reason: string) => void;
 }
 
-export function ApplyForm({ draft, against, livingHosts, obstacle, onReason }: Props) {
+export function ApplyForm({ draft, against, liveHosts, obstacle, onReason }: Props) {
   const apply = useAction<ApplyRequest, ApplyResult>("change/apply");
   const [choice, choose] = useState<boolean>();
-  const [pace, setPace] = useState(USUAL_PACE);
+  const [pace, setPace] = useState(DEFAULT_PACE);
   const [sent, setSent] = useState<ApplyResult & { readonly mark: string }>();
-  const isInSteps = choice ?? livingHosts >= STEPS_FROM_HOSTS;
+  const isInSteps = choice ?? liveHosts >= STEPS_FROM_HOSTS;
   const mark = `${against} ${draft.text}`;
   const isBlocked = obstacle !== undefined || apply.isBusy || sent?.mark === mark;
   const submit = async (event: Event) => {
@@ -80,7 +80,7 @@ export function ApplyForm({ draft, against, livingHosts, obstacle, onReason }: P
         <button type="submit" class="primary" disabled={isBlocked}>
           {isInSteps
             ? "Start the rollout"
-            : `Apply${livingHosts > 0 ? ` to ${countedText(livingHosts, "host")}` : ""}`}
+            : `Apply${liveHosts > 0 ? ` to ${countedText(liveHosts, "host")}` : ""}`}
         </button>
         <span class="muted">{apply.isBusy ? "Applying…" : obstacle}</span>
       </div>

@@ -3,7 +3,7 @@ import { printable } from "../../../base/text/printable.ts";
 const TONES: Readonly<Record<string, string>> = { "+": "good", "-": "bad", "~": "warn" };
 
 /** A diff as `logctl plan` prints it. Every line keeps its sign, so colour isn't the only cue. */
-export function Difference({ lines }: { readonly lines: readonly string[] }) {
+export function Diff({ lines }: { readonly lines: readonly string[] }) {
   return (
     <pre class="difference">
       {lines.map((line, index) => (

@@ -6,12 +6,12 @@ import { EditorHead } from "./editor-head.tsx";
 import { Fields } from "./fields.tsx";
 import { History } from "./history.tsx";
 import { titleOf } from "./links.tsx";
-import { Effect } from "./preview.tsx";
+import { Preview } from "./preview.tsx";
 import { Progress } from "./rollout.tsx";
 import { TextBox } from "./text-box.tsx";
 import { addEntry, addField } from "./text-commands.ts";
-import { type Edited, useEditing } from "./use-editing.ts";
-import type { Judgement } from "./use-validation.ts";
+import { type EditorProps, useEditing } from "./use-editing.ts";
+import type { Validation } from "./use-validation.ts";
 
 const LIST = {
   title: "Entries",
@@ -26,11 +26,11 @@ const GROUPS = {
   hint: "One name in each line. An earlier group counts first.",
 };
 
-export function Editor(props: Edited) {
+export function Editor(props: EditorProps) {
   const { target, stored, history, fields = [] } = props;
   const editing = useEditing(props);
-  const { draft, isKept, isSaved, isLocked, judgement, change, edit, drop } = editing;
-  const words = target.kind === "groups" ? GROUPS : LIST;
+  const { draft, isKept, isSaved, isLocked, validation, change, edit, drop } = editing;
+  const labels = target.kind === "groups" ? GROUPS : LIST;
   const buttons = !isLocked && (
     <>
       {isKept && (
@@ -38,7 +38,7 @@ export function Editor(props: Edited) {
           Discard
         </button>
       )}
-      {words === LIST && (
+      {labels === LIST && (
         <button type="button" onClick={() => edit(addEntry)}>
           Add an entry
         </button>
@@ -49,14 +49,14 @@ export function Editor(props: Edited) {
     <>
       <EditorHead {...props} />
       <Progress {...props} />
-      {editing.showsOther && (
-        <Overtaken {...props} onKeep={() => change({ seen: stored.digest })} onDrop={drop} />
+      {editing.showsConflict && (
+        <ConflictNotice {...props} onKeep={() => change({ seen: stored.digest })} onDrop={drop} />
       )}
       <div class="editor">
-        <Card title={words.title} actions={buttons}>
+        <Card title={labels.title} actions={buttons}>
           <TextBox
-            {...words}
-            {...judgement}
+            {...labels}
+            {...validation}
             area={editing.area}
             label={titleOf(target)}
             text={draft.text}
@@ -64,40 +64,40 @@ export function Editor(props: Edited) {
             onText={(text) => change({ text })}
           />
           <p class="hint muted small">
-            {words.hint} {isKept && isSaved && "This browser keeps your draft."}
+            {labels.hint} {isKept && isSaved && "This browser keeps your draft."}
             {!isSaved && <Badge tone="warn">This browser cannot keep your draft</Badge>}
           </p>
         </Card>
-        <Card title="What would change" actions={<Verdict {...judgement} />}>
+        <Card title="What would change" actions={<Verdict {...validation} />}>
           <div class="stack">
-            {!isLocked && <Effect {...judgement} />}
+            {!isLocked && <Preview {...validation} />}
             <ApplyForm
               draft={{ target, ...draft }}
               against={editing.against}
-              livingHosts={judgement.review?.alive.count ?? 0}
+              liveHosts={validation.review?.alive.count ?? 0}
               obstacle={editing.obstacle}
               onReason={(reason) => change({ reason })}
             />
           </div>
         </Card>
-        {words === LIST && <Fields fields={fields} onAdd={(name) => edit((box) => addField(box, name))} />}
+        {labels === LIST && <Fields fields={fields} onAdd={(name) => edit((box) => addField(box, name))} />}
       </div>
-      <History history={history} onDraft={isLocked ? undefined : editing.takeOld} />
+      <History history={history} onDraft={isLocked ? undefined : editing.loadOld} />
     </>
   );
 }
 
-function Verdict({ verdict, mistakes }: Judgement) {
+function Verdict({ verdict, mistakes }: Validation) {
   if (verdict === "refused") return <Badge tone="bad">{countedText(mistakes.length, "mistake")}</Badge>;
   return verdict === "sound" ? <Badge tone="good">checked</Badge> : null;
 }
 
-function Overtaken({
+function ConflictNotice({
   stored,
   history,
   onKeep,
   onDrop,
-}: Edited & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
+}: EditorProps & Readonly<Record<"onKeep" | "onDrop", () => void>>) {
   const last = history?.moments.find(({ outcome }) => outcome !== "taken back");
   return (
     <Notice tone="warn" title="Somebody has changed this while you were editing" isAlert>

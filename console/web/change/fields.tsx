@@ -10,7 +10,7 @@ export function Fields({
   readonly onAdd: (name: string) => void;
 }) {
   const [search, setSearch] = useState("");
-  const found = fields.filter((field) => wordsOf(field).includes(search.trim().toLowerCase()));
+  const found = fields.filter((field) => searchText(field).includes(search.trim().toLowerCase()));
   const finder = (
     <input
       type="search"
@@ -62,6 +62,6 @@ function About({ description, takes, usual, isRequired }: Field) {
   );
 }
 
-function wordsOf({ name, takes, description, fields }: Field): string {
-  return [name, takes, description, ...fields.map(wordsOf)].join(" ").toLowerCase();
+function searchText({ name, takes, description, fields }: Field): string {
+  return [name, takes, description, ...fields.map(searchText)].join(" ").toLowerCase();
 }

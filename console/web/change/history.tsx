@@ -2,7 +2,7 @@ import { printable } from "../../../base/text/printable.ts";
 import type { ChangeMessage, HistoryEntry } from "../../protocol/change.ts";
 import { Badge, Card, Empty } from "../components/basic.tsx";
 import { countedText, dateText, sentence } from "../components/format.ts";
-import { Difference } from "./diff.tsx";
+import { Diff } from "./diff.tsx";
 import { editorHref } from "./links.tsx";
 
 const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as const;
@@ -10,7 +10,7 @@ const TONES = { applied: "good", "taken back": "warn", "by hand": "plain" } as c
 interface Props {
   readonly history: ChangeMessage["history"];
   /** Set in an editor: loads an old value as the draft. */
-  readonly onDraft?: ((moment: HistoryEntry) => void) | undefined;
+  readonly onDraft?: ((entry: HistoryEntry) => void) | undefined;
 }
 
 export function History({ history, onDraft }: Props) {
@@ -24,8 +24,8 @@ export function History({ history, onDraft }: Props) {
       {history?.moments.length === 0 && (
         <Empty title="No change yet">Each change shows here, with who made it, when and why.</Empty>
       )}
-      {history?.moments.map((moment) => (
-        <Past key={`${moment.revision} ${moment.what}`} moment={moment} onDraft={onDraft} />
+      {history?.moments.map((entry) => (
+        <HistoryRow key={`${entry.revision} ${entry.what}`} entry={entry} onDraft={onDraft} />
       ))}
       {history && history.older > 0 && (
         <p class="older muted">
@@ -36,8 +36,8 @@ export function History({ history, onDraft }: Props) {
   );
 }
 
-function Past({ moment, onDraft }: Pick<Props, "onDraft"> & { readonly moment: HistoryEntry }) {
-  const { revision, time, user, outcome, what, reason, why, target, draft } = moment;
+function HistoryRow({ entry, onDraft }: Pick<Props, "onDraft"> & { readonly entry: HistoryEntry }) {
+  const { revision, time, user, outcome, what, reason, why, target, draft } = entry;
   return (
     <details class="past">
       <summary>
@@ -53,10 +53,10 @@ function Past({ moment, onDraft }: Pick<Props, "onDraft"> & { readonly moment: H
         </span>
       </summary>
       <div class="passage">
-        <Difference lines={moment.difference} />
+        <Diff lines={entry.difference} />
         <div class="row">
           {onDraft && draft !== null && (
-            <button type="button" onClick={() => onDraft(moment)}>
+            <button type="button" onClick={() => onDraft(entry)}>
               {outcome === "taken back" ? "Edit what was tried" : "Go back to before this"}
             </button>
           )}

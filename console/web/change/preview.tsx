@@ -2,12 +2,12 @@ import { printable } from "../../../base/text/printable.ts";
 import type { FileMatches, Review } from "../../protocol/change.ts";
 import { Badge } from "../components/basic.tsx";
 import { bytesText, countedText, countText } from "../components/format.ts";
-import { Difference } from "./diff.tsx";
+import { Diff } from "./diff.tsx";
 import { HostLinks } from "./links.tsx";
-import type { Judgement } from "./use-validation.ts";
+import type { Validation } from "./use-validation.ts";
 
 /** A draft's diff, the hosts that it affects and the files that it matches. */
-export function Effect({ verdict, difference, review, matches }: Judgement) {
+export function Preview({ verdict, difference, review, matches }: Validation) {
   if (difference === null || difference.length === 0) {
     const isUnread = difference === null && verdict === "refused";
     return (
@@ -20,7 +20,7 @@ export function Effect({ verdict, difference, review, matches }: Judgement) {
   }
   return (
     <>
-      <Difference lines={difference} />
+      <Diff lines={difference} />
       {review && <Reach {...review} />}
       {review && review.questions.length > 0 && <Files matches={matches} />}
     </>

@@ -7,7 +7,7 @@ import { Icon, type Tone } from "../components/icon.tsx";
 import { ProblemNotice } from "../components/problem.tsx";
 import { useAction, useNow } from "../shell/hooks.ts";
 import { toTop } from "../shell/route.ts";
-import { Difference } from "./diff.tsx";
+import { Diff } from "./diff.tsx";
 import { HostLinks } from "./links.tsx";
 
 interface Share {
@@ -53,7 +53,7 @@ function RolloutCard(rollout: Rollout) {
     <Card title={printable(`Rollout of ${what}`)}>
       <div class="rollout">
         <div class="stack">
-          <Standing {...rollout} />
+          <RolloutStatus {...rollout} />
           {steps.length > 0 && (
             <ol class="steps" aria-label="Steps">
               {steps.map((percent, index) => (
@@ -84,18 +84,18 @@ function RolloutCard(rollout: Rollout) {
           <p class="muted">
             {printable(user)}, {dateText(Date.parse(at))}
           </p>
-          <Difference lines={rollout.difference} />
+          <Diff lines={rollout.difference} />
         </div>
       </div>
     </Card>
   );
 }
 
-function Standing({ pausedBy, steerer, note, stepAt }: Rollout) {
+function RolloutStatus({ pausedBy, steerer: driver, note, stepAt }: Rollout) {
   const nowMs = useNow();
   const paused = `${pausedBy} has paused it. The hosts that it has reached keep the new list.`;
   const [tone, word, text] =
-    steerer === null
+    driver === null
       ? ([
           "bad",
           "Nobody steers it",
@@ -143,25 +143,25 @@ function HostStates({ hosts }: { readonly hosts: NonNullable<Rollout["hosts"]> }
 }
 
 /** Each action sends the ID of the displayed rollout, so it cannot affect a newer one. */
-function Controls({ id, pausedBy, steerer, steps }: Rollout) {
-  const stands = pausedBy !== null || steerer === null;
-  const toggle = useAction<{ id: string }, object>(stands ? "change/resume" : "change/pause");
+function Controls({ id, pausedBy, steerer: driver, steps }: Rollout) {
+  const isStopped = pausedBy !== null || driver === null;
+  const toggle = useAction<{ id: string }, object>(isStopped ? "change/resume" : "change/pause");
   const undo = useAction<{ id: string; reason: string }, object>("change/undo");
   const [reason, setReason] = useState("");
-  const takeBack = () => {
+  const rollBack = () => {
     toTop();
     return undo.run({ id, reason });
   };
   return (
     <>
       <div class="controls">
-        {(stands || steps.length > 0) && (
+        {(isStopped || steps.length > 0) && (
           <button
             type="button"
-            class={stands ? "primary" : undefined}
+            class={isStopped ? "primary" : undefined}
             onClick={() => toggle.isBusy || toggle.run({ id })}
           >
-            {stands ? "Resume" : "Pause"}
+            {isStopped ? "Resume" : "Pause"}
           </button>
         )}
         <input
@@ -171,7 +171,7 @@ function Controls({ id, pausedBy, steerer, steps }: Rollout) {
           value={reason}
           onInput={(event) => setReason(event.currentTarget.value)}
         />
-        <button type="button" class="danger" disabled={undo.isBusy} onClick={takeBack}>
+        <button type="button" class="danger" disabled={undo.isBusy} onClick={rollBack}>
           Take it back
         </button>
       </div>

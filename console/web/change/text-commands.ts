@@ -1,14 +1,14 @@
 /** Editing commands for the editor's textarea. */
 
 /** Uses `execCommand()` to keep the browser's undo history, which `setRangeText()` would clear. */
-export function type(area: HTMLTextAreaElement, text: string): void {
+export function insertText(area: HTMLTextAreaElement, text: string): void {
   area.focus();
   document.execCommand("insertText", false, text);
 }
 
 export function replaceAll(area: HTMLTextAreaElement, text: string): void {
   area.select();
-  type(area, text);
+  insertText(area, text);
 }
 
 /** Leaves the cursor after `path:`. */
@@ -16,7 +16,7 @@ export function addEntry(area: HTMLTextAreaElement): void {
   const kept = area.value.trim() === "[]" ? 0 : area.value.trimEnd().length;
   const [head, tail] = [`${kept === 0 ? "" : "\n"}- path: `, "\n  topic: \n"];
   area.setSelectionRange(kept, area.value.length);
-  type(area, head + tail);
+  insertText(area, head + tail);
   area.setSelectionRange(kept + head.length, kept + head.length);
 }
 
@@ -26,7 +26,7 @@ export function addField(area: HTMLTextAreaElement, name: string): void {
   const lineEnd = `${value}\n`.indexOf("\n", selectionEnd);
   const at = value.slice(0, lineEnd).trimEnd().length;
   area.setSelectionRange(at, at);
-  type(area, `${at === 0 ? "- " : "\n  "}${name}: `);
+  insertText(area, `${at === 0 ? "- " : "\n  "}${name}: `);
 }
 
 /** Inserts a newline, indented to the entry's fields. On a blank line it removes the indentation instead. */
@@ -36,7 +36,7 @@ export function breakLine(area: HTMLTextAreaElement): void {
   if (line !== "" && line.trim() === "") {
     area.setSelectionRange(selectionStart - line.length, selectionEnd);
     document.execCommand("delete");
-  } else type(area, `\n${" ".repeat(/^ *(?:- )?/.exec(line)?.[0].length ?? 0)}`);
+  } else insertText(area, `\n${" ".repeat(/^ *(?:- )?/.exec(line)?.[0].length ?? 0)}`);
 }
 
 /** Moves the cursor to the end of the 1-based `line`. */

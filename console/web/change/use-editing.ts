@@ -8,10 +8,10 @@ import type {
 } from "../../protocol/change.ts";
 import { replaceAll } from "./text-commands.ts";
 import { useDraft } from "./use-draft.ts";
-import { useAnswer } from "./use-query.ts";
-import { type Judgement, useJudgement } from "./use-validation.ts";
+import { useQuery } from "./use-query.ts";
+import { useValidation, type Validation } from "./use-validation.ts";
 
-const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
+const OBSTACLES: Readonly<Record<Validation["verdict"], string | undefined>> = {
   untouched: "Nothing is changed yet.",
   same: "Nothing is changed yet.",
   checking: "Checking…",
@@ -19,32 +19,32 @@ const OBSTACLES: Readonly<Record<Judgement["verdict"], string | undefined>> = {
   sound: undefined,
 };
 
-export type Edited = ChangeMessage & {
+export type EditorProps = ChangeMessage & {
   readonly target: Target;
   readonly stored: StoredValue;
   readonly user: string;
 };
 
 /** The editor's state: the draft, its validation, and conflicts with concurrent changes. */
-export function useEditing(props: Edited) {
+export function useEditing(props: EditorProps) {
   const { target, stored, rollout, history } = props;
   const { draft, isKept, isSaved, change, discard } = useDraft(props);
   const area = useRef<HTMLTextAreaElement>(null);
   const isLocked = rollout?.isOfTarget === true;
   const against = `${stored.digest} ${history?.moments[0]?.id}`;
   const isBlank = stored.digest === null && draft.text === "";
-  const judgement = useJudgement(isBlank || isLocked ? undefined : { target, text: draft.text }, against);
-  const isOvertaken = draft.seen !== stored.digest;
+  const validation = useValidation(isBlank || isLocked ? undefined : { target, text: draft.text }, against);
+  const hasConflict = draft.seen !== stored.digest;
   // Keep the draft until the store matches it, so that it survives a rollback.
-  const isDone = isOvertaken && (isBlank || judgement.verdict === "same");
+  const isDone = hasConflict && (isBlank || validation.verdict === "same");
   // Keep the conflict notice while the next keystroke is validated, or the editor below it would jump.
-  const toldOf = useRef<StoredValue["digest"] | undefined>(undefined);
-  if (isOvertaken && judgement.differs) toldOf.current = stored.digest;
+  const reportedConflict = useRef<StoredValue["digest"] | undefined>(undefined);
+  if (hasConflict && validation.differs) reportedConflict.current = stored.digest;
   useEffect(() => void (isDone && discard()), [isDone]);
   const edit = (how: (area: HTMLTextAreaElement) => void) => {
     if (area.current !== null && !isLocked) how(area.current);
   };
-  const takeOld = ({ draft: text, outcome, revision, reason }: HistoryEntry) => {
+  const loadOld = ({ draft: text, outcome, revision, reason }: HistoryEntry) => {
     edit((box) => replaceAll(box, text ?? ""));
     const back = `back to before ${revision === null ? "the deletion by hand" : `revision ${revision}`}`;
     change({ text: text ?? "", reason: outcome === "taken back" ? (reason ?? "") : back });
@@ -53,21 +53,26 @@ export function useEditing(props: Edited) {
     edit((box) => replaceAll(box, stored.text));
     discard();
   };
-  const showsOther = isOvertaken && !isLocked && toldOf.current === stored.digest;
-  const lack = useAnswer<ApplyPermission>("change/rights", { user: props.user }, 0).value?.lack;
-  const obstacle = lack ?? obstacleOf(judgement, { isLocked, isOvertaken, showsOther });
-  const state = { draft, isKept, isSaved, isLocked, showsOther, against, judgement, obstacle };
-  return { ...state, area, change, edit, takeOld, drop };
+  const showsConflict = hasConflict && !isLocked && reportedConflict.current === stored.digest;
+  const permissionError = useQuery<ApplyPermission>("change/rights", { user: props.user }, 0).value?.lack;
+  const obstacle =
+    permissionError ?? obstacleOf(validation, { isLocked, isOvertaken: hasConflict, showsConflict });
+  const state = { draft, isKept, isSaved, isLocked, showsConflict, against, validation, obstacle };
+  return { ...state, area, change, edit, loadOld, drop };
 }
 
 /** Why the draft cannot be applied now. */
 function obstacleOf(
-  { verdict, problem }: Judgement,
-  { isLocked, isOvertaken, showsOther }: Readonly<Record<"isLocked" | "isOvertaken" | "showsOther", boolean>>,
+  { verdict, problem }: Validation,
+  {
+    isLocked,
+    isOvertaken: hasConflict,
+    showsConflict,
+  }: Readonly<Record<"isLocked" | "isOvertaken" | "showsOther", boolean>>,
 ): string | undefined {
   if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
   if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
-  if (showsOther) return "Look at the other change first.";
+  if (showsConflict) return "Look at the other change first.";
   // Until the check returns, the concurrent change may be this user's own.
-  return OBSTACLES[isOvertaken ? "checking" : verdict];
+  return OBSTACLES[hasConflict ? "checking" : verdict];
 }

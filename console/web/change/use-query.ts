@@ -4,7 +4,7 @@ import { act } from "../shell/hooks.ts";
 
 const RETRY_MS = 3_000;
 
-export interface Answered<Value> {
+export interface QueryState<Value> {
   /** The latest response. It is kept while the next one loads, to avoid flicker. */
   readonly value: Value | undefined;
   /** Whether `value` belongs to the current input. */
@@ -13,28 +13,28 @@ export interface Answered<Value> {
 }
 
 /** Calls a read-only action, debounced by `afterMs`. Does nothing while `input` is undefined. */
-export function useAnswer<Value>(name: string, input: object | undefined, afterMs: number): Answered<Value> {
-  const question = JSON.stringify(input);
-  const [last, setLast] = useState<{ question: string; value?: Value; problem?: Problem }>();
+export function useQuery<Value>(name: string, input: object | undefined, afterMs: number): QueryState<Value> {
+  const key = JSON.stringify(input);
+  const [last, setLast] = useState<{ key: string; value?: Value; problem?: Problem }>();
   useEffect(() => {
     if (input === undefined) return;
     const stop = new AbortController();
-    const ask = async () => {
-      const answer = await act<Value>(name, input, stop.signal);
+    const load = async () => {
+      const result = await act<Value>(name, input, stop.signal);
       if (stop.signal.aborted) return;
-      setLast(answer.ok ? { question, value: answer.value } : { question, problem: answer.problem });
-      if (!answer.ok && answer.problem.code !== "invalid") timer = setTimeout(ask, RETRY_MS);
+      setLast(result.ok ? { key, value: result.value } : { key, problem: result.problem });
+      if (!result.ok && result.problem.code !== "invalid") timer = setTimeout(load, RETRY_MS);
     };
-    let timer = setTimeout(ask, afterMs);
+    let timer = setTimeout(load, afterMs);
     return () => {
       clearTimeout(timer);
       stop.abort();
     };
-  }, [name, question, afterMs]);
-  const isAsked = input !== undefined && last?.question === question;
+  }, [name, key, afterMs]);
+  const isLatest = input !== undefined && last?.key === key;
   return {
     value: last?.value,
-    isCurrent: isAsked && last.value !== undefined,
-    problem: isAsked ? last.problem : undefined,
+    isCurrent: isLatest && last.value !== undefined,
+    problem: isLatest ? last.problem : undefined,
   };
 }

@@ -1,11 +1,11 @@
 import type { Problem } from "../../protocol/api.ts";
 import type { CheckResult, Draft, FileMatches, Finding, Review } from "../../protocol/change.ts";
-import { useAnswer } from "./use-query.ts";
+import { useQuery } from "./use-query.ts";
 
 /** Debounce delays. Each stage costs more than the previous one and starts after it, so it needs a longer pause. */
-const AFTER_MS = { check: 200, review: 300, matches: 300 } as const;
+const DEBOUNCE_MS = { check: 200, review: 300, matches: 300 } as const;
 
-export interface Judgement {
+export interface Validation {
   /** "same": the draft equals the stored value. "valid": it can be applied. */
   readonly verdict: "untouched" | "checking" | "same" | "refused" | "sound";
   /** Whether the draft is known to differ from the current stored value. */
@@ -20,22 +20,22 @@ export interface Judgement {
 }
 
 /** Validates a draft on the server. `against` changes with the store, which triggers a new validation. */
-export function useJudgement(draft: Draft | undefined, against: string): Judgement {
+export function useValidation(draft: Draft | undefined, against: string): Validation {
   const input = draft && { ...draft, against };
-  const check = useAnswer<CheckResult>("change/check", input, AFTER_MS.check);
+  const check = useQuery<CheckResult>("change/check", input, DEBOUNCE_MS.check);
   const checked = draft && check.value;
   const mayPass = checked?.mistakes.length === 0 && checked.difference?.length !== 0;
-  const reviewed = useAnswer<Review>(
+  const reviewed = useQuery<Review>(
     "change/review",
     check.isCurrent && mayPass ? input : undefined,
-    AFTER_MS.review,
+    DEBOUNCE_MS.review,
   );
   const review = mayPass ? reviewed.value : undefined;
   // The hosts are queried again only when a path changes.
-  const questions = review?.questions.length ? { questions: review.questions } : undefined;
-  const matches = useAnswer<FileMatches>("change/matches", questions, AFTER_MS.matches);
+  const matchesInput = review?.questions.length ? { questions: review.questions } : undefined;
+  const matches = useQuery<FileMatches>("change/matches", matchesInput, DEBOUNCE_MS.matches);
   const all = (kind: "mistakes" | "warnings") => [...(checked?.[kind] ?? []), ...(review?.[kind] ?? [])];
-  const verdict = (): Judgement["verdict"] => {
+  const verdict = (): Validation["verdict"] => {
     if (draft === undefined) return "untouched";
     if (!check.isCurrent || (mayPass && !reviewed.isCurrent)) return "checking";
     if (all("mistakes").length > 0) return "refused";

@@ -96,12 +96,12 @@ export function Loading({ what }: { readonly what: string }) {
 }
 
 /** A row of {@link Stat}. */
-export function Figures({ children }: Parent) {
+export function Stats({ children }: Parent) {
   return <dl class="figures">{children}</dl>;
 }
 
 /** The children are a caption below the value. */
-export function Figure({
+export function Stat({
   label,
   value,
   tone,

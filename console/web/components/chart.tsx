@@ -15,7 +15,7 @@ interface Props {
   /** The accessible name. */
   readonly label: string;
   /** The minimum top of the y axis, so that small values stay flat. */
-  readonly least: number;
+  readonly scaleMin: number;
   /** Called with the index of the hovered point, or undefined when the pointer leaves. */
   readonly onPoint: (index: number | undefined) => void;
 }
@@ -29,7 +29,7 @@ export function Chart(props: Props) {
   const plot = useRef<Plot>(undefined);
   const latest = useRef(props);
   latest.current = props;
-  const look = useCell(theme);
+  const currentTheme = useCell(theme);
   useEffect(() => {
     const element = box.current;
     if (element === null) return undefined;
@@ -43,7 +43,10 @@ export function Chart(props: Props) {
     };
   }, []);
   // A canvas ignores CSS changes, so repaint when the theme changes.
-  useEffect(() => plot.current?.setData([props.series.timesMs, props.series.values]), [props.series, look]);
+  useEffect(
+    () => plot.current?.setData([props.series.timesMs, props.series.values]),
+    [props.series, currentTheme],
+  );
   return <div ref={box} class="chart" role="img" aria-label={props.label} />;
 }
 
@@ -60,7 +63,7 @@ function optionsOf(element: HTMLElement, latest: { readonly current: Props }): P
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     scales: {
       x: { time: false, range: () => spanOf(latest.current.series) },
-      y: { range: (_plot, _min, max) => [0, Math.max(latest.current.least, (max ?? 0) * 1.1)] },
+      y: { range: (_plot, _min, max) => [0, Math.max(latest.current.scaleMin, (max ?? 0) * 1.1)] },
     },
     series: [{}, { stroke: colour, fill: wash, width: 1.5, points: newest }],
     hooks: { setCursor: [({ cursor }) => latest.current.onPoint(cursor.idx ?? undefined)] },

@@ -4,7 +4,7 @@ import { HEALTHS, type HealthCounts } from "../../protocol/fleet.ts";
 import { countText } from "../components/format.ts";
 import { Icon } from "../components/icon.tsx";
 import { type Filters, isHealth } from "./fleet-state.ts";
-import { HEALTH_LOOKS } from "./health-styles.ts";
+import { HEALTH_STYLES } from "./health-styles.ts";
 
 interface Props {
   readonly filters: Filters;
@@ -24,7 +24,7 @@ export function FilterBar({ filters: { state, group, q }, counts, groups, onChan
           All <b>{countText(totalOf(counts))}</b>
         </button>
         {HEALTHS.map((health) => {
-          const { word, tone } = HEALTH_LOOKS[health];
+          const { word, tone } = HEALTH_STYLES[health];
           return (
             <button
               key={health}

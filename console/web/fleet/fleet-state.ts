@@ -27,7 +27,7 @@ interface Host {
 export type Filters = Readonly<Record<"state" | "group" | "q" | "sort", string>>;
 
 /** Sorted in descending order. Hosts without the value come last. */
-const FIGURES = new Map<string, (row: HostRow) => number | undefined>([
+const SORT_VALUES = new Map<string, (row: HostRow) => number | undefined>([
   ["rate", (row) => row.linesPerSecond],
   ["behind", (row) => row.bytesBehind],
   ["wait", (row) => row.waitMs],
@@ -88,9 +88,11 @@ function sorted(rows: readonly HostRow[], sort: string): readonly HostRow[] {
       .map((row) => ({ row, order: nameOrder(row) }))
       .sort(inOrder)
       .map(({ row }) => row);
-  const figure = FIGURES.get(sort);
+  const sortValue = SORT_VALUES.get(sort);
   const least = Number.MIN_SAFE_INTEGER;
-  return figure === undefined ? rows : rows.toSorted((a, b) => (figure(b) ?? least) - (figure(a) ?? least));
+  return sortValue === undefined
+    ? rows
+    : rows.toSorted((a, b) => (sortValue(b) ?? least) - (sortValue(a) ?? least));
 }
 
 function inOrder(a: Host, b: Host): number {

@@ -23,7 +23,7 @@ export function FleetView({ route: { query } }: ViewProps) {
   const total = fleet && totalOf(fleet.counts);
   return (
     <>
-      <Title text="Fleet" actions={total ? <Pace everyMs={fleet.everyMs} /> : undefined}>
+      <Title text="Fleet" actions={total ? <ReportInterval everyMs={fleet.everyMs} /> : undefined}>
         {total ? <p class="muted">{verdictOf(total, fleet.counts.healthy)}</p> : null}
       </Title>
       {fleet === undefined && <Pending what="the fleet" problem={problem} />}
@@ -44,19 +44,19 @@ function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filter
   const nowMs = useNow() + fleet.skewMs;
   const { rows, counts } = useMemo(() => selectHosts(hosts, filters), [hosts, filters]);
   const groups = useMemo(() => groupsOf(hosts), [hosts]);
-  const isWhole = filters.group === "" && filters.q === "";
+  const isUnfiltered = filters.group === "" && filters.q === "";
   const change = (changed: Partial<Filters>) =>
     go(hrefOf(["fleet"], { ...filters, ...changed }), { replaces: "q" in changed });
   return (
     <section class="card" aria-label="Hosts" aria-busy={hasMore}>
       <FilterBar
         filters={filters}
-        counts={isWhole ? fleet.counts : counts}
+        counts={isUnfiltered ? fleet.counts : counts}
         groups={groups}
         onChange={change}
       />
       <p class="unseen" role="status">
-        {!isWhole && `${countedText(rows.length, "host")} found`}
+        {!isUnfiltered && `${countedText(rows.length, "host")} found`}
       </p>
       {filters.state === "down" && <Forget gone={rows.filter(({ isGone }) => isGone)} />}
       {rows.length > 0 && (
@@ -95,7 +95,7 @@ function Forget({ gone }: { readonly gone: readonly HostRow[] }) {
   );
 }
 
-function Pace({ everyMs }: Pick<FleetState, "everyMs">) {
+function ReportInterval({ everyMs }: Pick<FleetState, "everyMs">) {
   return (
     <p class="pace muted small">
       {everyMs === undefined

@@ -1,7 +1,7 @@
 import type { Health } from "../../protocol/fleet.ts";
 import type { Tone } from "../components/icon.tsx";
 
-export const HEALTH_LOOKS: Readonly<Record<Health, { readonly word: string; readonly tone: Tone }>> = {
+export const HEALTH_STYLES: Readonly<Record<Health, { readonly word: string; readonly tone: Tone }>> = {
   down: { word: "Down", tone: "bad" },
   failing: { word: "Failing", tone: "bad" },
   behind: { word: "Behind", tone: "warn" },

@@ -3,7 +3,7 @@ import type { HostRow } from "../../protocol/fleet.ts";
 import { Badge } from "../components/basic.tsx";
 import { bytesText, durationText, rateText, sentence } from "../components/format.ts";
 import { hrefOf } from "../shell/route.ts";
-import { HEALTH_LOOKS } from "./health-styles.ts";
+import { HEALTH_STYLES } from "./health-styles.ts";
 
 /** Shorter waits are normal latency. */
 const WAIT_MS_SHOWN_MIN = 1_000;
@@ -20,9 +20,9 @@ interface Props {
 
 export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
   const { id, name, health, linesPerSecond, bytesBehind, waitMs = 0, asOfMs, lags } = row;
-  const { word, tone } = HEALTH_LOOKS[health];
+  const { word, tone } = HEALTH_STYLES[health];
   const groups = printable(row.groups.join(", "));
-  const lagLook = lags ? "muted lags" : "muted";
+  const lagClass = lags ? "muted lags" : "muted";
   // The store has no data on a host that is gone, so link to where the user can forget it.
   const href = row.isGone ? hrefOf(["fleet"], { state: "down", q: id }) : hrefOf(["host", id]);
   return (
@@ -41,11 +41,11 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
       <td class="rate number" data-unit={linesPerSecond === undefined ? undefined : "lines/s"}>
         {linesPerSecond === undefined ? NONE : rateText(linesPerSecond)}
       </td>
-      <td class={`behind number ${lagLook}`} data-unit={bytesBehind ? "behind" : undefined}>
+      <td class={`behind number ${lagClass}`} data-unit={bytesBehind ? "behind" : undefined}>
         {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}
         {lags && <span class="bar" style={{ width: `${(100 * (bytesBehind ?? 0)) / bytesMax}%` }} />}
       </td>
-      <td class={`wait number ${lagLook}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "wait"}>
+      <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "wait"}>
         {waitMs < WAIT_MS_SHOWN_MIN ? NONE : durationText(waitMs)}
       </td>
       <td class="age number muted" data-unit={asOfMs === undefined ? undefined : ""}>

@@ -6,14 +6,17 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { Icon } from "../components/icon.tsx";
 import { HostCells } from "./host-cells.tsx";
-import { drawnRows, offsetsOf } from "./row-window.ts";
+import { offsetsOf, renderedRows } from "./row-window.ts";
 
 /** In rem, to scale with the font size. A row with a problem has a second line for the advice. */
-const HEIGHTS = { wide: { calm: 2.25, troubled: 3.375 }, narrow: { calm: 3.5, troubled: 8 } } as const;
+const HEIGHTS = {
+  wide: { normal: 2.25, withAdvice: 3.375 },
+  narrow: { normal: 3.5, withAdvice: 8 },
+} as const;
 /** Must match host-list.css. */
 const NARROW = matchMedia("(max-width: 900px)");
 /** How far beyond the viewport rows are rendered, in rem. The window moves in steps of half this. */
-const MARGIN = 24;
+const OVERSCAN_REM = 24;
 const STEPS: Readonly<Record<string, number>> = {
   ArrowDown: 1,
   ArrowUp: -1,
@@ -37,28 +40,28 @@ const COLUMNS = [
 interface Props {
   readonly rows: readonly HostRow[];
   /** Whether all rows have arrived. */
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
   /** By the server's clock. */
   readonly nowMs: number;
   readonly sort: string;
   readonly onSort: (sort: string) => void;
 }
 
-export function HostList({ rows, isWhole, nowMs, sort, onSort }: Props) {
+export function HostList({ rows, isComplete, nowMs, sort, onSort }: Props) {
   const body = useRef<HTMLTableSectionElement>(null);
-  const { from, to, isNarrow } = useSight(body);
+  const { from, to, isNarrow } = useViewport(body);
   const offsets = useMemo(() => {
     const heights = HEIGHTS[isNarrow ? "narrow" : "wide"];
-    return offsetsOf(rows, (row) => (row.next === undefined ? heights.calm : heights.troubled));
+    return offsetsOf(rows, (row) => (row.next === undefined ? heights.normal : heights.withAdvice));
   }, [rows, isNarrow]);
   const bytesMax = useMemo(() => rows.reduce((most, row) => Math.max(most, row.bytesBehind ?? 0), 1), [rows]);
-  const { current, handlers } = useCurrentRow(body, rows, isWhole);
+  const { current, handlers } = useCurrentRow(body, rows, isComplete);
   return (
     <table class="hosts" aria-rowcount={rows.length + 1}>
       <caption class="unseen">Hosts. The arrow keys, Home and End move among them.</caption>
       <Heads sort={sort} onSort={onSort} />
       <tbody ref={body} style={{ height: `${offsets.at(-1)}rem` }} {...handlers}>
-        {drawnRows(offsets, { from, to, kept: current }).map((index) => {
+        {renderedRows(offsets, { from, to, kept: current }).map((index) => {
           const [row, top] = [rows[index]!, offsets[index]!];
           const place = { top: `${top}rem`, height: `${offsets[index + 1]! - top}rem` };
           return (
@@ -109,26 +112,30 @@ function Heads({ sort, onSort }: Pick<Props, "sort" | "onSort">) {
 }
 
 /** The range of the list that is in or near the viewport, in rem from the list's top. */
-function useSight(body: RefObject<HTMLElement | null>) {
-  const [sight, setSight] = useState({ from: 0, to: 0, isNarrow: NARROW.matches });
+function useViewport(body: RefObject<HTMLElement | null>) {
+  const [viewport, setViewport] = useState({ from: 0, to: 0, isNarrow: NARROW.matches });
   useLayoutEffect(() => {
-    const look = () => {
+    const measure = () => {
       const remPx = Number.parseFloat(getComputedStyle(document.documentElement).fontSize);
       const above = -(body.current?.getBoundingClientRect().top ?? 0) / remPx;
-      const top = Math.round(above / (MARGIN / 2)) * (MARGIN / 2);
-      const next = { from: top - MARGIN, to: top + innerHeight / remPx + MARGIN, isNarrow: NARROW.matches };
-      setSight((last) => (JSON.stringify(last) === JSON.stringify(next) ? last : next));
+      const top = Math.round(above / (OVERSCAN_REM / 2)) * (OVERSCAN_REM / 2);
+      const next = {
+        from: top - OVERSCAN_REM,
+        to: top + innerHeight / remPx + OVERSCAN_REM,
+        isNarrow: NARROW.matches,
+      };
+      setViewport((last) => (JSON.stringify(last) === JSON.stringify(next) ? last : next));
     };
     const ended = new AbortController();
-    for (const event of ["scroll", "resize"]) addEventListener(event, look, { signal: ended.signal });
-    look();
+    for (const event of ["scroll", "resize"]) addEventListener(event, measure, { signal: ended.signal });
+    measure();
     return () => ended.abort();
   }, [body]);
-  return sight;
+  return viewport;
 }
 
 /** A roving tabindex: the list is one tab stop, and the focus follows its host when rows are reordered. */
-function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[], isWhole: boolean) {
+function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostRow[], isComplete: boolean) {
   const [key, setKey] = useState<string>();
   const current = useMemo(
     () =>
@@ -149,7 +156,7 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
     isMoving.current = false;
     isReturning.current = false;
   });
-  const onClick = usePlace(isWhole, (opened) => {
+  const onClick = useScrollRestoration(isComplete, (opened) => {
     isReturning.current = true;
     setKey(opened);
   });
@@ -164,7 +171,7 @@ function useCurrentRow(body: RefObject<HTMLElement | null>, rows: readonly HostR
   return { current, handlers: { onKeyDown, onFocusIn, onClick } };
 }
 
-interface Place {
+interface ScrollPosition {
   readonly top: number;
   /** The key of the row that was opened. */
   readonly key: string | undefined;
@@ -174,16 +181,19 @@ interface Place {
  * Restores the scroll position after Back, which the browser can't do because the rows load later. Returns a click
  * handler that saves the position in `history.state`.
  */
-export function usePlace(isWhole: boolean, onReturn: (key: Place["key"]) => void): (event: Event) => void {
-  const left = useRef<Place | undefined>(history.state?.place);
+export function useScrollRestoration(
+  isComplete: boolean,
+  onReturn: (key: ScrollPosition["key"]) => void,
+): (event: Event) => void {
+  const left = useRef<ScrollPosition | undefined>(history.state?.place);
   useLayoutEffect(() => {
-    if (!isWhole || left.current === undefined) return;
+    if (!isComplete || left.current === undefined) return;
     scrollTo(0, left.current.top);
     onReturn(left.current.key);
     left.current = undefined;
   });
   return ({ target }) => {
-    const place: Place = { top: scrollY, key: (target as Element).closest("tr")?.dataset.key };
+    const place: ScrollPosition = { top: scrollY, key: (target as Element).closest("tr")?.dataset.key };
     history.replaceState({ place }, "");
   };
 }

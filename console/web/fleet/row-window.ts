@@ -10,18 +10,18 @@ export function offsetsOf<Row>(rows: readonly Row[], heightOf: (row: Row) => num
 }
 
 /** The row at this offset from the top of the list, or the nearest one. */
-export function rowAt(offsets: Float64Array, place: number): number {
+export function rowAt(offsets: Float64Array, offset: number): number {
   let [low, high] = [0, offsets.length - 2];
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
-    if (offsets[middle]! <= place) low = middle;
+    if (offsets[middle]! <= offset) low = middle;
     else high = middle - 1;
   }
   return low;
 }
 
 /** The indexes to render, ascending. Always includes `kept`, because the focused row must stay in the DOM. */
-export function drawnRows(
+export function renderedRows(
   offsets: Float64Array,
   { from, to, kept }: { readonly from: number; readonly to: number; readonly kept: number },
 ): number[] {

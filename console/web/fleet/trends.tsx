@@ -8,24 +8,24 @@ import { bytesText, durationText, rateText, timeText } from "../components/forma
 const GAP_MS = 5 * SAMPLE_INTERVAL_MS;
 
 const TRENDS = [
-  { figure: "linesPerSecond", label: "Lines a second", text: rateText, least: 1 },
-  { figure: "bytesBehind", label: "Behind", text: bytesText, least: 1_000_000 },
-  { figure: "waitMs", label: "Longest wait", text: durationText, least: 10_000 },
+  { stat: "linesPerSecond", label: "Lines a second", text: rateText, scaleMin: 1 },
+  { stat: "bytesBehind", label: "Behind", text: bytesText, scaleMin: 1_000_000 },
+  { stat: "waitMs", label: "Longest wait", text: durationText, scaleMin: 10_000 },
 ] as const;
 
 export function Trends({ samples }: { readonly samples: readonly Sample[] }) {
   return (
     <section class="trends card" aria-label="The whole fleet">
       {TRENDS.map((trend) => (
-        <Trend key={trend.figure} {...trend} samples={samples} />
+        <Trend key={trend.stat} {...trend} samples={samples} />
       ))}
     </section>
   );
 }
 
 function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sample[] }) {
-  const { figure, label, text, least, samples } = props;
-  const series = useMemo(() => seriesOf(samples, figure), [samples, figure]);
+  const { stat, label, text, scaleMin, samples } = props;
+  const series = useMemo(() => seriesOf(samples, stat), [samples, stat]);
   const [pointed, setPointed] = useState<number>();
   const value = series.values.at(pointed ?? -1) ?? undefined;
   const peak = `peak ${text(Math.max(0, ...series.values.map(Number)))}`;
@@ -41,14 +41,14 @@ function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sam
       <Chart
         series={series}
         label={`${label} in the last minutes: ${peak}`}
-        least={least}
+        scaleMin={scaleMin}
         onPoint={setPointed}
       />
     </div>
   );
 }
 
-function seriesOf(samples: readonly Sample[], figure: keyof Sample): Series {
+function seriesOf(samples: readonly Sample[], stat: keyof Sample): Series {
   const series: Series = { timesMs: [], values: [] };
   const fromMs = (samples.at(-1)?.atMs ?? 0) - SAMPLES_MAX * SAMPLE_INTERVAL_MS;
   const add = (atMs: number, value: number | null) => {
@@ -57,7 +57,7 @@ function seriesOf(samples: readonly Sample[], figure: keyof Sample): Series {
   };
   for (const sample of samples.filter(({ atMs }) => atMs > fromMs)) {
     if (sample.atMs - (series.timesMs.at(-1) ?? sample.atMs) > GAP_MS) add(sample.atMs - 1, null);
-    add(sample.atMs, sample[figure]);
+    add(sample.atMs, sample[stat]);
   }
   return series;
 }

@@ -1,17 +1,17 @@
 import "./host.css";
 import { printable } from "../../../base/text/printable.ts";
 import type { HostAgent, HostFinding, HostLoss, HostMessage, HostView } from "../../protocol/host.ts";
-import { Badge, Card, Empty, Figure, Figures, Notice, Title } from "../components/basic.tsx";
+import { Badge, Card, Empty, Notice, Stat, Stats, Title } from "../components/basic.tsx";
 import { bytesText, countText, dateText, durationText, rateText, sentence } from "../components/format.ts";
 import { Pending, ProblemNotice } from "../components/problem.tsx";
-import { HEALTH_LOOKS } from "../fleet/health-styles.ts";
+import { HEALTH_STYLES } from "../fleet/health-styles.ts";
 import type { ViewProps } from "../shell/app.tsx";
 import { useFeed } from "../shell/hooks.ts";
 import { addressOf, hrefOf } from "../shell/route.ts";
 import { editorHref, groupsEditorHref, listText } from "./links.ts";
 import { Tasks, TONES } from "./tasks.tsx";
 
-const NO_FIGURE = "–";
+const NO_VALUE = "–";
 
 /** Shows one host: problems with advice, stats, tasks and losses. */
 export function Host({ route }: ViewProps) {
@@ -38,12 +38,12 @@ export function Host({ route }: ViewProps) {
       {toDo.length > 0 && (
         <section class="stack findings" aria-label="What is the matter">
           {/* Keyed by index: the text has changing numbers, and remounting would drop a link's focus. */}
-          {toDo.map((finding, place) => (
-            <Finding key={place} id={id} finding={finding} />
+          {toDo.map((finding, index) => (
+            <Finding key={index} id={id} finding={finding} />
           ))}
         </section>
       )}
-      {host.agent && <AgentFigures agent={host.agent} />}
+      {host.agent && <AgentStats agent={host.agent} />}
       <Tasks host={host} />
       {host.losses.length > 0 && <Losses losses={host.losses} />}
       {notes.length > 0 && <Notes notes={notes} />}
@@ -55,7 +55,7 @@ function Gone({ id }: { readonly id: string }) {
   return (
     <>
       <Title text={printable(id)}>
-        <Standing health="down" />
+        <HealthBadge health="down" />
       </Title>
       <Notice tone="bad" title="No living agent: it has stopped, or cannot reach the store." isAlert>
         <p>Start it, and read its log. This page goes on when it is back.</p>
@@ -91,7 +91,7 @@ function Heading({ host }: { readonly host: HostView }) {
   return (
     <div class="host-heading">
       <Title text={printable(id)} actions={actions}>
-        <Standing health={host.health} />
+        <HealthBadge health={host.health} />
         {host.config === "waiting" && <Badge tone="busy">Taking a new config</Badge>}
       </Title>
       <p class="row muted host-facts">
@@ -117,8 +117,8 @@ function agentText({ hostname, version, startedAt }: HostAgent): string {
     .join(" · ");
 }
 
-function Standing({ health }: Pick<HostView, "health">) {
-  const { tone, word } = HEALTH_LOOKS[health];
+function HealthBadge({ health }: Pick<HostView, "health">) {
+  const { tone, word } = HEALTH_STYLES[health];
   return <Badge tone={tone}>{word}</Badge>;
 }
 
@@ -138,33 +138,33 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
   );
 }
 
-function AgentFigures({ agent }: { readonly agent: HostAgent }) {
+function AgentStats({ agent }: { readonly agent: HostAgent }) {
   const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
   return (
     <section class="card host-figures" aria-label="Figures">
-      <Figures>
-        <Figure label="Behind" value={bytesText(bytesBehind)}>
+      <Stats>
+        <Stat label="Behind" value={bytesText(bytesBehind)}>
           {ageMs === undefined ? "not yet delivered" : `as of ${durationText(ageMs)} ago`}
-        </Figure>
-        <Figure
+        </Stat>
+        <Stat
           label="Lines a second"
-          value={linesPerSecond === undefined ? NO_FIGURE : rateText(linesPerSecond)}
+          value={linesPerSecond === undefined ? NO_VALUE : rateText(linesPerSecond)}
         >
           delivered
-        </Figure>
-        <Figure label="Longest wait" value={durationText(oldestUnackedAgeMs)}>
+        </Stat>
+        <Stat label="Longest wait" value={durationText(oldestUnackedAgeMs)}>
           for the destination
-        </Figure>
-        <Figure label="Files" value={countText(files)}>
+        </Stat>
+        <Stat label="Files" value={countText(files)}>
           followed
-        </Figure>
-        <Figure label="Lines delivered" value={rateText(linesDelivered)}>
+        </Stat>
+        <Stat label="Lines delivered" value={rateText(linesDelivered)}>
           from its start to its last report
-        </Figure>
-        <Figure label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
+        </Stat>
+        <Stat label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
           since the agent started
-        </Figure>
-      </Figures>
+        </Stat>
+      </Stats>
     </section>
   );
 }

@@ -6,13 +6,13 @@ import type { Row } from "./tail-rows.ts";
 /** Within this distance, the view counts as scrolled to the end. */
 const END_PIXELS = 8;
 
-interface Look {
+interface RowOptions {
   readonly pattern: RegExp | undefined;
   /** The task's path. Lines from any other source get a label. */
   readonly path: string;
 }
 
-interface LinesProps extends Look {
+interface LinesProps extends RowOptions {
   readonly rows: readonly Row[];
   readonly isPaused: boolean;
   /** Called when the user scrolls up, to pause the tail. */
@@ -51,17 +51,17 @@ export function Lines({ rows, pattern, path, isPaused, onScrollBack, children }:
     <section ref={box} class="tail-lines" aria-label="Lines" tabIndex={0} onScroll={onScroll}>
       {rows.length === 0
         ? children
-        : rows.map((row) => <KeptRow key={row.key} row={row} pattern={pattern} path={path} />)}
+        : rows.map((row) => <MemoizedRow key={row.key} row={row} pattern={pattern} path={path} />)}
     </section>
   );
 }
 
 /** Memoized, so that new rows don't render the old ones again. */
-function KeptRow({ row, pattern, path }: Look & { readonly row: Row }) {
-  return useMemo(() => drawn(row, { pattern, path }), [row, pattern, path]);
+function MemoizedRow({ row, pattern, path }: RowOptions & { readonly row: Row }) {
+  return useMemo(() => renderRow(row, { pattern, path }), [row, pattern, path]);
 }
 
-function drawn(row: Row, { pattern, path }: Look) {
+function renderRow(row: Row, { pattern, path }: RowOptions) {
   if (row.kind === "gap")
     return <p class="between">The tail was interrupted here. Shipping does not depend on it.</p>;
   if (row.kind === "skipped")

@@ -12,7 +12,7 @@ import { tailHref } from "./links.ts";
 import { Lines } from "./tail-lines.tsx";
 import { NO_ROWS, type Rows, searchPattern, withGap, withItems } from "./tail-rows.ts";
 
-interface Place {
+interface Props {
   readonly id: string;
   readonly path: string;
   readonly search: string;
@@ -23,7 +23,7 @@ export function Tail({ route: { path: parts, query } }: ViewProps) {
   return <TailOfTask key={path} id={parts[0] ?? ""} path={path} search={query.get("search") ?? ""} />;
 }
 
-function TailOfTask({ id, path, search }: Place) {
+function TailOfTask({ id, path, search }: Props) {
   const { state, all, problem } = useTail(addressOf(["tail", id], { path }));
   /** The rows at the time of the pause. New lines keep accumulating in `all`. */
   const [paused, setPaused] = useState<Rows>();
@@ -35,7 +35,7 @@ function TailOfTask({ id, path, search }: Place) {
     <>
       <div>
         <Title text="Live tail">
-          <span role="status">{!problem && <Standing state={state} isPaused={paused !== undefined} />}</span>
+          <span role="status">{!problem && <TailBadge state={state} isPaused={paused !== undefined} />}</span>
         </Title>
         <p class="muted tail-of">
           <code>{printable(path)}</code> on <a href={hrefOf(["host", id])}>{printable(id)}</a>
@@ -92,7 +92,7 @@ function useTail(address: string) {
   return { state, problem, all: all.current };
 }
 
-function Standing({
+function TailBadge({
   state,
   isPaused,
 }: {

@@ -8,8 +8,8 @@ import { useCell } from "./cell.ts";
 import { useHeader } from "./hooks.ts";
 import { LoginForm } from "./login.tsx";
 import { hrefOf, type Route, toTop, useRoute } from "./route.ts";
-import { isOutdated, type Link, link } from "./stream.ts";
-import { type Tab, Top } from "./top-bar.tsx";
+import { type ConnectionState, connection, isOutdated } from "./stream.ts";
+import { type Tab, TopBar } from "./top-bar.tsx";
 
 export interface ViewProps {
   readonly route: Route;
@@ -23,22 +23,22 @@ export interface View {
 }
 
 export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
-  const [route, header, state] = [useRoute(), useHeader(), useCell(link)];
+  const [route, header, state] = [useRoute(), useHeader(), useCell(connection)];
   const view = views.get(route.view);
-  const place = hrefOf([route.view, ...route.path]);
-  useFocusAtChange(place);
+  const href = hrefOf([route.view, ...route.path]);
+  useFocusAtChange(href);
   const code = state.kind === "refused" ? state.problem.code : undefined;
   const isLockedOut = code === "login" || code === "secret" || code === "refused";
   const isStale = state.kind !== "open" || header?.storeAway !== undefined;
   return (
     <>
-      <Top tab={view?.tab} header={isLockedOut ? undefined : header} />
+      <TopBar tab={view?.tab} header={isLockedOut ? undefined : header} />
       <main class="stack" tabIndex={-1}>
         {code === "login" ? <LoginForm /> : <Alerts state={state} storeAway={header?.storeAway} />}
         {isLockedOut && code !== "login" && <h1 class="unseen">No access</h1>}
         {/* Stays mounted behind the login form, so that an expired session doesn't lose a draft. */}
         <div class={`view stack ${isStale ? "stale" : ""}`} hidden={isLockedOut}>
-          <Guarded key={place} component={view?.component ?? NoView} route={route} />
+          <ErrorBoundary key={href} component={view?.component ?? NoView} route={route} />
         </div>
       </main>
     </>
@@ -46,7 +46,13 @@ export function App({ views }: { readonly views: ReadonlyMap<string, View> }) {
 }
 
 /** Explains why the page may be stale. */
-function Alerts({ state, storeAway }: { readonly state: Link; readonly storeAway: string | undefined }) {
+function Alerts({
+  state,
+  storeAway,
+}: {
+  readonly state: ConnectionState;
+  readonly storeAway: string | undefined;
+}) {
   const needsReload = useCell(isOutdated);
   if (state.kind === "refused") return <ProblemNotice problem={state.problem} />;
   if (state.kind === "broken")
@@ -71,7 +77,7 @@ function Alerts({ state, storeAway }: { readonly state: Link; readonly storeAway
 }
 
 /** An error boundary: if a view throws, the rest of the page keeps working. */
-function Guarded({ component: Component, route }: Pick<View, "component"> & ViewProps) {
+function ErrorBoundary({ component: Component, route }: Pick<View, "component"> & ViewProps) {
   const [error] = useErrorBoundary(reportError);
   if (!error) return <Component route={route} />;
   return (
@@ -93,11 +99,11 @@ function NoView() {
 }
 
 /** Moves the focus to the top of a new view, as a page load would. */
-function useFocusAtChange(place: string) {
-  const before = useRef(place);
+function useFocusAtChange(href: string) {
+  const before = useRef(href);
   useLayoutEffect(() => {
-    if (before.current === place) return;
-    before.current = place;
+    if (before.current === href) return;
+    before.current = href;
     toTop();
-  }, [place]);
+  }, [href]);
 }

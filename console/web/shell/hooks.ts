@@ -3,10 +3,10 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Header } from "../../protocol/api.ts";
 import { ACTIONS_PATH, type Problem } from "../../protocol/api.ts";
 import { useCell } from "./cell.ts";
-import { type Answer, post } from "./post.ts";
-import { follow, header } from "./stream.ts";
+import { type PostResult, post } from "./post.ts";
+import { header, subscribe } from "./stream.ts";
 
-export interface Followed<State> {
+export interface FeedState<State> {
   /** Undefined before the first message, or after permission is denied. Kept during stream and store outages. */
   readonly state: State | undefined;
   /** Why the feed failed. The server retries it. */
@@ -22,16 +22,16 @@ const NOTHING = { state: undefined, problem: undefined } as const;
 export function useFeed<State, Message = State>(
   address: string,
   reduce?: (state: State | undefined, message: Message) => State,
-): Followed<State> {
-  const [shown, show] = useState<Followed<State> & { readonly address?: string }>(NOTHING);
+): FeedState<State> {
+  const [shown, show] = useState<FeedState<State> & { readonly address?: string }>(NOTHING);
   const reducer = useRef(reduce);
   reducer.current = reduce;
   useLayoutEffect(() => {
     let state: State | undefined;
-    return follow({
+    return subscribe({
       address,
-      onMessage: (message, isWhole) => {
-        const before = isWhole ? undefined : state;
+      onMessage: (message, isSnapshot) => {
+        const before = isSnapshot ? undefined : state;
         state = reducer.current ? reducer.current(before, message as Message) : (message as State);
         show({ address, state, problem: undefined });
       },
@@ -49,7 +49,7 @@ export function useHeader(): Header | undefined {
 }
 
 /** Never rejects. A caller that aborts the signal must ignore the result. */
-export function act<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Answer<Output>> {
+export function act<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<PostResult<Output>> {
   return post(ACTIONS_PATH + name, input, signal);
 }
 
@@ -58,9 +58,9 @@ export function useAction<Input, Output>(name: string) {
   const [state, setState] = useState<{ isBusy: boolean; problem?: Problem }>({ isBusy: false });
   const run = async (input: Input): Promise<Output | undefined> => {
     setState({ isBusy: true });
-    const answer = await act<Output>(name, input);
-    setState(answer.ok ? { isBusy: false } : { isBusy: false, problem: answer.problem });
-    return answer.ok ? answer.value : undefined;
+    const result = await act<Output>(name, input);
+    setState(result.ok ? { isBusy: false } : { isBusy: false, problem: result.problem });
+    return result.ok ? result.value : undefined;
   };
   return { run, isBusy: state.isBusy, problem: state.problem };
 }

@@ -16,9 +16,9 @@ export function LoginForm() {
       user: user.current?.value ?? "",
       password: password.current?.value ?? "",
     } satisfies Login;
-    const answer = await post(LOGIN_PATH, login);
-    setState(answer.ok ? {} : { problem: answer.problem });
-    if (!answer.ok) password.current?.select();
+    const result = await post(LOGIN_PATH, login);
+    setState(result.ok ? {} : { problem: result.problem });
+    if (!result.ok) password.current?.select();
     // The page still holds the previous user's data.
     else if (header.value !== undefined && header.value.user !== login.user) location.reload();
     else reconnect();

@@ -1,28 +1,32 @@
 import type { Problem } from "../../protocol/api.ts";
 
-export type Answer<Value> =
+export type PostResult<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly problem: Problem };
 
-const ANSWER_MS_MAX = 120_000;
-const NO_ANSWER: Problem = {
+const RESPONSE_MS_MAX = 120_000;
+const NO_RESPONSE: Problem = {
   code: "failed",
   message: "The console did not answer. Look whether it was done before you try again.",
 };
 
 /** Never rejects. A caller that aborts the signal must ignore the result. */
-export async function post<Value>(path: string, body: unknown, stop?: AbortSignal): Promise<Answer<Value>> {
+export async function post<Value>(
+  path: string,
+  body: unknown,
+  stop?: AbortSignal,
+): Promise<PostResult<Value>> {
   try {
     const response = await fetch(path, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify(body),
-      signal: AbortSignal.any([AbortSignal.timeout(ANSWER_MS_MAX), ...(stop ? [stop] : [])]),
+      signal: AbortSignal.any([AbortSignal.timeout(RESPONSE_MS_MAX), ...(stop ? [stop] : [])]),
     });
     if (response.ok) return { ok: true, value: await response.json() };
-    return { ok: false, problem: (await problemIn(response)) ?? NO_ANSWER };
+    return { ok: false, problem: (await problemIn(response)) ?? NO_RESPONSE };
   } catch {
-    return { ok: false, problem: NO_ANSWER };
+    return { ok: false, problem: NO_RESPONSE };
   }
 }
 

@@ -12,14 +12,14 @@ import { Cell } from "./cell.ts";
 import { FrameReader } from "./frames.ts";
 import { problemIn } from "./post.ts";
 
-export interface Follower {
+export interface Subscriber {
   readonly address: string;
   /** `isSnapshot` is true for the first message after the feed starts or restarts. */
-  readonly onMessage: (message: unknown, isWhole: boolean) => void;
+  readonly onMessage: (message: unknown, isSnapshot: boolean) => void;
   readonly onProblem: (problem: Problem) => void;
 }
 
-export type Link =
+export type ConnectionState =
   | { readonly kind: "open" }
   /** `sinceMs` is when data last arrived, by the browser's clock. */
   | { readonly kind: "broken"; readonly sinceMs: number }
@@ -31,26 +31,26 @@ const QUIET_TRIES = 1;
 const SILENCE_MS_MAX = 3 * HEARTBEAT_INTERVAL_MS;
 /** Hidden tabs disconnect: all tabs share six connections per server, and an open stream makes hosts report faster. */
 const HIDDEN_MS_MAX = 5_000;
-const OPEN: Link = { kind: "open" };
+const OPEN: ConnectionState = { kind: "open" };
 
-export const link = new Cell<Link>(OPEN);
+export const connection = new Cell<ConnectionState>(OPEN);
 export const header = new Cell<Header | undefined>(undefined);
 /** True if the server has a different build of the page. */
 export const isOutdated = new Cell(false);
 
-let follower: Follower | undefined;
+let subscriber: Subscriber | undefined;
 let running: AbortController | undefined;
 let build: string | undefined;
-let heardAtMs = Date.now();
+let receivedAtMs = Date.now();
 let hiddenTimer: number | undefined;
 
 /** Replaces the current subscriber. Returns a function that unsubscribes. */
-export function follow(next: Follower): () => void {
-  follower = next;
+export function subscribe(next: Subscriber): () => void {
+  subscriber = next;
   reconnect();
   return () => {
-    if (follower !== next) return;
-    follower = undefined;
+    if (subscriber !== next) return;
+    subscriber = undefined;
     reconnect();
   };
 }
@@ -65,14 +65,14 @@ export function reconnect(): void {
 
 /** Opens the stream and keeps it open while the page is visible. */
 export function startStream(): void {
-  const look = () => {
+  const onVisibilityChange = () => {
     clearTimeout(hiddenTimer);
     if (document.hidden) hiddenTimer = setTimeout(() => running?.abort(), HIDDEN_MS_MAX);
     else if (running?.signal.aborted) reconnect();
   };
-  document.addEventListener("visibilitychange", look);
+  document.addEventListener("visibilitychange", onVisibilityChange);
   reconnect();
-  look();
+  onVisibilityChange();
 }
 
 async function keepOpen(signal: AbortSignal): Promise<void> {
@@ -80,9 +80,9 @@ async function keepOpen(signal: AbortSignal): Promise<void> {
     const beganAtMs = Date.now();
     const problem = await readStream(signal);
     if (signal.aborted) return;
-    if (Date.now() - beganAtMs > RETRY.maxMs && heardAtMs > beganAtMs) tries = 0;
-    if (problem !== undefined) link.set({ kind: "refused", problem });
-    else if (tries >= QUIET_TRIES) link.set({ kind: "broken", sinceMs: heardAtMs });
+    if (Date.now() - beganAtMs > RETRY.maxMs && receivedAtMs > beganAtMs) tries = 0;
+    if (problem !== undefined) connection.set({ kind: "refused", problem });
+    else if (tries >= QUIET_TRIES) connection.set({ kind: "broken", sinceMs: receivedAtMs });
     const waitMs = Math.min(RETRY.maxMs, RETRY.firstMs * 2 ** tries);
     await new Promise((resolve) => setTimeout(resolve, waitMs));
   }
@@ -95,14 +95,14 @@ async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
   let timer = watch();
   try {
     const signal = AbortSignal.any([stop, silent.signal]);
-    const response = await fetch(STREAM_PATH + (follower?.address ?? HEADER_FEED), { signal });
+    const response = await fetch(STREAM_PATH + (subscriber?.address ?? HEADER_FEED), { signal });
     if (!response.ok || response.body === null) return await problemIn(response);
     const chunks = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    const [frames, take] = [new FrameReader(), frameTaker()];
+    const [frames, handle] = [new FrameReader(), frameHandler()];
     for (let read = await chunks.read(); !read.done && !stop.aborted; read = await chunks.read()) {
       clearTimeout(timer);
-      [timer, heardAtMs] = [watch(), Date.now()];
-      for (const frame of frames.take(read.value)) take(frame);
+      [timer, receivedAtMs] = [watch(), Date.now()];
+      for (const frame of frames.take(read.value)) handle(frame);
     }
   } catch {
     // Browsers give no useful reason for a network error.
@@ -113,21 +113,21 @@ async function readStream(stop: AbortSignal): Promise<Problem | undefined> {
   return undefined;
 }
 
-function frameTaker(): (frame: Frame) => void {
-  let isWhole = true;
+function frameHandler(): (frame: Frame) => void {
+  let isSnapshot = true;
   return (frame) => {
     if (frame.kind === "hello") {
       build ??= frame.page;
       isOutdated.set(frame.page !== build);
-      link.set(OPEN);
+      connection.set(OPEN);
     } else if (frame.kind === "message" && frame.topic === HEADER_FEED) {
       header.set(frame.message as Header);
     } else if (frame.kind === "message") {
-      follower?.onMessage(frame.message, isWhole);
-      isWhole = false;
+      subscriber?.onMessage(frame.message, isSnapshot);
+      isSnapshot = false;
     } else if (frame.kind === "problem" && frame.topic !== HEADER_FEED) {
-      follower?.onProblem(frame.problem);
-      isWhole = true;
+      subscriber?.onProblem(frame.problem);
+      isSnapshot = true;
     }
   };
 }

@@ -11,7 +11,13 @@ const TABS = { fleet: "Fleet", change: "Change", store: "Store" } as const;
 export type Tab = keyof typeof TABS;
 
 /** Shows no tabs without a header, which means that nobody is logged in. */
-export function Top({ tab, header }: { readonly tab: Tab | undefined; readonly header: Header | undefined }) {
+export function TopBar({
+  tab,
+  header,
+}: {
+  readonly tab: Tab | undefined;
+  readonly header: Header | undefined;
+}) {
   const other = useCell(theme) === "dark" ? "light" : "dark";
   return (
     <header class="top">

@@ -8,7 +8,7 @@ import {
   QUOTA_SHARE_MAX,
   type StoreMessage,
 } from "../../protocol/store.ts";
-import { Badge, Card, Figure, Figures, Meter, Notice, Title, type Tone } from "../components/basic.tsx";
+import { Badge, Card, Meter, Notice, Stat, Stats, Title, type Tone } from "../components/basic.tsx";
 import { bytesText, countedText, countText, dateText, durationText } from "../components/format.ts";
 import { Pending } from "../components/problem.tsx";
 import { useFeed } from "../shell/hooks.ts";
@@ -32,12 +32,12 @@ export function StoreView() {
         <Pending what="the members" problem={problem} />
       </>
     );
-  const { troubles, members } = store;
-  const isWell = troubles.length === 0 && members.every(({ figures }) => figures !== undefined);
+  const { troubles: problems, members } = store;
+  const isHealthy = problems.length === 0 && members.every(({ figures: stats }) => stats !== undefined);
   return (
     <>
-      <Title text="Store">{isWell && <Badge tone="good">Healthy, no alarms</Badge>}</Title>
-      {troubles.map(({ isUrgent, problem: what, next }) => (
+      <Title text="Store">{isHealthy && <Badge tone="good">Healthy, no alarms</Badge>}</Title>
+      {problems.map(({ isUrgent, problem: what, next }) => (
         <Notice key={what + next} tone={isUrgent ? "bad" : "warn"} title={printable(what)}>
           {printable(next)}
         </Notice>
@@ -58,39 +58,39 @@ export function StoreView() {
 }
 
 function Summary({ members }: Pick<StoreMessage, "members">) {
-  const told = members.flatMap(({ figures }) => figures ?? []);
-  const largest = told.toSorted((a, b) => b.sizeBytes - a.sizeBytes)[0];
+  const reported = members.flatMap(({ figures: stats }) => stats ?? []);
+  const largest = reported.toSorted((a, b) => b.sizeBytes - a.sizeBytes)[0];
   if (largest === undefined) return null;
   const voters = members.filter(({ role }) => role !== "learner");
-  const spare = voters.filter(({ figures }) => figures).length - (Math.floor(voters.length / 2) + 1);
+  const spare = voters.filter(({ figures: stats }) => stats).length - (Math.floor(voters.length / 2) + 1);
   const leader = members.find(({ role }) => role === "leader");
   return (
     <div class="card">
       <div class="padded">
-        <Figures>
-          <Figure
+        <Stats>
+          <Stat
             label="Members that answer"
-            value={`${told.length} of ${members.length}`}
-            tone={told.length < members.length ? "bad" : undefined}
+            value={`${reported.length} of ${members.length}`}
+            tone={reported.length < members.length ? "bad" : undefined}
           >
             {spareText(spare)}
-          </Figure>
-          <Figure label="Leader" value={leader ? printable(leader.name) : "–"}>
+          </Stat>
+          <Stat label="Leader" value={leader ? printable(leader.name) : "–"}>
             {leader?.figures && `version ${printable(leader.figures.version)}`}
-          </Figure>
-          <Figure label="Size" value={bytesText(largest.sizeBytes)}>
+          </Stat>
+          <Stat label="Size" value={bytesText(largest.sizeBytes)}>
             {largest.quotaBytes && `of a quota of ${bytesText(largest.quotaBytes)}`}
-          </Figure>
-          <Figure label="Revision" value={countText(Math.max(...told.map(({ revision }) => revision)))}>
+          </Stat>
+          <Stat label="Revision" value={countText(Math.max(...reported.map(({ revision }) => revision)))}>
             grows with each write
-          </Figure>
-        </Figures>
+          </Stat>
+        </Stats>
       </div>
     </div>
   );
 }
 
-function Member({ id, name, url, role, figures }: MemberRow) {
+function Member({ id, name, url, role, figures: stats }: MemberRow) {
   const [word, tone] = ROLES[role];
   return (
     <li>
@@ -102,10 +102,10 @@ function Member({ id, name, url, role, figures }: MemberRow) {
         <Badge tone={tone}>{word}</Badge>
       </div>
       <div>
-        <p class={(figures?.lag ?? 0) > LAG_MAX ? "warn toned" : undefined}>{lagText(figures?.lag)}</p>
-        <p class="muted small">{figures ? `${printable(figures.version)} · ${id}` : id}</p>
+        <p class={(stats?.lag ?? 0) > LAG_MAX ? "warn toned" : undefined}>{lagText(stats?.lag)}</p>
+        <p class="muted small">{stats ? `${printable(stats.version)} · ${id}` : id}</p>
       </div>
-      {figures && <Size {...figures} />}
+      {stats && <Size {...stats} />}
     </li>
   );
 }

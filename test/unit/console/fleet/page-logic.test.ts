@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { countHealths, type HostRow } from "../../../../console/protocol/fleet.ts";
 import { bytesText, durationText, rateText, sentence } from "../../../../console/web/components/format.ts";
 import { selectHosts, withMessage } from "../../../../console/web/fleet/fleet-state.ts";
-import { drawnRows, offsetsOf } from "../../../../console/web/fleet/row-window.ts";
+import { offsetsOf, renderedRows } from "../../../../console/web/fleet/row-window.ts";
 import { FrameReader } from "../../../../console/web/shell/frames.ts";
 
 const row = (id: string, more: Partial<HostRow> = {}): HostRow => ({
@@ -43,9 +43,9 @@ test("selectHosts() counts what passes the other filters, and takes a search as 
 
 test("drawnRows() gives the rows in sight, and the one with the focus", () => {
   const offsets = offsetsOf([3, 3, 2, 2, 2, 2], (height) => height);
-  assert.deepEqual(drawnRows(offsets, { from: 6, to: 9, kept: 0 }), [0, 2, 3]);
-  assert.deepEqual(drawnRows(offsets, { from: -9, to: 2, kept: 5 }), [0, 5]);
-  assert.deepEqual(drawnRows(offsets, { from: 90, to: 99, kept: 5 }), [5]);
+  assert.deepEqual(renderedRows(offsets, { from: 6, to: 9, kept: 0 }), [0, 2, 3]);
+  assert.deepEqual(renderedRows(offsets, { from: -9, to: 2, kept: 5 }), [0, 5]);
+  assert.deepEqual(renderedRows(offsets, { from: 90, to: 99, kept: 5 }), [5]);
 });
 
 test("FrameReader.take() gives the same frames wherever the chunks end", () => {
