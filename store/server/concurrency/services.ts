@@ -3,22 +3,6 @@ import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
 import type { Callers } from "../auth/callers.ts";
 import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
 
-export interface ConcurrencyOptions {
-  /** The member's full service table, including interceptors. A getter, because these services are part of it. */
-  readonly table: () => ServiceTable;
-  readonly callers: Pick<Callers, "prepare" | "callerOf">;
-  readonly logger: Logger;
-  /** Aborted when the member shuts down. */
-  readonly signal: AbortSignal;
-}
-
-/** A unary method on marshalled messages. */
-export type Method = (
-  bytes: Uint8Array,
-  context: CallContext,
-  options: ConcurrencyOptions,
-) => Promise<Buffer>;
-
 /** The Lock and Election services, loaded on first use. */
 export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {
   const lock = () => import("./lock.ts");
