@@ -1,14 +1,14 @@
 import { CodedError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 
-/** Bytes of one read, and so of one chunk of a file that is sent. */
+/** The read size, which is also the size of the chunks sent. */
 const READ_BYTES = 256 * 1024;
-/** Chunks gather to this before they are written. */
+/** Chunks are buffered up to this size before a write. */
 const WRITE_BYTES = 1024 * 1024;
-/** A sync of the log must not wait behind a whole snapshot: it goes to the disk in parts of this. */
+/** Sync in small batches, so that a WAL sync never queues behind a whole snapshot. */
 const SYNC_EVERY_BYTES = 2 * 1024 * 1024;
 
-/** The first `bytes` of a file, in chunks that are the reader's. Throws CodedError ESNAPSHOT when the file is shorter. */
+/** Streams the first `bytes` of a file. The caller owns the chunks. Throws CodedError ESNAPSHOT if it is shorter. */
 export async function* readFileStream(disk: Disk, path: string, bytes: number): AsyncGenerator<Uint8Array> {
   const file = await disk.open(path, { create: false });
   try {
@@ -29,7 +29,7 @@ export async function* readFileStream(disk: Disk, path: string, bytes: number): 
   }
 }
 
-/** Writes a stream into a new file and syncs it; returns its length. The chunks are the disk's from then on. */
+/** Writes a stream to a new file, syncs it, and returns its length. Takes ownership of the chunks. */
 export async function writeFileStream(
   disk: Disk,
   path: string,
@@ -48,7 +48,7 @@ export async function writeFileStream(
   }
 }
 
-/** Small chunks go to the file together. */
+/** Coalesces small chunks into vectored writes. */
 class GatheringWriter {
   readonly #file: DiskFile;
   #gathered: Uint8Array[] = [];
@@ -60,7 +60,7 @@ class GatheringWriter {
     this.#file = file;
   }
 
-  /** Bytes added. */
+  /** Total bytes added, including buffered ones. */
   get bytes(): number {
     return this.#writtenBytes + this.#gatheredBytes;
   }

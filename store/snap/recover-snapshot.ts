@@ -5,9 +5,9 @@ import type { WalStart } from "../wal/open-log.ts";
 import type { ReadSnapshotMeta, SnapshotFolder } from "./snapshot-folder.ts";
 
 /**
- * Before anything is read from the backend at a start: when the log begins behind a snapshot that the backend has not taken
- * over, a crash came between the two, and the snapshot is installed now. Then what was received and is of no use is
- * removed. `walStart`: undefined when there is no log. Throws CodedError ESNAPSHOT when the snapshot is not there.
+ * Completes a snapshot installation that crashed after resetting the WAL but before replacing the backend, then removes
+ * all received snapshots. Call it at startup, before reading the backend. `walStart` is undefined if there is no WAL.
+ * Throws CodedError ESNAPSHOT if the required snapshot is missing.
  */
 export async function recoverSnapshot(parts: {
   readonly snapshots: SnapshotFolder;
@@ -35,7 +35,7 @@ export async function recoverSnapshot(parts: {
   await snapshots.removeUpTo(Number.POSITIVE_INFINITY);
 }
 
-/** Beside another's log nothing is done: opening the log tells of it. */
+/** A backend that belongs to another WAL is left alone. `Wal.open` reports the mismatch. */
 function isOfLog(backend: Backend, { logId }: Pick<WalStart, "logId">): boolean {
   const own = readLogId(backend);
   return own === undefined || own === logId;

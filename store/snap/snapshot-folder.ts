@@ -10,45 +10,44 @@ import type { EntryId, SnapshotMeta } from "../raft/types.ts";
 import { readFileStream, writeFileStream } from "./file-stream.ts";
 import { formatSnapshotName, parseSnapshotName } from "./snapshot-name.ts";
 
-/** Copies that are there at one time to be sent; who wants another one waits. */
+/** Concurrent outgoing snapshots. Further `create` calls wait. */
 const MADE_MAX = 2;
-/** Snapshots that are being received, or were and are not installed; another one is refused. */
+/** Snapshots that are being received or await installation. Further ones are rejected. */
 const RECEIVED_MAX = 2;
 
-/** Tells what a backend's file holds. */
+/** Reads the applied entry and the configuration from a backend. */
 export type ReadSnapshotMeta = (content: Pick<Backend, "get">) => SnapshotMeta;
 
 export interface SnapshotFolderOptions {
   readonly disk: Disk;
-  /** Made when absent; nobody else's. */
+  /** Created if missing. Unrecognized files in it are deleted. */
   readonly folder: string;
-  /** Whose copies it holds, and which opens those of others. */
   readonly backend: Pick<Backend, "copy" | "openCopy">;
   readonly readMeta: ReadSnapshotMeta;
   readonly logger: Logger;
 }
 
-/** A copy of the backend that is there to be sent. */
+/** A temporary copy of the local backend, to send to a follower. */
 export interface MadeSnapshot {
   readonly meta: SnapshotMeta;
   readonly bytes: number;
-  /** Its content, from the start; the chunks are the reader's. */
+  /** Streams the content from the start. The caller owns the chunks. */
   open(): AsyncIterable<Uint8Array>;
   /** Idempotent. */
   remove(): Promise<void>;
 }
 
 /**
- * Snapshots as files: copies of this member's backend on their way to others, `<number>.send`, and copies of others'
- * that this one is to install, `<index>-<term>.db`. A received one is called `<index>-<term>.<number>.part` until it is
- * whole, checked and synced. What a crash leaves, and what the next start makes of it:
+ * Manages snapshot files. An outgoing copy of the backend is `<number>.send`. An incoming one is
+ * `<index>-<term>.<number>.part` until it is complete, verified and synced, and then `<index>-<term>.db`. Recovery
+ * depends on when the crash happened:
  *
- * 1. in the middle of a copy that is made or sent: a `.send`, which is removed;
- * 2. while a snapshot is received or checked: a `.part` (and LMDB's lock file beside it), which is removed;
- * 3. after the rename, before the folder is synced: the one or the other name;
- * 4. when it is received, and the log does not begin behind it yet: a `.db` that is stale, and removed;
- * 5. when the log begins behind it and the backend has not taken it over: a `.db`, which is installed (recoverSnapshot);
- * 6. when the backend has taken it over: nothing, or a `.db` that is stale, and removed.
+ * 1. While creating or sending: the `.send` is removed.
+ * 2. While receiving or verifying: the `.part` and its LMDB lock file are removed.
+ * 3. Between the rename and the directory sync: same as 2 or 4.
+ * 4. Before the WAL is reset: the `.db` is stale, and is removed.
+ * 5. After the WAL is reset, before the backend is replaced: recoverSnapshot() installs the `.db`.
+ * 6. After the backend is replaced: any remaining `.db` is stale, and is removed.
  */
 export class SnapshotFolder {
   readonly #disk: Disk;
@@ -58,7 +57,7 @@ export class SnapshotFolder {
   readonly #logger: Logger;
   readonly #places = new ByteSemaphore(MADE_MAX);
   readonly #received = new Map<string, EntryId>();
-  /** Paths that are about to be there, or to be gone. */
+  /** Paths that are being received or removed. */
   readonly #changing = new Set<string>();
   #nextNumber = 1;
 
@@ -70,7 +69,7 @@ export class SnapshotFolder {
     this.#logger = options.logger;
   }
 
-  /** Removes all that is not a received snapshot; those are for {@link recoverSnapshot}. */
+  /** Removes temporary files. Complete received snapshots are left for {@link recoverSnapshot}. */
   static async open(options: SnapshotFolderOptions): Promise<SnapshotFolder> {
     const { disk, folder } = options;
     await disk.makeFolder(folder);
@@ -86,9 +85,9 @@ export class SnapshotFolder {
   }
 
   /**
-   * Takes a snapshot's content; durable under its name when it resolves, with its path. The transport has checked that the
-   * content is whole; here it is checked to be what `meta` says. Throws CodedError: ESNAPSHOT when it is not, or when there
-   * are too many; EFORMAT when a newer version made it. Then nothing is left of it.
+   * Durably stores an incoming snapshot and returns its path. The transport verifies integrity, and this verifies that
+   * the content matches `meta`. Leaves no file on failure. Throws CodedError: ESNAPSHOT for a mismatch or too many
+   * snapshots, EFORMAT for a newer format.
    */
   async receive(meta: SnapshotMeta, body: AsyncIterable<Uint8Array>): Promise<string> {
     const path = join(this.#folder, formatSnapshotName(meta));
@@ -122,10 +121,7 @@ export class SnapshotFolder {
     }
   }
 
-  /**
-   * Removes one that was received and that nobody will install. When another sender's of the same name is being received it
-   * stays, for that one.
-   */
+  /** Removes a received snapshot that won't be installed, unless the same one is being received again. */
   async forget(id: EntryId): Promise<void> {
     const path = join(this.#folder, formatSnapshotName(id));
     if (!this.#received.has(path) || this.#changing.has(path)) return;
@@ -139,13 +135,13 @@ export class SnapshotFolder {
     }
   }
 
-  /** The path of a received snapshot; undefined when there is none up to this entry. */
+  /** Returns the path of the received snapshot that ends at this entry, if any. */
   find(id: EntryId): string | undefined {
     const path = join(this.#folder, formatSnapshotName(id));
     return this.#received.has(path) ? path : undefined;
   }
 
-  /** Removes received snapshots up to `index`, installed or not: a state that has come that far has no use for them. */
+  /** Removes all received snapshots up to `index`, installed or not. */
   async removeUpTo(index: number): Promise<void> {
     const names = await this.#disk.list(this.#folder);
     for (const [path, id] of this.#received) {
@@ -156,7 +152,7 @@ export class SnapshotFolder {
     await this.#disk.syncFolder(this.#folder);
   }
 
-  /** Copies what the backend has committed; waits while there are too many copies. To be removed when it was sent. */
+  /** Copies the backend's committed state, after waiting for a free slot. The caller must `remove()` the result. */
   async make(options: { readonly signal: AbortSignal }): Promise<MadeSnapshot> {
     await this.#places.acquire(1, options);
     const path = join(this.#folder, `${this.#nextNumber++}.send`);
@@ -176,7 +172,7 @@ export class SnapshotFolder {
     }
   }
 
-  /** Checks that the file holds what was announced, and makes it one of no log: it will be of this member's. */
+  /** Verifies the file against the announced metadata, and clears the sender's WAL id from it. */
   async #adopt(path: string, { index, term, confState }: SnapshotMeta): Promise<void> {
     const copy = await this.#backend.openCopy(path);
     try {
@@ -213,7 +209,7 @@ export class SnapshotFolder {
     }
   }
 
-  /** Never throws: what is left behind is removed at the next start. */
+  /** Never throws. Leftovers are removed at the next startup. */
   async #discard(path: string): Promise<void> {
     try {
       const names = await this.#disk.list(this.#folder);

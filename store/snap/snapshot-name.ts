@@ -1,11 +1,11 @@
 import type { EntryId } from "../raft/types.ts";
 
-/** What a received snapshot is called: its last entry's index and term, 16 hexadecimal digits each. */
+/** The file name of a received snapshot: the index and term of its last entry, as 16 hex digits each. */
 export function formatSnapshotName({ index, term }: EntryId): string {
   return `${hex64(index)}-${hex64(term)}.db`;
 }
 
-/** Undefined for a name that is not a received snapshot's. */
+/** Returns undefined if `name` isn't the name of a received snapshot. */
 export function parseSnapshotName(name: string): EntryId | undefined {
   const match = /^([0-9a-f]{16})-([0-9a-f]{16})\.db$/.exec(name);
   if (match === null) return undefined;

@@ -1,20 +1,20 @@
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 
-/** What a disk writes whole or not at all; frames and the segment header start at multiples of it. */
+/** The unit of atomic disk writes. Frames and the segment header are aligned to it. */
 export const SECTOR_BYTES = 512;
 
-/** The newest format version of a segment, which is the one written. Version 1 is the first: there is no older one. */
+/** The segment format version that this release writes, and the only one so far. */
 export const WAL_VERSION = 1;
 
-/** Codes of what can be wrong with a write-ahead log; each names the file, and the byte offset where there is one. */
+/** The message of each error names the file, and the byte offset if there is one. */
 export type WalErrorCode = "EWALCORRUPT" | "EWALVERSION" | "EWALMISMATCH" | "EWALWRITE";
 
 export class WalError extends CodedError<WalErrorCode> {
   override readonly name = "WalError";
 }
 
-/** Refuses a segment, with the place and both values. */
+/** `found` describes the damage, with the actual and expected values. */
 export function corrupt(path: string, offset: number, found: string): WalError {
   return new WalError("EWALCORRUPT", `Cannot read WAL segment ${path}: at offset ${offset} ${found}`);
 }
@@ -23,14 +23,14 @@ export function hex32(value: number): string {
   return `0x${value.toString(16).padStart(8, "0")}`;
 }
 
-/** A safe integer as 64 bits, little-endian. */
+/** Writes a safe integer as a little-endian uint64. */
 export function writeSafeUint64(target: Buffer, value: number, at: number): void {
   if (!Number.isSafeInteger(value) || value < 0) invariant(false, `${value} is a safe unsigned integer`);
   target.writeUInt32LE(value >>> 0, at);
   target.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
 
-/** 64 bits as a number; above 2^53 it is inexact. */
+/** Reads a little-endian uint64. The result is inexact above 2^53. */
 export function readSafeUint64(source: Buffer, at: number): number {
   return source.readUInt32LE(at + 4) * 2 ** 32 + source.readUInt32LE(at);
 }
@@ -41,7 +41,6 @@ export function roundUpToSector(bytes: number): number {
 
 const ZERO_SECTOR = Buffer.alloc(SECTOR_BYTES);
 
-/** True when every byte is zero; of any length. */
 export function isZero(bytes: Buffer): boolean {
   for (let at = 0; at < bytes.length; at += SECTOR_BYTES) {
     const length = Math.min(SECTOR_BYTES, bytes.length - at);
@@ -50,7 +49,7 @@ export function isZero(bytes: Buffer): boolean {
   return true;
 }
 
-/** How many sectors are all zeros; `bytes` is whole sectors. */
+/** `bytes` must be a whole number of sectors. */
 export function countZeroSectors(bytes: Buffer): number {
   let count = 0;
   for (let at = 0; at < bytes.length; at += SECTOR_BYTES) {

@@ -8,28 +8,28 @@ import {
   writeSafeUint64,
 } from "./format.ts";
 
-/** One write's worth of log: what one `fdatasync` makes durable. */
+/** The content of one frame, made durable by one write and one `fdatasync`. */
 export interface WalBatch {
   readonly hardState: HardState;
-  /** Contiguous; may be empty. */
+  /** Contiguous, and possibly empty. */
   readonly entries: readonly Entry[];
 }
 
 /** A frame's first 64 bytes (docs/file-formats.md). */
 export interface FrameHeader {
-  /** CRC32C of the header itself, which covers `payloadCrc`: the next frame's payload CRC is seeded with it. */
+  /** CRC32C of the header, including `payloadCrc`. It seeds the next frame's payload CRC, which chains the frames. */
   readonly chain: number;
-  /** Counts up by one over all segments. */
+  /** Sequence number, continuous across segments. */
   readonly number: number;
   readonly payloadBytes: number;
   readonly payloadCrc: number;
   readonly entryCount: number;
-  /** Sectors that are all zeros because the values in them are: more of them than this is what a torn write leaves. */
+  /** All-zero sectors in the frame as written. Finding more than this indicates a torn write. */
   readonly zeroSectors: number;
   readonly hardState: HardState;
 }
 
-/** A frame's place in its log: what its CRCs are seeded with. */
+/** What a frame depends on from its position in the log: its sequence number and its CRC seeds. */
 export interface FrameSeat {
   readonly number: number;
   readonly chain: number;
@@ -40,10 +40,10 @@ export const FRAME_HEADER_BYTES = 64;
 const ENTRY_HEADER_BYTES = 24;
 const MAGIC = 0x6d617266;
 const KINDS: readonly EntryKind[] = ["normal", "confChange"];
-/** A scratch larger than this is given back after its write. */
+/** A larger scratch buffer is released instead of being reused. */
 const KEPT_SCRATCH_BYTES = 4 * 1024 * 1024;
 
-/** Lays batches out as frames, in a buffer that it uses again: a frame's bytes hold until the next `encode`. */
+/** Encodes batches into a reused buffer. A frame's bytes are valid until the next `encode`. */
 export class FrameEncoder {
   #scratch = Buffer.alloc(0);
 
@@ -70,7 +70,7 @@ export class FrameEncoder {
   }
 }
 
-/** The header in a frame's first sector; undefined when its magic or its CRC is not that of a frame of this segment. */
+/** Returns undefined if the magic or the CRC is wrong for this segment's `salt`. */
 export function decodeFrameHeader(sector: Buffer, salt: number): FrameHeader | undefined {
   if (sector.length < FRAME_HEADER_BYTES || sector.readUInt32LE(0) !== MAGIC) return undefined;
   const chain = sector.readUInt32LE(4);
@@ -90,7 +90,7 @@ export function decodeFrameHeader(sector: Buffer, salt: number): FrameHeader | u
   };
 }
 
-/** The entries in a payload whose CRC is right; their data are parts of `payload`. Undefined: it does not hold so many. */
+/** Decodes a CRC-checked payload into views of it. Returns undefined unless it has exactly `entryCount` entries. */
 export function decodeEntries(payload: Buffer, entryCount: number): Entry[] | undefined {
   const entries: Entry[] = [];
   let at = 0;
@@ -106,17 +106,17 @@ export function decodeEntries(payload: Buffer, entryCount: number): Entry[] | un
   return entries.length === entryCount && at === payload.length ? entries : undefined;
 }
 
-/** CRC32C of a payload behind the frame with CRC `chain`. */
+/** `chain` is the previous frame's header CRC. */
 export function payloadCrc(payload: Uint8Array, chain: number): number {
   return crc32c(payload, chain);
 }
 
-/** Bytes that a frame takes on disk. */
+/** The size of a frame on disk. */
 export function paddedFrameBytes(payloadBytes: number): number {
   return roundUpToSector(FRAME_HEADER_BYTES + payloadBytes);
 }
 
-/** True when the part of a file behind `sector`'s start looks like a frame of this segment. */
+/** Whether `sector` starts with a valid frame header of this segment. */
 export function startsFrame(sector: Buffer, salt: number): boolean {
   return sector.length === SECTOR_BYTES && decodeFrameHeader(sector, salt) !== undefined;
 }

@@ -5,9 +5,10 @@ import { writeFileAtomically } from "../../base/fs/atomic-file.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 
 /**
- * Makes sure that the log in `folder`, outside the data folder, is used only through the link `path`. A copy of the data folder has
- * the same link, and would change the original's keys. So a file beside the log has the inode of the folder that holds the link: a
- * rename and another mount point keep it, and a copy does not. A log without that file is claimed. Throws CodedError EFOLDER.
+ * Ensures that the external WAL in `folder` is used only through the symlink `path`. A copy of the data folder has the
+ * same symlink, and would write to the original's WAL. To detect that, an owner file next to the WAL records the inode
+ * of the symlink's parent, which survives a rename or remount but not a copy. Claims a WAL that has no owner file.
+ * Throws CodedError EFOLDER.
  */
 export async function claimLog(
   { path, folder }: { readonly path: string; readonly folder: string },

@@ -5,12 +5,12 @@ import type { Logger } from "../../base/log/logger.ts";
 import { NEXT_SEGMENT } from "./segment-name.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Zeros between two syncs: a sync of the log must not wait behind a whole segment of them. */
+/** Sync the zeros in small batches, so that a WAL sync never queues behind a whole segment. */
 const SYNC_EVERY_BYTES = 4 * CHUNK_BYTES;
 
 /**
- * The next segment's file, filled with zeros in the background: a sync of bytes written over zeros changes no length
- * and allocates nothing, which halves what it costs (Node has no fallocate).
+ * Zero-fills the next segment file in the background (like etcd's filePipeline; Node has no fallocate). Overwriting
+ * zeros changes no file size and allocates no blocks, which halves the cost of a sync.
  */
 export class NextSegment {
   readonly #disk: Disk;
@@ -37,23 +37,23 @@ export class NextSegment {
     return this.#path;
   }
 
-  /** True when the file is full of zeros: taking it costs no wait. */
+  /** Whether preallocation has finished, so that `take()` won't wait. */
   get isReady(): boolean {
     return this.#isReady;
   }
 
-  /** Starts to fill it, if that has not begun. */
+  /** Starts preallocating. Idempotent. */
   prepare(): void {
     if (this.#filling !== undefined) return;
     this.#stop = false;
     this.#filling = this.#fill();
-    // The error stays in the promise for take(); until then nobody listens.
+    // Avoid an unhandled rejection. take() reports the error.
     this.#filling.catch(() => undefined);
   }
 
   /**
-   * The file, with as many zeros as there are by now; the caller owns it, and the next one may be prepared. Rejects
-   * with the error of a failed sync.
+   * Stops preallocating and returns the file, which may be only partly filled. The caller owns it. Rejects if
+   * preallocation failed.
    */
   async take(): Promise<DiskFile> {
     this.prepare();
@@ -67,7 +67,7 @@ export class NextSegment {
     }
   }
 
-  /** Stops filling. The file stays; the next start of the log removes it. */
+  /** Stops preallocating. The file is removed when the WAL is next opened. */
   async close(): Promise<void> {
     if (this.#filling === undefined) return;
     await (await this.take()).close();

@@ -18,7 +18,7 @@ interface OpenedLog {
   readonly compacted: EntryId;
 }
 
-/** Reads a log from its oldest segment to its end, checking everything, or makes an empty one. */
+/** Replays and verifies the whole WAL, or creates an empty one. */
 export async function openLog(options: WalOptions): Promise<OpenedLog> {
   const { disk, folder } = options;
   await disk.makeFolder(folder);
@@ -30,7 +30,7 @@ export async function openLog(options: WalOptions): Promise<OpenedLog> {
   }
   const segments = segmentsOf(names);
   if (segments.length === 0) return createLog(options);
-  // The process before may have been killed between a rename and its sync.
+  // The previous process may have been killed between a rename and the directory sync.
   await disk.syncFolder(folder);
   const first = await firstOfLog(disk, folder, segments);
   const opened = await readLog(options, segments.slice(first.position));
@@ -38,18 +38,17 @@ export async function openLog(options: WalOptions): Promise<OpenedLog> {
   return opened;
 }
 
-/** Which entries a log has, as its first segment tells. */
+/** Where a WAL starts, according to its first segment. */
 export interface WalStart {
-  /** The entry behind which the log begins; index 0: it has all. */
+  /** The entry before the first one in the WAL. Index 0 if the WAL has the full history. */
   readonly after: EntryId;
   readonly logId: bigint;
-  /** Whose log it is. */
+  /** The member that owns the WAL. */
   readonly memberId: bigint;
-  /** An entry follows. */
   readonly hasEntries: boolean;
 }
 
-/** Where the log in `folder` begins; undefined when there is none. Reads to the first entry. Throws WalError as `Wal.open` does. */
+/** Reads only as far as the first entry. Returns undefined if there is no WAL. Throws WalError like `Wal.open`. */
 export async function readWalStart({
   disk,
   folder,
@@ -64,7 +63,7 @@ export async function readWalStart({
   return { after: header.previous, logId: header.logId, memberId: header.memberId, hasEntries };
 }
 
-/** Whether a log that is one segment has an entry, as far as it can be read: `openLog` finds what is wrong with it. */
+/** Whether a single-segment WAL has an entry. Corruption counts as one, so that `openLog` reports it. */
 async function hasEntry(disk: Disk, path: string, header: SegmentHeader): Promise<boolean> {
   const file = await disk.open(path, { create: false });
   try {
@@ -88,8 +87,8 @@ function segmentsOf(names: readonly string[]): readonly SegmentName[] {
 }
 
 /**
- * The newest segment with which the log starts over (its frames count from 0), or else the oldest one. Those before it are
- * what a reset that was interrupted has not removed.
+ * Finds the newest segment created by a reset (its first frame is 0), or else the oldest segment. Any earlier segments
+ * are leftovers of an interrupted reset.
  */
 async function firstOfLog(
   disk: Disk,
@@ -176,10 +175,10 @@ async function readLog(options: WalOptions, segments: readonly SegmentName[]): P
       const position = await readFrames(reader, { replay, path, salt: header.salt });
       if (isLast) {
         const torn = await tornEnd(reader, { path, position, header, replay });
-        // A log that is refused is left as it is.
+        // Validate before repairing, so that a rejected WAL stays untouched.
         const kept = replay.finish(folder);
         if (torn !== undefined) await cutEnd({ file, path, position, found: torn }, options);
-        // A frame whose writer was killed before its sync is here, and could still be lost with the power.
+        // If the writer was killed before its sync, the last frame may be only in the page cache.
         else await file.sync();
         keepOpen = true;
         return { end: await endOf({ file, path, position, header, replay }, segments, options), ...kept };
@@ -193,7 +192,7 @@ async function readLog(options: WalOptions, segments: readonly SegmentName[]): P
   invariant(false, "a log has a segment");
 }
 
-/** Reads frames up to the first position that does not hold a whole one. */
+/** Replays frames, and returns the offset after the last valid one. */
 async function readFrames(
   reader: SegmentReader,
   segment: { readonly replay: Replay; readonly path: string; readonly salt: number },
@@ -214,15 +213,15 @@ interface SegmentEnd {
   readonly replay: Replay;
 }
 
-/** In a segment that is followed by another nothing can be torn: the next one is made after the last sync. */
+/** Only the last segment can have a torn write, because a segment is synced before its successor is created. */
 async function refuseTail(reader: SegmentReader, end: SegmentEnd): Promise<void> {
   const read = await reader.frame(end.position, end.replay.seat(end.header.salt));
   if (read.kind === "torn" || read.kind === "damaged") throw corrupt(end.path, end.position, read.found);
 }
 
 /**
- * The end of the log: zeros to the end of the file (undefined), or a torn frame, and what is wrong with it. One write at most
- * was under way when the process ended, so a frame behind the torn place proves that it was no crash that tore it.
+ * Describes the torn write at the end of the WAL, or returns undefined if only zeros follow. At most one write is in
+ * flight at a crash, so a valid frame after a torn one means corruption.
  */
 async function tornEnd(reader: SegmentReader, end: SegmentEnd): Promise<string | undefined> {
   const { path, position } = end;
@@ -238,7 +237,7 @@ async function tornEnd(reader: SegmentReader, end: SegmentEnd): Promise<string |
   return read.kind === "blank" && behind.data === undefined ? undefined : found;
 }
 
-/** Puts zeros in the place of a torn frame. */
+/** Zeroes everything from the torn frame on, and keeps the file size. */
 async function cutEnd(
   end: { readonly file: DiskFile; readonly path: string; readonly position: number; readonly found: string },
   { logger }: WalOptions,
@@ -271,7 +270,7 @@ async function endOf(
   };
 }
 
-/** The backend must be the one that this log's entries were applied to. */
+/** Verifies that the backend belongs to this WAL. */
 function requireLogId(header: SegmentHeader, path: string, expected: bigint | undefined): void {
   if (expected === undefined || expected === header.logId) return;
   throw new WalError(
@@ -280,7 +279,7 @@ function requireLogId(header: SegmentHeader, path: string, expected: bigint | un
   );
 }
 
-/** The names must count up without a gap, and say what the headers say. */
+/** Verifies that a segment's file name matches its header. */
 function requireName(header: SegmentHeader, name: SegmentName, path: string): void {
   if (header.sequence === name.sequence && header.previous.index + 1 === name.firstIndex) return;
   const found = `the header is of segment ${header.sequence} from entry ${header.previous.index + 1}`;

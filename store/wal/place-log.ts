@@ -5,26 +5,27 @@ import type { Disk } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
 import { claimLog, ownerFileOf } from "./log-owner.ts";
 
-/** Each log has a folder of its own in --wal-dir. So none is ever taken for another member's, or for that of an earlier life. */
+/** Each WAL gets a randomly named folder in --wal-dir, so it can't be confused with another or an earlier member's. */
 const FOLDER_PREFIX = "logstore-";
 const ID_DIGITS = 16;
 const OWN_FOLDER = new RegExp(`^${FOLDER_PREFIX}[0-9a-f]{${ID_DIGITS}}$`);
 
 export interface PlaceOptions {
-  /** --wal-dir. Undefined: the log stays where it is. */
+  /** --wal-dir. If undefined, the WAL isn't moved. */
   readonly walDir?: string | undefined;
   readonly disk: Disk;
   readonly random: Random;
 }
 
 /**
- * Puts a member's log into --wal-dir, and makes `path` a link to it. All other code, and the first release, go by `path` alone.
+ * Moves a member's WAL into --wal-dir and replaces `path` with a symlink, so other code and older releases need only
+ * `path`.
  *
- * 1. The files are copied, and the link is made as `path.link`.
- * 2. `path` is renamed to `path.moved`. After a crash from here on, the next call goes on with step 3.
- * 3. `path.link` is renamed to `path`, and `path.moved` is removed.
+ * 1. Copy the files, and create the symlink as `path.link`.
+ * 2. Rename `path` to `path.moved`. After a crash from here on, the next call resumes at step 3.
+ * 3. Rename `path.link` to `path`, and remove `path.moved`.
  *
- * The caller has locked the data folder. Throws CodedError EFOLDER.
+ * The caller must hold the data folder's lock. Throws CodedError EFOLDER.
  */
 export async function placeLog(path: string, options: PlaceOptions): Promise<void> {
   const { walDir, disk } = options;
@@ -51,7 +52,7 @@ export async function placeLog(path: string, options: PlaceOptions): Promise<voi
   }
 }
 
-/** Checks that the log behind a link of ours is this data folder's. If --wal-dir has that log under a new path, the link follows. */
+/** Verifies that this data folder owns the symlinked WAL, and updates the symlink if --wal-dir has moved. */
 async function followLink(path: string, { walDir, disk }: PlaceOptions): Promise<void> {
   const target = await readlink(path).catch(() => "");
   if (!OWN_FOLDER.test(basename(target))) return;
@@ -66,7 +67,7 @@ async function followLink(path: string, { walDir, disk }: PlaceOptions): Promise
   await disk.syncFolder(dirname(path));
 }
 
-/** The real folder of the log. Undefined: there is no log yet. */
+/** Resolves the WAL's real folder. Returns undefined if there is no WAL yet. */
 async function presentFolder(path: string): Promise<string | undefined> {
   if (!(await exists(path))) return undefined;
   try {
@@ -81,7 +82,7 @@ async function presentFolder(path: string): Promise<string | undefined> {
   }
 }
 
-/** Returns the new folder. It is durable. */
+/** Durably copies the WAL into a new folder in `walDir`, and returns that folder. */
 async function copyInto(
   walDir: string,
   from: string | undefined,
@@ -112,7 +113,7 @@ async function copyFiles(
   }
 }
 
-/** Step 3. A link of step 1 is dropped while `path` is there, because the log may have grown since it was copied. */
+/** Step 3. If `path` still exists, discards the copy from step 1 instead, because the WAL may have grown since. */
 async function finishMove(path: string, disk: Disk): Promise<void> {
   if (await exists(`${path}.link`)) {
     if (await exists(path)) {
@@ -122,7 +123,7 @@ async function finishMove(path: string, disk: Disk): Promise<void> {
     } else await disk.rename(`${path}.link`, path);
     await disk.syncFolder(dirname(path));
   }
-  // Of a link only the link goes. Its folder may be the operator's, or the log of the data folder that this one is a copy of.
+  // If this is a symlink, keep its target: it may belong to the operator, or to the original of a copied data folder.
   if (await exists(path)) await rm(`${path}.moved`, { recursive: true, force: true });
 }
 

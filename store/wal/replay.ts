@@ -6,15 +6,15 @@ import type { SegmentHeader } from "./segment-header.ts";
 import { TermRuns } from "./term-runs.ts";
 
 /**
- * Puts a log together from its frames, in order. Of the entries up to `after`, which the backend holds already, all are
- * read and checked and only the newest kept, as many as `keep` lets in, so that memory is bounded.
+ * Rebuilds the log from frames. Entries up to `after` are already in the backend: all are verified, but only the tail
+ * that `keep` allows is retained, to bound memory.
  */
 export class Replay {
   readonly #after: EntryId;
   readonly #keptBytesMax: number;
-  /** Entries behind this index are kept. */
+  /** Entries after this index are retained. */
   #keptFrom: number;
-  /** Of those among them that `after` covers. */
+  /** Payload bytes of the retained entries up to `after`. */
   #keptBytes = 0;
   readonly #terms: TermRuns;
   #entries: Entry[] = [];
@@ -23,7 +23,7 @@ export class Replay {
   #nextFrame: number;
   #chain: number;
 
-  /** Starts at the oldest segment. Throws WalError "EWALMISMATCH" when entries behind `after` are gone. */
+  /** Starts at the oldest segment. Throws WalError EWALMISMATCH if entries after `after` are missing. */
   constructor(
     oldest: SegmentHeader,
     path: string,
@@ -45,7 +45,7 @@ export class Replay {
     this.#chain = oldest.chain;
   }
 
-  /** Goes on with the segment behind the one just read to `end`; they must fit together. */
+  /** Verifies that a segment continues exactly where the previous one ended. */
   enter(header: SegmentHeader, path: string, before: { readonly path: string; readonly end: number }): void {
     if (header.firstFrame !== this.#nextFrame || header.chain !== this.#chain) {
       const found = `the segment ends before frame ${this.#nextFrame} with CRC32C ${hex32(this.#chain)}`;
@@ -58,7 +58,7 @@ export class Replay {
     }
   }
 
-  /** Takes the frame at `offset`; copies what it keeps of `payload`. */
+  /** Replays one frame. Retained entries are copied out of `payload`. */
   accept(
     header: FrameHeader,
     payload: Buffer,
@@ -94,7 +94,7 @@ export class Replay {
     this.#chain = header.chain;
   }
 
-  /** The next frame's place; its CRCs are seeded with the segment's `salt`. */
+  /** The expected context of the next frame, in a segment with this `salt`. */
   seat(salt: number): FrameSeat {
     return { number: this.#nextFrame, chain: this.#chain, salt };
   }
@@ -108,8 +108,8 @@ export class Replay {
   }
 
   /**
-   * The entries that were kept, the first directly behind `compacted`. Throws WalError "EWALMISMATCH" when this is not the
-   * log that the backend applied.
+   * Returns the retained entries, contiguous from `compacted`. Throws WalError EWALMISMATCH if the log doesn't contain
+   * the backend's applied entry.
    */
   finish(folder: string): { readonly entries: readonly Entry[]; readonly compacted: EntryId } {
     const { index, term } = this.#after;
@@ -132,7 +132,7 @@ export class Replay {
     return { entries: this.#entries, compacted: { index: this.#keptFrom, term: compactedTerm } };
   }
 
-  /** An entry at an index that is there already replaces it and everything behind it (Raft §5.3). */
+  /** An entry at an existing index overwrites that entry and all later ones (Raft §5.3). */
   #append(entry: Entry): void {
     if (entry.index <= this.#last.index) {
       const replaced = this.#entries.splice(Math.max(0, entry.index - 1 - this.#keptFrom));
@@ -147,12 +147,12 @@ export class Replay {
     this.#terms.append(this.#last);
   }
 
-  /** An entry that is still to be applied is kept, whatever its size. */
+  /** Unapplied entries don't count towards the limit, because they are always retained. */
   #bytesOf({ index, data }: Entry): number {
     return index <= this.#after.index ? data.byteLength : 0;
   }
 
-  /** Down to the bytes that may be kept. */
+  /** Drops the oldest entries until the byte limit is met. */
   #dropOldest(): void {
     let dropped = 0;
     for (; this.#keptBytes > this.#keptBytesMax; dropped += 1) {

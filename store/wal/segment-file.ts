@@ -2,7 +2,7 @@ import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
 import { encodeSegmentHeader, type SegmentHeader } from "./segment-header.ts";
 
-/** A file that is to be the segment `path` of the log in `folder`, and is called `from` until then. */
+/** An open file at the temporary path `from`, to become the segment `path` in `folder`. */
 export interface SegmentPlace {
   readonly file: DiskFile;
   readonly from: string;
@@ -11,8 +11,8 @@ export interface SegmentPlace {
 }
 
 /**
- * Writes a segment's header and gives the file its name; durable when the promise resolves. The name comes last, so
- * that a header under a segment's name is never torn.
+ * Durably writes a segment's header and renames the file into place. The rename comes last, so a segment never has a
+ * torn header.
  */
 export async function placeSegment(disk: Disk, place: SegmentPlace, header: SegmentHeader): Promise<void> {
   await place.file.write([encodeSegmentHeader(header)], 0);
@@ -21,7 +21,6 @@ export async function placeSegment(disk: Disk, place: SegmentPlace, header: Segm
   await disk.syncFolder(place.folder);
 }
 
-/** A seed for the CRCs of a segment's frame headers. */
 export function newSalt(random: Random): number {
   return Math.floor(random.next() * 2 ** 32);
 }

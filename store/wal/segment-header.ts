@@ -10,23 +10,23 @@ import {
   writeSafeUint64,
 } from "./format.ts";
 
-/** The first sector of a segment: whose log it is, and where it goes on from the segment before (docs/file-formats.md). */
+/** The first sector of a segment: the WAL's identity and the link to the previous segment (docs/file-formats.md). */
 export interface SegmentHeader {
-  /** Position in the log's sequence of segments; the first is 0. */
+  /** The segment's sequence number, from 0. */
   readonly sequence: number;
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** Number that the segment's first frame has. */
+  /** The number of the segment's first frame. */
   readonly firstFrame: number;
-  /** CRC32C of the last frame of the segment before; 0 in the first. */
+  /** The header CRC of the previous segment's last frame, or 0 at the start of the log. */
   readonly chain: number;
-  /** Seed of the frame headers' CRC: bytes of a value cannot pass for a frame of this segment. */
+  /** Random seed for the frame header CRCs, so that user data can't be mistaken for a frame. */
   readonly salt: number;
-  /** Last entry of the log before this segment. */
+  /** The last entry before this segment. */
   readonly previous: EntryId;
-  /** The hard state as of the end of the segment before, so that removing that one does not lose it. */
+  /** The hard state at the end of the previous segment, so that it survives that segment's removal. */
   readonly hardState: HardState;
-  /** Chosen at random when the log is made, so that a backend knows its log from any other; 0: made before there was one. */
+  /** A random id that ties a backend to this WAL. 0 if an older release created the WAL. */
   readonly logId: bigint;
 }
 
@@ -57,8 +57,8 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
 }
 
 /**
- * Throws WalError: "EWALVERSION" for a segment of a newer version, "EWALCORRUPT" for anything else that is not a whole
- * header. A header is never torn: it is synced before its file gets its name.
+ * Throws WalError EWALVERSION for a newer format, and EWALCORRUPT for any other invalid header. A header can't be torn,
+ * because it is synced before the file is renamed into place.
  */
 export function decodeSegmentHeader(bytes: Buffer, path: string): SegmentHeader {
   if (bytes.length < SECTOR_BYTES) {
@@ -91,7 +91,7 @@ export function decodeSegmentHeader(bytes: Buffer, path: string): SegmentHeader 
   };
 }
 
-/** A header of before there were log ids has zeros there. */
+/** Older releases left the id and its CRC as zeros. */
 function decodeLogId(bytes: Buffer, path: string): bigint {
   const id = bytes.readBigUInt64LE(LOG_ID_AT);
   const crc = bytes.readUInt32LE(LOG_ID_CRC_AT);

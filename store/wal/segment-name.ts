@@ -1,17 +1,17 @@
-/** A segment's name: its place in the sequence and its first index, 16 hexadecimal digits each, so that names sort. */
+/** A segment's file name. Both numbers are written as 16 hex digits, so names sort in log order. */
 export interface SegmentName {
   readonly sequence: number;
   readonly firstIndex: number;
 }
 
-/** The next segment while it is being filled with zeros; it gets its name by a rename. */
+/** The temporary name of the segment that is being preallocated. */
 export const NEXT_SEGMENT = "next.tmp";
 
 export function formatSegmentName(name: SegmentName): string {
   return `${hex64(name.sequence)}-${hex64(name.firstIndex)}.wal`;
 }
 
-/** Undefined for a name that is not a segment's. */
+/** Returns undefined if `name` isn't a segment name. */
 export function parseSegmentName(name: string): SegmentName | undefined {
   const match = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/.exec(name);
   if (match === null) return undefined;

@@ -13,8 +13,8 @@ import {
 const WINDOW_BYTES = 1024 * 1024;
 
 /**
- * What stands at a position of a segment. "blank": a sector of zeros, or the end of the file. "torn": a frame that a
- * crash in the middle of its write explains. "damaged": one that it does not.
+ * The result of reading a frame. "blank" is a zero sector or end of file. "torn" is an invalid frame that a crash
+ * during its write can explain, and "damaged" is any other.
  */
 export type FrameRead =
   | { readonly kind: "frame"; readonly header: FrameHeader; readonly payload: Buffer; readonly end: number }
@@ -22,7 +22,7 @@ export type FrameRead =
   | { readonly kind: "torn"; readonly found: string }
   | { readonly kind: "damaged"; readonly found: string };
 
-/** Reads one segment forward through a window, so that small frames do not cost a read each. */
+/** Buffered sequential reader for one segment. */
 export class SegmentReader {
   readonly #file: DiskFile;
   #window = Buffer.alloc(0);
@@ -32,12 +32,12 @@ export class SegmentReader {
     this.#file = file;
   }
 
-  /** Up to `length` bytes at `position`, fewer only at the end of the file; they hold until the next call. */
+  /** Returns `length` bytes at `position`, or fewer at end of file. They are valid until the next call. */
   async view(position: number, length: number): Promise<Buffer> {
     return this.#inWindow(position, length) ?? (await this.#move(position, length));
   }
 
-  /** The frame at `position`, which must be the one for `seat`. */
+  /** Reads the frame at `position`, and verifies it against `context`. */
   async frame(position: number, seat: FrameSeat): Promise<FrameRead> {
     const sector = this.#inWindow(position, SECTOR_BYTES) ?? (await this.#move(position, SECTOR_BYTES));
     if (isZero(sector)) return { kind: "blank" };
@@ -76,8 +76,8 @@ export class SegmentReader {
   }
 
   /**
-   * What is behind `position`, sector by sector: where the first byte that is not zero stands in, and where the first
-   * sector that starts a frame of this segment. Undefined: nowhere.
+   * Scans from `position` to end of file. Returns the offsets of the first non-zero sector (`data`) and of the first
+   * valid frame header (`frame`), if any.
    */
   async scan(
     position: number,

@@ -13,7 +13,7 @@ import { newSalt, placeSegment } from "./segment-file.ts";
 import type { SegmentHeader } from "./segment-header.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
 
-/** Whose log it is; written when it is made, and kept from then on. */
+/** The owner of a WAL, fixed at creation. */
 export interface WalIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -24,31 +24,31 @@ export interface WalOptions {
   readonly folder: string;
   readonly logger: Logger;
   readonly random: Random;
-  /** For a log that is made now; an existing one has its own. */
+  /** Used only when creating a new WAL. */
   readonly identity: WalIdentity;
-  /** Last entry whose effect the backend holds durably; entries up to it are checked. */
+  /** The backend's durable applied entry, which the WAL must contain or directly follow. */
   readonly after: EntryId;
-  /** Entries up to `after` that are kept all the same, as far as the log has them, for followers that lag. Default: none. */
+  /** How many entries up to `after` to load anyway, for slow followers. Defaults to none. */
   readonly keep?: KeptEntries;
-  /** Of the log that the backend belongs to; undefined while it belongs to none. */
+  /** The WAL id recorded in the backend, if any. */
   readonly logId?: bigint | undefined;
-  /** Size from which a segment is followed by the next; one frame above it passes alone. */
+  /** The size at which the WAL rolls over to a new segment. A single frame may exceed it. */
   readonly segmentBytes: number;
 }
 
 export interface OpenedWal {
   readonly wal: Wal;
   readonly identity: WalIdentity;
-  /** For the backend to note, with the first entry that it applies; 0: the log is of before there were ids. */
+  /** The backend records this with its first applied entry. 0 if an older release created the WAL. */
   readonly logId: bigint;
   readonly hardState: HardState;
-  /** Contiguous, the first directly behind `compacted`. */
+  /** Contiguous from `compacted`. */
   readonly entries: readonly Entry[];
-  /** Id of `after`, or of an earlier entry when some before it are kept. */
+  /** Equal to `after`, or earlier if `keep` retained entries. */
   readonly compacted: EntryId;
 }
 
-/** The end of the log: where, and after what, the next frame goes. */
+/** The write position of the WAL, and the state that the next frame continues from. */
 export interface WalEnd {
   readonly file: DiskFile;
   readonly path: string;
@@ -58,18 +58,18 @@ export interface WalEnd {
   readonly chain: number;
   readonly last: EntryId;
   readonly hardState: HardState;
-  /** The segments there are, oldest first, the one that ends the log included. */
+  /** All segments, oldest first, including the current one. */
   readonly segments: readonly SegmentName[];
-  /** True when the file was filled with zeros ahead of what is written. */
+  /** Whether the current segment was zero-filled in advance. */
   readonly isFilled: boolean;
 }
 
-/** An append to an unfilled first segment this far makes the next one worth its zeros. */
+/** If the current segment isn't preallocated, start preallocating the next one after this many bytes. */
 const UNFILLED_BYTES = 256 * 1024;
 
 /**
- * The write-ahead log: batches of hard state and entries in segments, one write and one sync a batch
- * (docs/file-formats.md). One append at a time. After an error nothing more is written: what is on disk is unknown.
+ * The write-ahead log: Raft hard state and entries in segment files (docs/file-formats.md). Each batch takes one write
+ * and one sync, and appends must not overlap. After an error all writes fail, because the disk's state is unknown.
  */
 export class Wal implements AsyncDisposable {
   readonly #disk: Disk;
@@ -96,8 +96,8 @@ export class Wal implements AsyncDisposable {
   }
 
   /**
-   * Reads the log in `folder`, or makes it. A torn last frame is cut off, with a warning. Throws WalError: "EWALCORRUPT"
-   * for any other damage, "EWALVERSION" for a newer format, "EWALMISMATCH" when the log does not fit the backend.
+   * Opens or creates the WAL in `folder`, and truncates a torn last frame with a warning. Throws WalError: EWALCORRUPT
+   * for other damage, EWALVERSION for a newer format, EWALMISMATCH if the WAL doesn't match the backend.
    */
   static async open(options: WalOptions): Promise<OpenedWal> {
     const { end, entries, compacted } = await openLog(options);
@@ -113,8 +113,8 @@ export class Wal implements AsyncDisposable {
   }
 
   /**
-   * Makes a batch durable; it is when the promise resolves. Without a `hardState` the last one holds on. Rejects with
-   * WalError "EWALWRITE", from then on always: the caller must end the process.
+   * Resolves when the batch is durable. An undefined `hardState` repeats the previous one. Rejects with WalError
+   * EWALWRITE, which is permanent: the caller must exit the process.
    */
   append(batch: {
     readonly hardState: HardState | undefined;
@@ -124,9 +124,8 @@ export class Wal implements AsyncDisposable {
   }
 
   /**
-   * The log starts over behind a snapshot: it is empty, its next entry is the one after `to`. Durable when it resolves, and
-   * never in between: a crash leaves the log as it was, or this. From then on a backend that has not applied `to` needs
-   * the snapshot, which must be on disk before. Counts as an append; the same errors.
+   * Atomically and durably replaces the log with an empty one that continues after the snapshot `to`. The snapshot must
+   * already be on disk, because recovery needs it from then on. Same concurrency rule and errors as `append`.
    */
   reset(start: { readonly to: EntryId; readonly hardState: HardState }): Promise<void> {
     return this.#alone(async () => {
@@ -140,12 +139,12 @@ export class Wal implements AsyncDisposable {
     });
   }
 
-  /** Removes the segments that hold no entry above `index`, oldest first; the newest stays. */
+  /** Removes the segments that have no entry above `index`, oldest first. Never removes the current segment. */
   cut(index: number): Promise<void> {
     return this.#remove((_, second) => second.firstIndex <= index + 1);
   }
 
-  /** Idempotent. What was appended is durable already. */
+  /** Idempotent. Needs no sync, because every append is already durable. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -174,14 +173,14 @@ export class Wal implements AsyncDisposable {
     }
   }
 
-  /** Removes the oldest segment while there is another and the test says so; one removal at a time. */
+  /** Removes the oldest segment while `isObsolete` holds and another remains. Calls are serialized. */
   #remove(isOver: (oldest: SegmentName, second: SegmentName) => boolean): Promise<void> {
     this.#removing = this.#removing.then(async () => {
       for (;;) {
         const [oldest, second] = this.#segments;
         if (oldest === undefined || second === undefined || !isOver(oldest, second)) return;
         await this.#disk.remove(join(this.#folder, formatSegmentName(oldest)));
-        // Before the next removal: a crash must not bring back an older segment without the one behind it.
+        // Sync after each removal, so that a crash can't leave a gap in the segments.
         await this.#disk.syncFolder(this.#folder);
         this.#segments.shift();
       }
@@ -226,7 +225,7 @@ export class Wal implements AsyncDisposable {
     return this.#end.position + dataBytes >= this.#segmentBytes;
   }
 
-  /** Goes over to the next segment, which goes on where the log ends or, with other values, starts over. */
+  /** Switches to a new segment, which continues the log or (for a reset) restarts it. */
   async #goOverTo(
     start: Pick<SegmentHeader, "previous" | "hardState" | "firstFrame" | "chain">,
   ): Promise<SegmentName> {
