@@ -54,8 +54,8 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
     ...rows.map(cellsOf),
     ...(removed.files === 0
       ? []
-      : [figures(`${removed.files} long gone`, { ...removed, held: 0, id: "", size: undefined }, "")]),
-    figures(`total of ${totals.files}`, { ...totals, id: "", size: undefined }, ""),
+      : [statsCells(`${removed.files} long gone`, { ...removed, held: 0, id: "", size: undefined }, "")]),
+    statsCells(`total of ${totals.files}`, { ...totals, id: "", size: undefined }, ""),
   ];
   const widths = lines[0]?.map((_, column) =>
     Math.max(...lines.map((line) => [...(line[column] ?? "")].length)),
@@ -70,13 +70,13 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
   );
 }
 
-type Figures = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
+type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
 
 function cellsOf(row: AuditRow): string[] {
-  return figures(printable(row.path), row, row.state);
+  return statsCells(printable(row.path), row, row.state);
 }
 
-function figures(name: string, row: Figures, state: string): string[] {
+function statsCells(name: string, row: RowStats, state: string): string[] {
   const { id, size, seen, read, framed, acked, held, lost, lossesUnknown } = row;
   const { linesDropped, bytesTruncated, bytesRefused } = row;
   const bytes = [seen, read, framed, acked, held, lost];

@@ -7,10 +7,10 @@ import {
 import type { JournaledLoss } from "../../state/checkpoints/loss-line.ts";
 import { weightOf } from "../../state/checkpoints/loss-line.ts";
 import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/record.ts";
-import type { FilePlace } from "./file-places.ts";
+import type { FileLocation } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import { type PortAccount, portAccounts } from "./port-accounts.ts";
-import type { WrittenAccounts } from "./read-accounts.ts";
+import type { StoredAccounts } from "./read-accounts.ts";
 import type { JournalAccount } from "./read-cursors.ts";
 
 /**
@@ -52,18 +52,20 @@ export interface Audit {
 }
 
 /** The current state of the machine. */
-export interface Surroundings {
-  readonly places: ReadonlyMap<Checkpoint, FilePlace>;
+export interface MachineState {
+  readonly locations: ReadonlyMap<Checkpoint, FileLocation>;
   /** Whether an agent owns the data folder. If so, it may have deleted files open. */
   readonly hasAgent: boolean;
 }
 
 /** Checks the accounts for consistency with each other, the loss journal and the files on disk. */
-export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundings): Audit {
+export function audit(written: StoredAccounts, { locations, hasAgent }: MachineState): Audit {
   const { files: records, removed } = written.checkpoints;
   // All contents of a file share its identity, and the last one created is current.
   const current = new Map(records.map((record) => [stableKeyOf(record), record]));
-  const rows = records.map((record) => rowOf(record, places.get(record), current.get(stableKeyOf(record))));
+  const rows = records.map((record) =>
+    rowOf(record, locations.get(record), current.get(stableKeyOf(record))),
+  );
   const totals = { ...newRemovedTotals(), held: 0 };
   for (const account of [removed, ...rows]) addAccount(totals, account);
   for (const { held } of rows) totals.held += held;
@@ -91,28 +93,28 @@ export function audit(written: WrittenAccounts, { places, hasAgent }: Surroundin
 
 function rowOf(
   record: Checkpoint,
-  place: FilePlace = { kind: "unknown" },
+  location: FileLocation = { kind: "unknown" },
   current: Checkpoint | undefined,
 ): AuditRow {
   const { path, id, entry, topic, seen, offset, account } = record;
-  const isThere = place.kind === "there" && current === record && record.isPacked !== true;
+  const isThere = location.kind === "there" && current === record && record.isPacked !== true;
   return {
     path,
     id,
     entry,
     topic,
-    size: isThere ? place.size : undefined,
+    size: isThere ? location.size : undefined,
     ...account,
     held: seen - offset,
-    state: stateOf(record, place, current),
+    state: stateOf(record, location, current),
   };
 }
 
-function stateOf(record: Checkpoint, place: FilePlace, current: Checkpoint | undefined): AuditState {
+function stateOf(record: Checkpoint, location: FileLocation, current: Checkpoint | undefined): AuditState {
   if (current !== record) return "replaced";
-  if (place.kind !== "there") return place.kind;
+  if (location.kind !== "there") return location.kind;
   if (record.isPacked === true) return "compressed";
-  return place.path === record.path ? "at its path" : "moved";
+  return location.path === record.path ? "at its path" : "moved";
 }
 
 function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>): readonly string[] {
@@ -152,7 +154,7 @@ function sumProblems(name: string, account: FileAccount & { readonly held: numbe
   return [`${name}: seen ${seen}, but acked ${acked} + lost ${lost} + held ${held} = ${sum}`];
 }
 
-function unaccounted(written: WrittenAccounts): Audit["unaccounted"] {
+function unaccounted(written: StoredAccounts): Audit["unaccounted"] {
   const known = new Set(accountedLosses(written).losses);
   const others: readonly JournaledLoss[] = [...written.losses.values()].filter((loss) => !known.has(loss));
   let bytes = 0;

@@ -4,7 +4,7 @@ import type { FolderInodes, Folders } from "../../state/checkpoints/inodes-in.ts
 import type { Checkpoint } from "../../state/checkpoints/record.ts";
 
 /** Where a checkpoint's file is now. */
-export type FilePlace =
+export type FileLocation =
   | { readonly kind: "there"; readonly path: string; readonly size: number }
   /** Not in any folder where it was seen before. */
   | { readonly kind: "gone" }
@@ -12,28 +12,28 @@ export type FilePlace =
   | { readonly kind: "unknown" };
 
 /** Finds each checkpoint's file by inode, in the folders where it was seen before. */
-export async function findPlaces(
+export async function locateFiles(
   records: readonly Checkpoint[],
   folders: Folders,
-): Promise<ReadonlyMap<Checkpoint, FilePlace>> {
+): Promise<ReadonlyMap<Checkpoint, FileLocation>> {
   const byFolder = new Map<string, FolderInodes>();
-  const places = new Map<Checkpoint, FilePlace>();
+  const locations = new Map<Checkpoint, FileLocation>();
   for (const record of records) {
-    let place: FilePlace = { kind: "gone" };
+    let location: FileLocation = { kind: "gone" };
     for (const folder of foldersOf(record)) {
       const inodes = byFolder.get(folder) ?? (await folders.list(folder));
       byFolder.set(folder, inodes);
       const file = inodes.files.get(record.ino);
-      if (file?.birthtimeNs === record.birthtimeNs) place = placeAt(file.path, record) ?? place;
-      else if (!inodes.isComplete && place.kind === "gone") place = { kind: "unknown" };
+      if (file?.birthtimeNs === record.birthtimeNs) location = locationAt(file.path, record) ?? location;
+      else if (!inodes.isComplete && location.kind === "gone") location = { kind: "unknown" };
     }
-    places.set(record, place);
+    locations.set(record, location);
   }
-  return places;
+  return locations;
 }
 
 /** Returns undefined if the file has moved since the folder was listed. */
-function placeAt(path: string, { ino }: Checkpoint): FilePlace | undefined {
+function locationAt(path: string, { ino }: Checkpoint): FileLocation | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return stats?.ino === ino ? { kind: "there", path, size: Number(stats.size) } : undefined;
 }

@@ -1,9 +1,9 @@
 import type { FileAccount } from "../../state/checkpoints/account.ts";
 import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.ts";
-import type { WrittenAccounts } from "./read-accounts.ts";
+import type { StoredAccounts } from "./read-accounts.ts";
 
 /** The losses that the checkpoints include, oldest first. Incomplete if the oldest were rotated out of the journal. */
-export function accountedLosses({ checkpoints, losses }: WrittenAccounts): {
+export function accountedLosses({ checkpoints, losses }: StoredAccounts): {
   readonly losses: readonly JournaledLoss[];
   readonly isComplete: boolean;
 } {
@@ -18,7 +18,7 @@ export function accountedLosses({ checkpoints, losses }: WrittenAccounts): {
 }
 
 /** Checks the loss journal against the accounts and against itself. */
-export function lossProblems(written: WrittenAccounts, totals: FileAccount): readonly string[] {
+export function lossProblems(written: StoredAccounts, totals: FileAccount): readonly string[] {
   const accounted = accountedLosses(written);
   return [
     ...totalProblems(written, accounted.losses.at(-1), totals),
@@ -28,7 +28,7 @@ export function lossProblems(written: WrittenAccounts, totals: FileAccount): rea
 }
 
 function totalProblems(
-  { checkpoints }: WrittenAccounts,
+  { checkpoints }: StoredAccounts,
   last: JournaledLoss | undefined,
   { lost, lossesUnknown }: FileAccount,
 ): readonly string[] {
@@ -46,7 +46,7 @@ function totalProblems(
 
 /** Each file's losses must match its account. Losses of files without a checkpoint must match `removed`. */
 function fileProblems(
-  { checkpoints }: WrittenAccounts,
+  { checkpoints }: StoredAccounts,
   { losses, isComplete }: { readonly losses: readonly JournaledLoss[]; readonly isComplete: boolean },
 ): readonly string[] {
   const problems: string[] = [];

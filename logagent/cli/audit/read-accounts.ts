@@ -12,7 +12,7 @@ import { type BufferAccount, readBuffers } from "./read-buffers.ts";
 import { type JournalAccount, readCursors } from "./read-cursors.ts";
 
 /** The accounting data in an agent's data folder. */
-export interface WrittenAccounts {
+export interface StoredAccounts {
   readonly checkpoints: CheckpointContent;
   /** When the checkpoints were written, milliseconds since the Unix epoch. */
   readonly writtenAtMs: number;
@@ -29,7 +29,7 @@ export interface WrittenAccounts {
  * the checkpoints refer to is present. Throws CodedError "ENOACCOUNTS" if there are no checkpoints, "EUNREADABLE" for
  * an unreadable file, and the format's version error for a newer agent's file.
  */
-export async function readAccounts(folder: string): Promise<WrittenAccounts> {
+export async function readAccounts(folder: string): Promise<StoredAccounts> {
   const damaged: string[] = [];
   const ofFiles = await readCheckpoints(folder, damaged);
   const newest = ofFiles ?? (await noCheckpointsYet(folder));
@@ -67,7 +67,7 @@ async function readCheckpoints(folder: string, damaged: string[]) {
 /** An agent without file entries writes its first checkpoints only at shutdown or after a loss. */
 async function noCheckpointsYet(
   folder: string,
-): Promise<Pick<WrittenAccounts, "checkpoints" | "writtenAtMs">> {
+): Promise<Pick<StoredAccounts, "checkpoints" | "writtenAtMs">> {
   const stats = await stat(folder).catch(() => undefined);
   if (stats === undefined) throw noAccounts(folder);
   const checkpoints = {

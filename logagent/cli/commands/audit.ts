@@ -11,8 +11,8 @@ import { howToShip, unclearProblem } from "../../inputs/file/scanning/unclear-fi
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
-import { findPlaces } from "../audit/file-places.ts";
-import { readAccounts, type WrittenAccounts } from "../audit/read-accounts.ts";
+import { locateFiles } from "../audit/file-places.ts";
+import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { withConfig } from "./config-option.ts";
 import { readAgent } from "./dry-run.ts";
 import { loadConfig } from "./load-config.ts";
@@ -44,8 +44,8 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const places = await findPlaces(written.checkpoints.files, new FolderIndex(mounts));
-  const accounts = audit(written, { places, hasAgent });
+  const locations = await locateFiles(written.checkpoints.files, new FolderIndex(mounts));
+  const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
   if (output === "json") process.stdout.write(json(written, result));
   else printLines(`${auditText(result)}${asOf(written)}`.split("\n"));
@@ -58,15 +58,15 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
 
 /** One message for each rotated file that no agent has shipped, and that therefore has no account. */
 async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
-  const sentences: string[] = [];
+  const messages: string[] = [];
   try {
     await using agent = await readAgent(config);
     if (agent === undefined) return [];
     for (const entry of agent.entries.filter(isFileEntry)) {
       const { unclear, missed } = await inspect(entry, agent.deps);
-      sentences.push(...messagesOf(unclear.map(unclearProblem)));
+      messages.push(...messagesOf(unclear.map(unclearProblem)));
       for (const { path, lane } of missed)
-        sentences.push(
+        messages.push(
           `Not shipped: ${path} is a rotated ${lane} that the agent has missed; ${howToShip(path)}`,
         );
     }
@@ -74,7 +74,7 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     if (errorCode(error) === undefined) throw error;
     printNote(`warning: the folders of the logs were not searched for missed files: ${errorMessage(error)}`);
   }
-  return sentences;
+  return messages;
 }
 
 /** Returns false on an I/O error, which is reported when the folder is read. */
@@ -87,15 +87,15 @@ async function hasAgentIn(dataDir: string): Promise<boolean> {
   }
 }
 
-function asOf({ checkpoints, writtenAtMs }: WrittenAccounts): string {
+function asOf({ checkpoints, writtenAtMs }: StoredAccounts): string {
   const end = checkpoints.isClosed
     ? "the agent has ended in peace"
     : "the agent runs, or died; what it did since then shows in its next checkpoints";
   return `As of ${new Date(writtenAtMs).toISOString()}: ${end}`;
 }
 
-function json({ checkpoints, writtenAtMs, losses }: WrittenAccounts, result: Audit): string {
-  const said = [...losses.values()].map(({ noticedAtMs, ...loss }) => ({
+function json({ checkpoints, writtenAtMs, losses }: StoredAccounts, result: Audit): string {
+  const records = [...losses.values()].map(({ noticedAtMs, ...loss }) => ({
     ...loss,
     at: new Date(noticedAtMs).toISOString(),
   }));
@@ -106,7 +106,7 @@ function json({ checkpoints, writtenAtMs, losses }: WrittenAccounts, result: Aud
     files: rows.map(({ size, ...row }) => ({ ...row, size: size ?? null })),
     removed,
     totals,
-    losses: said,
+    losses: records,
     unaccounted,
     ...(result.journals.length > 0 && { journals: result.journals }),
     ...(result.ports.length > 0 && { ports: result.ports }),

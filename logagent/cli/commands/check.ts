@@ -38,12 +38,12 @@ async function check(options: CheckOptions): Promise<void> {
   printLines([`${options.config}: valid`]);
   if (options.collect === undefined) return;
   const list = await readCollect(options.collect, config);
-  for (const slip of [
+  for (const text of [
     ...list.warnings,
     ...literalNames(list, config),
     ...portsWithoutCertificate(list, config),
   ])
-    printNote(`${options.collect}: warning: ${slip}`);
+    printNote(`${options.collect}: warning: ${text}`);
   printLines([`${options.collect}: valid, ${summary(list, config)}`]);
 }
 
@@ -85,13 +85,13 @@ async function readCollect(path: string, config: AgentConfig): Promise<MergedCon
 /** Warns about paths whose wildcard characters match a file name on this machine literally. */
 function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig): readonly string[] {
   const mounts = new MountTable({ allowsNetwork: networkMounts });
-  const slips: string[] = [];
+  const warnings: string[] = [];
   for (const { path = "", number, written } of merged.entries) {
     if (!isAboutFiles(written)) continue;
     const problem = literalNameProblem(path, mounts);
-    if (problem !== undefined) slips.push(`entry ${number} (${shownValue(path)}): ${problem}`);
+    if (problem !== undefined) warnings.push(`entry ${number} (${shownValue(path)}): ${problem}`);
   }
-  return slips;
+  return warnings;
 }
 
 /** The agent accepts such a list, but the port stays closed. */

@@ -3,14 +3,14 @@ import { Command, InvalidArgumentError, Option } from "commander";
 import { CodedError } from "../../../base/errors.ts";
 import { countsOf, reportJson, reportText, summaryOf } from "../doctor/checks/report.ts";
 import { diagnose } from "../doctor/diagnose.ts";
-import { wholeLimitMs } from "../doctor/examination.ts";
-import { beExaminer, EXAMINER_OPTION } from "../doctor/examiner.ts";
-import { type Asked, PACKAGED } from "../doctor/facts/find-subject.ts";
+import { totalTimeoutMs } from "../doctor/examination.ts";
+import { EXAMINER_OPTION, examinerMain } from "../doctor/examiner.ts";
+import { PACKAGED, type TargetOptions } from "../doctor/facts/find-subject.ts";
 
 const TIMEOUT_SECONDS = { default: 5, max: 600 } as const;
 const COLORS = { ok: "green", warning: "yellow", failed: "red", skipped: "gray" } as const;
 
-interface DoctorOptions extends Asked {
+interface DoctorOptions extends TargetOptions {
   readonly timeout: number;
   readonly json?: true;
   readonly examiner?: true;
@@ -18,7 +18,7 @@ interface DoctorOptions extends Asked {
 
 /** `logagent doctor`: diagnoses this machine's agent, and prints commands that fix each problem. */
 export function doctorCommand(): Command {
-  const wholeSeconds = wholeLimitMs(TIMEOUT_SECONDS.default * 1000) / 1000;
+  const totalSeconds = totalTimeoutMs(TIMEOUT_SECONDS.default * 1000) / 1000;
   return new Command("doctor")
     .description(
       "check all that the agent needs, with its rights, and say how to mend what is wrong; changes nothing",
@@ -33,18 +33,18 @@ export function doctorCommand(): Command {
     .option("--user <name>", "the agent's user, if it does not run and has no unit")
     .option(
       "--timeout <seconds>",
-      `the wait for each step; by default all ends within ${wholeSeconds} s`,
+      `the wait for each step; by default all ends within ${totalSeconds} s`,
       seconds,
       TIMEOUT_SECONDS.default,
     )
     .option("--json", "print one JSON object")
     .addOption(new Option(EXAMINER_OPTION).hideHelp())
-    .action((options: DoctorOptions) => (options.examiner ? beExaminer() : doctor(options)));
+    .action((options: DoctorOptions) => (options.examiner ? examinerMain() : doctor(options)));
 }
 
 async function doctor(options: DoctorOptions): Promise<void> {
-  const words = process.argv.slice(process.argv.indexOf("doctor") + 1);
-  const results = await diagnose({ ...options, timeoutMs: options.timeout * 1000, words });
+  const args = process.argv.slice(process.argv.indexOf("doctor") + 1);
+  const results = await diagnose({ ...options, timeoutMs: options.timeout * 1000, args });
   process.stdout.write(
     options.json
       ? reportJson(results)

@@ -26,7 +26,7 @@ import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { readOnlyDisk } from "../../state/checkpoints/forgetful-disk.ts";
 
 /** Task dependencies for a command without side effects. The caller must close the checkpoints. */
-export async function dryDeps(
+export async function dryRunDeps(
   parts: Pick<TailDeps, "ip" | "sink" | "logger"> &
     Pick<AgentConfig, "allow" | "networkMounts"> &
     Pick<CheckpointStoreOptions, "disk" | "folder">,
@@ -77,7 +77,7 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
   const lists = savedLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
   const { entries, merged } = readLists({ lists, refusal: undefined }, config, { ip, isLastGood: true });
   const folder = dataPath(dataDir, "checkpoints");
-  const deps = await dryDeps({
+  const deps = await dryRunDeps({
     ip,
     sink: NO_SINK,
     logger: pino({ level: "silent" }),

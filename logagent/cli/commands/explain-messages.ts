@@ -17,13 +17,14 @@ export function isAboutMessages(typed: string): boolean {
 
 /** Describes the matching entries, including disabled ones. */
 export function messageBlocks(typed: string, agent: AgentOnDisk): readonly string[] {
-  const isMeant = (path: string) => path === typed || (!isDerivedPath(typed) && path.startsWith(`${typed}:`));
+  const isSelected = (path: string) =>
+    path === typed || (!isDerivedPath(typed) && path.startsWith(`${typed}:`));
   const all = messageEntries(agent);
   const blocks = [
-    ...all.filter(({ path }) => isMeant(path)).flatMap((entry) => entryBlocks(entry, agent)),
+    ...all.filter(({ path }) => isSelected(path)).flatMap((entry) => entryBlocks(entry, agent)),
     ...agent.merged.off.flatMap((off) => {
       const path = fillIn(off.path ?? "", agent.variables);
-      return isMeant(path) ? offText(path, off) : [];
+      return isSelected(path) ? offText(path, off) : [];
     }),
   ];
   if (blocks.length > 0) return blocks;

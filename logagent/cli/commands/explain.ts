@@ -74,9 +74,9 @@ function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly Fil
   return entries.filter(isFileEntry).filter((entry) => near.has(entry.path));
 }
 
-function isSameFileAs(found: string | undefined, asked: string): boolean {
-  if (found === undefined || found === asked) return found === asked;
-  const [one, other] = [statOf(found), statOf(asked)];
+function isSameFileAs(found: string | undefined, requested: string): boolean {
+  if (found === undefined || found === requested) return found === requested;
+  const [one, other] = [statOf(found), statOf(requested)];
   return one !== undefined && other !== undefined && keyOf(one) === keyOf(other);
 }
 

@@ -8,7 +8,7 @@ import { startJournalTask } from "../../inputs/journal/journal-task.ts";
 import type { TailDeps, TaskStatus } from "../../runtime/types.ts";
 
 /** How often the task's status is polled. */
-const ASK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /**
@@ -33,7 +33,7 @@ export async function previewJournal(
   const task = startJournalTask(entry, { ...deps, config: { dataDir, sink: { type: "stdout" } } });
   stack.defer(() => task.stop({ drain: false, signal }));
   for (;;) {
-    await sleepUnlessAborted(deps.clock, ASK_EVERY_MS, { signal });
+    await sleepUnlessAborted(deps.clock, POLL_EVERY_MS, { signal });
     const { status } = task;
     const [problem] = status.problems;
     if (problem !== undefined) throw new CodedError("ENOJOURNAL", problem.message);

@@ -15,7 +15,7 @@ export interface PreviewOptions {
   readonly offsets: boolean;
   /** After this many lines, output stops and `onLimit` is called. */
   readonly linesMax: number;
-  readonly onEnough: () => void;
+  readonly onLimit: () => void;
 }
 
 /** Prints records for a person to read, and acknowledges them once written. */
@@ -33,7 +33,7 @@ export class PreviewSink implements Sink {
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     options.signal.throwIfAborted();
     const { spans, file } = delivery;
-    const { output, isTerminal, offsets, linesMax, onEnough } = this.#options;
+    const { output, isTerminal, offsets, linesMax, onLimit } = this.#options;
     const positions = spans.positions ?? spans.starts;
     const parts: Buffer[] = [];
     const path = isTerminal ? printable(file.path) : file.path;
@@ -53,11 +53,11 @@ export class PreviewSink implements Sink {
     if (!output.write(isTerminal ? printableLines(bytes.toString()) : bytes))
       await once(output, "drain", { signal: options.signal });
     file.acked(spans.from, spans.to, spans.count);
-    if (this.lines >= linesMax) onEnough();
+    if (this.lines >= linesMax) onLimit();
   }
 
   /** Runs `ship` for the unterminated end of a file. Its last record may be incomplete, so it goes to `notes`. */
-  async showEnd(ship: () => Promise<void>): Promise<void> {
+  async showIncomplete(ship: () => Promise<void>): Promise<void> {
     this.#last = Buffer.alloc(0);
     await ship();
     this.#options.notes.write(printableLines(this.#last.toString()));

@@ -16,7 +16,7 @@ import { LOOK_MS } from "../../inputs/file/held/look-times.ts";
 import { TailSource } from "../../inputs/file/tail-source.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
 import { nullDisk } from "../../state/checkpoints/forgetful-disk.ts";
-import { dryDeps } from "./dry-run.ts";
+import { dryRunDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";
 import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
@@ -75,10 +75,10 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     notes: process.stderr,
     offsets: flags.offsets ?? false,
     linesMax: flags.lines ?? Number.POSITIVE_INFINITY,
-    onEnough: end,
+    onLimit: end,
   });
   const networkMounts = config?.networkMounts ?? false;
-  const deps = await dryDeps({
+  const deps = await dryRunDeps({
     ip: "preview",
     sink,
     logger,
@@ -145,7 +145,7 @@ async function showHeld(
     printNote(
       `${file.generation.lane}: ${held} bytes behind the last ${what} are held until ${whose} is complete`,
     );
-    await sink.showEnd(() => source.shipWhole(file));
+    await sink.showIncomplete(() => source.shipWhole(file));
   }
 }
 
@@ -178,15 +178,15 @@ function reportRules(
 
 function previewedEntry(path: string, flags: PreviewFlags, variables: Variables): FileEntry | JournalEntry {
   const refused = (problem = "") => new CodedError("EBADCONFIG", `Cannot preview ${path}: ${problem}`);
-  const { off, ...further } = furtherFields(path, flags.entry);
+  const { off, ...extra } = extraFields(path, flags.entry);
   const isOfMessages = isAboutMessages(path);
-  if ("syslog" in further || (isOfMessages && path.startsWith("syslog")))
+  if ("syslog" in extra || (isOfMessages && path.startsWith("syslog")))
     throw refused("a preview opens no port. Try the rules on a file with some messages");
-  if (isOfMessages ? path !== "journal" : "journal" in further)
+  if (isOfMessages ? path !== "journal" : "journal" in extra)
     throw refused(`for the journal write: logagent preview journal --entry '{"journal": {"units": […]}}'`);
   if (off === true) printNote("The entry is off. This is what it would ship if it were on.");
   const parsed = parseEntry({
-    ...(isOfMessages ? { journal: {}, ...further } : { ...further, path: resolve(path) }),
+    ...(isOfMessages ? { journal: {}, ...extra } : { ...extra, path: resolve(path) }),
     topic: "preview",
     from: flags.from,
     ...(flags.maxLineBytes === undefined ? {} : { maxLineBytes: flags.maxLineBytes }),
@@ -197,7 +197,7 @@ function previewedEntry(path: string, flags: PreviewFlags, variables: Variables)
   return entry;
 }
 
-function furtherFields(path: string, text = "{}"): { readonly off?: unknown } {
+function extraFields(path: string, text = "{}"): { readonly off?: unknown } {
   const error = findJsonError(text);
   if (error !== undefined) {
     const problem = `--entry is not JSON at line ${error.line}, column ${error.column}: ${error.reason}`;

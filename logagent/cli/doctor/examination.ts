@@ -5,7 +5,7 @@ import { CodedError } from "../../../base/errors.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { Check, Finding } from "./checks/finding.ts";
 import type { InotifyFacts } from "./checks/limits.ts";
-import type { Subject } from "./checks/subject.ts";
+import type { Target } from "./checks/subject.ts";
 import type { ClockFacts } from "./checks/time.ts";
 import type { ReadConfig } from "./facts/config.ts";
 
@@ -18,7 +18,7 @@ const START_MS = 10_000;
 
 /** The examiner's input, including facts that only root can collect. */
 export interface Examination {
-  readonly subject: Subject;
+  readonly target: Target;
   /** The examiner starts as root, and switches to the target's user once its code is loaded. */
   readonly changesUser: boolean;
   /** Per step. */
@@ -27,24 +27,24 @@ export interface Examination {
   readonly isSynchronized: ClockFacts["isSynchronized"];
 }
 
-export const WITHOUT_RIGHTS = "the doctor does not have the agent's rights";
+export const WITHOUT_PERMISSIONS = "the doctor does not have the agent's rights";
 
 /** The context for the checks that need a valid config. */
-export interface Visit extends Examination, Omit<ReadConfig, "facts" | "config"> {
+export interface CheckContext extends Examination, Omit<ReadConfig, "facts" | "config"> {
   readonly config: AgentConfig;
-  readonly tell: Tell;
+  readonly report: Reporter;
 }
 
 /** Called once for each check, as soon as it finishes. */
-export type Tell = (check: Check, findings: readonly Finding[]) => void;
+export type Reporter = (check: Check, findings: readonly Finding[]) => void;
 
 /** The doctor exits within this time even if something hangs. */
-export function wholeLimitMs(timeoutMs: number): number {
+export function totalTimeoutMs(timeoutMs: number): number {
   return START_MS + (LOOKUP_STEPS + STEPS_MAX) * timeoutMs;
 }
 
 /** A signal that aborts with "ETIMEDOUT" after `ms`. */
-export function within(ms: number): Abortable {
+export function deadline(ms: number): Abortable {
   const limit = new AbortController();
   setTimeout(() => limit.abort(new CodedError("ETIMEDOUT", `no answer within ${ms / 1000} s`)), ms).unref();
   return { signal: limit.signal };

@@ -10,9 +10,9 @@ import { checkFiles } from "./checks/files.ts";
 import { type Finding, failed, skipped, warning } from "./checks/finding.ts";
 import { checkJournal, checkSyslog } from "./checks/messages.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
-import { type Visit, WITHOUT_RIGHTS, within } from "./examination.ts";
-import { type FileLook, lookAtFiles } from "./facts/files.ts";
-import { buffersGrowth, lookAtJournal, lookAtSyslog } from "./facts/messages.ts";
+import { type CheckContext, deadline, WITHOUT_PERMISSIONS } from "./examination.ts";
+import { collectFileFacts, type FileProbe } from "./facts/files.ts";
+import { buffersGrowth, collectJournalFacts, collectSyslogFacts } from "./facts/messages.ts";
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];
@@ -23,7 +23,7 @@ export interface Sources {
   readonly buffersBytes: number;
 }
 
-interface Looked {
+interface EntryResult {
   readonly findings: readonly Finding[];
   readonly topics?: readonly string[];
   readonly folders?: readonly string[];
@@ -32,11 +32,11 @@ interface Looked {
 /** Returns undefined if there is no list. */
 export async function examineSources(
   entries: readonly Entry[] | undefined,
-  visit: Visit,
+  ctx: CheckContext,
 ): Promise<Sources | undefined> {
-  const { config, subject, timeoutMs, tell } = visit;
+  const { config, target, timeoutMs, report } = ctx;
   if (entries === undefined) {
-    tell("sources", [skipped("there is no list")]);
+    report("sources", [skipped("there is no list")]);
     return undefined;
   }
   const limits = {
@@ -44,51 +44,59 @@ export async function examineSources(
     mounts: new MountTable({ allowsNetwork: config.networkMounts }),
     own: WrittenFiles.open(config, { isAgent: false }),
   };
-  const look = { ...within(timeoutMs), limits, seen: new Set<string>() };
-  const looked: Looked[] = [];
+  const probe = { ...deadline(timeoutMs), limits, seen: new Set<string>() };
+  const results: EntryResult[] = [];
   try {
-    for (const entry of subject.hasRights ? entries : []) looked.push(await examineEntry(entry, look, visit));
+    for (const entry of target.hasPermissions ? entries : [])
+      results.push(await examineEntry(entry, probe, ctx));
   } catch (error) {
-    if (!look.signal.aborted) throw error;
+    if (!probe.signal.aborted) throw error;
   }
-  const left = entries.length - looked.length;
+  const left = entries.length - results.length;
   const late = failed(`time was up before ${counted(left, "entry", "entries")}`, {
     advice: "Run the doctor with a longer --timeout.",
   });
-  const rest = left === 0 ? [] : [subject.hasRights ? late : skipped(WITHOUT_RIGHTS)];
+  const rest = left === 0 ? [] : [target.hasPermissions ? late : skipped(WITHOUT_PERMISSIONS)];
   const empty = warning("the list has no entry that is on, so nothing is shipped", {
     advice: "Put an entry into the list, or leave it if it is meant so.",
   });
-  tell("sources", entries.length === 0 ? [empty] : [...looked.flatMap(({ findings }) => findings), ...rest]);
-  const folders = new Set(looked.flatMap((one) => one.folders ?? []));
+  report(
+    "sources",
+    entries.length === 0 ? [empty] : [...results.flatMap(({ findings }) => findings), ...rest],
+  );
+  const folders = new Set(results.flatMap((one) => one.folders ?? []));
   return {
-    ...topicsOf(entries, looked),
-    needs: left === 0 ? { files: look.seen.size, folders: folders.size } : undefined,
+    ...topicsOf(entries, results),
+    needs: left === 0 ? { files: probe.seen.size, folders: folders.size } : undefined,
     buffersBytes: buffersGrowth(entries, config.dataDir),
   };
 }
 
-async function examineEntry(entry: Entry, look: FileLook, { subject, config }: Visit): Promise<Looked> {
-  look.signal.throwIfAborted();
+async function examineEntry(
+  entry: Entry,
+  probe: FileProbe,
+  { target, config }: CheckContext,
+): Promise<EntryResult> {
+  probe.signal.throwIfAborted();
   if (entry.journal !== undefined)
-    return { findings: checkJournal(await lookAtJournal(entry, look), subject) };
+    return { findings: checkJournal(await collectJournalFacts(entry, probe), target) };
   if (entry.syslog !== undefined) {
     const { cert, key } = config.syslog.tls;
     const hasCertificate = cert !== undefined && key !== undefined;
-    return { findings: checkSyslog(await lookAtSyslog(entry, look), { subject, hasCertificate }) };
+    return { findings: checkSyslog(await collectSyslogFacts(entry, probe), { target, hasCertificate }) };
   }
-  const facts = await lookAtFiles(entry, look);
-  return { findings: checkFiles(facts, subject), topics: facts.topics, folders: facts.folders };
+  const facts = await collectFileFacts(entry, probe);
+  return { findings: checkFiles(facts, target), topics: facts.topics, folders: facts.folders };
 }
 
 function topicsOf(
   entries: readonly Entry[],
-  looked: readonly Looked[],
+  results: readonly EntryResult[],
 ): Pick<Sources, "topics" | "unknownTopics"> {
   const topics = new Map<string, TopicNeeds>();
   const unknown = new Set<string>();
   for (const [at, { topic, key }] of entries.entries()) {
-    const names = variablesIn(topic).length === 0 ? [topic] : (looked[at]?.topics ?? []);
+    const names = variablesIn(topic).length === 0 ? [topic] : (results[at]?.topics ?? []);
     if (names.length === 0) unknown.add(topic);
     for (const name of names)
       topics.set(name, {

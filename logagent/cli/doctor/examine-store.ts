@@ -11,10 +11,17 @@ import { skipped } from "./checks/finding.ts";
 import { checkIdentity, checkList, checkNoIdentity } from "./checks/list.ts";
 import { checkEndpoints, checkPermissions, checkRefusedLogin } from "./checks/store.ts";
 import { checkClock } from "./checks/time.ts";
-import { LOOKUP_STEPS, type Visit, within } from "./examination.ts";
-import { askClaimants, askList, findIdentity, keptEntries } from "./facts/list.ts";
+import { type CheckContext, deadline, LOOKUP_STEPS } from "./examination.ts";
+import { fetchClaimants, fetchList, findIdentity, keptEntries } from "./facts/list.ts";
 import { lookUpAhead } from "./facts/lookups.ts";
-import { askClock, askEndpoint, askRights, clientOf, rightsNeeded, storeTrouble } from "./facts/store.ts";
+import {
+  clientOf,
+  measureClockSkew,
+  probeEndpoint,
+  probePermissions,
+  requiredPermissions,
+  storeErrorInfo,
+} from "./facts/store.ts";
 
 export interface StoreOutcome {
   /** The entries that the agent runs, if known. */
@@ -28,52 +35,52 @@ export interface StoreOutcome {
 /** A client, or the reason why there is none. */
 type Access = StoreClient | string;
 
-export async function examineStore(visit: Visit): Promise<StoreOutcome> {
-  const { config, subject, timeoutMs, tell } = visit;
+export async function examineStore(ctx: CheckContext): Promise<StoreOutcome> {
+  const { config, target, timeoutMs, report } = ctx;
   const { store } = config;
   const remote = store.endpoints
     .map((one) => parseEndpoint(one))
     .filter(({ socket }) => socket === undefined);
   await lookUpAhead(
     remote.map(({ address }) => address),
-    within(LOOKUP_STEPS * timeoutMs),
+    deadline(LOOKUP_STEPS * timeoutMs),
   );
-  const options = { ...within(timeoutMs), timeoutMs };
-  const isUsable = !visit.unusable.has("store");
+  const options = { ...deadline(timeoutMs), timeoutMs };
+  const isUsable = !ctx.unusable.has("store");
   const endpoints = await Promise.all(
-    (isUsable ? store.endpoints : []).map((one) => askEndpoint(one, store, options)),
+    (isUsable ? store.endpoints : []).map((one) => probeEndpoint(one, store, options)),
   );
-  tell(
+  report(
     "store",
     isUsable
-      ? checkEndpoints(endpoints, { store, subject })
+      ? checkEndpoints(endpoints, { store, target })
       : [skipped("a file under store.tls cannot be used")],
   );
   const reached = endpoints
     .filter(({ state }) => state.kind !== "unreachable")
     .map(({ endpoint }) => endpoint);
-  const clock = examineClock(reached[0], visit);
+  const clock = examineClock(reached[0], ctx);
 
   const serving = endpoints.filter(({ state }) => state.kind === "serving").map(({ endpoint }) => endpoint);
-  const [refusal] = endpoints.flatMap(({ state }) => (state.kind === "login-refused" ? state.trouble : []));
-  using client = serving.length === 0 ? undefined : clientOf({ ...store, endpoints: serving }, visit);
+  const [refusal] = endpoints.flatMap(({ state }) => (state.kind === "login-refused" ? state.failure : []));
+  using client = serving.length === 0 ? undefined : clientOf({ ...store, endpoints: serving }, ctx);
   const access =
     client ?? (refusal === undefined ? "no member of the store serves" : "the store refuses the login");
-  const { ip, doubts } = await findIdentity({ ...within(timeoutMs), config, client });
+  const { ip, warnings } = await findIdentity({ ...deadline(timeoutMs), config, client });
   const isRefused = client === undefined && refusal !== undefined;
-  if (isRefused) tell("login", [checkRefusedLogin(refusal, ip, { store, subject })]);
+  if (isRefused) report("login", [checkRefusedLogin(refusal, ip, { store, target })]);
   if (ip === undefined) {
-    tell("identity", [checkNoIdentity(doubts, subject)]);
+    report("identity", [checkNoIdentity(warnings, target)]);
     for (const check of isRefused ? (["list"] as const) : (["login", "list"] as const))
-      tell(check, [skipped("the agent has no identity")]);
+      report(check, [skipped("the agent has no identity")]);
     await clock;
     return { entries: undefined, reached };
   }
-  const host = hostOf(ip, visit);
+  const host = hostOf(ip, ctx);
   const [entries] = await Promise.all([
-    examineList(host, access, visit),
-    examineIdentity({ ip, doubts }, access, visit),
-    isRefused || examineRights(host, access, visit),
+    examineList(host, access, ctx),
+    examineIdentity({ ip, warnings }, access, ctx),
+    isRefused || examinePermissions(host, access, ctx),
     clock,
   ]);
   return { entries, identity: ip, reached };
@@ -81,60 +88,62 @@ export async function examineStore(visit: Visit): Promise<StoreOutcome> {
 
 async function examineClock(
   endpoint: string | undefined,
-  { config, subject, isSynchronized, timeoutMs, tell }: Visit,
+  { config, target, isSynchronized, timeoutMs, report }: CheckContext,
 ): Promise<void> {
   const skew =
-    endpoint === undefined ? "no member answers" : await askClock(endpoint, config.store, within(timeoutMs));
-  tell("clock", checkClock({ isSynchronized, skew }, subject));
+    endpoint === undefined
+      ? "no member answers"
+      : await measureClockSkew(endpoint, config.store, deadline(timeoutMs));
+  report("clock", checkClock({ isSynchronized, skew }, target));
 }
 
-async function examineRights(host: FollowedHost, access: Access, visit: Visit): Promise<void> {
+async function examinePermissions(host: FollowedHost, access: Access, ctx: CheckContext): Promise<void> {
   const {
     config: { store },
-    subject,
+    target,
     subjects,
     timeoutMs,
-    tell,
-  } = visit;
-  if (typeof access === "string") return tell("login", [skipped(access)]);
+    report,
+  } = ctx;
+  if (typeof access === "string") return report("login", [skipped(access)]);
   const { ip, keys } = host;
   const statusKey = store.statusKey.replace("%s", ip);
   const isUsual =
     keys.list === `${keys.prefix}/${ip}/${CONFIG_NAME}` && statusKey === `${keys.prefix}/${ip}/status`;
   const user = store.username || /^CN=(.*)$/m.exec(subjects.store ?? "")?.[1];
-  const answers = await askRights(access, rightsNeeded(host, statusKey), within(timeoutMs));
-  tell("login", [
-    checkPermissions({ ...answers, ip, user, prefix: isUsual ? keys.prefix : undefined }, { store, subject }),
+  const probed = await probePermissions(access, requiredPermissions(host, statusKey), deadline(timeoutMs));
+  report("login", [
+    checkPermissions({ ...probed, ip, user, prefix: isUsual ? keys.prefix : undefined }, { store, target }),
   ]);
 }
 
 async function examineList(
   host: FollowedHost,
   access: Access,
-  { config, subject, timeoutMs, tell }: Visit,
+  { config, target, timeoutMs, report }: CheckContext,
 ): Promise<readonly Entry[] | undefined> {
   const { state, entries } =
     typeof access === "string"
       ? { state: { kind: "unread", why: access } as const, entries: undefined }
-      : await askList(host, { ...within(timeoutMs), config, client: access });
+      : await fetchList(host, { ...deadline(timeoutMs), config, client: access });
   const kept = entries === undefined ? await keptEntries(host, config) : undefined;
-  tell("list", checkList({ state, keptEntries: kept?.length }, { store: config.store, subject }));
+  report("list", checkList({ state, keptEntries: kept?.length }, { store: config.store, target }));
   return entries ?? kept;
 }
 
 async function examineIdentity(
-  identity: { readonly ip: string; readonly doubts: readonly string[] },
+  identity: { readonly ip: string; readonly warnings: readonly string[] },
   access: Access,
-  { config, subject, timeoutMs, tell }: Visit,
+  { config, target, timeoutMs, report }: CheckContext,
 ): Promise<void> {
   const { store } = config;
   const claimants =
     typeof access === "string"
       ? access
-      : await askClaimants(store.statusKey.replace("%s", identity.ip), {
-          ...within(timeoutMs),
+      : await fetchClaimants(store.statusKey.replace("%s", identity.ip), {
+          ...deadline(timeoutMs),
           config,
           client: access,
-        }).catch((error: unknown) => `the status cannot be read: ${storeTrouble(error).message}`);
-  tell("identity", checkIdentity({ ...identity, hostname: hostname(), claimants }, { store, subject }));
+        }).catch((error: unknown) => `the status cannot be read: ${storeErrorInfo(error).message}`);
+  report("identity", checkIdentity({ ...identity, hostname: hostname(), claimants }, { store, target }));
 }

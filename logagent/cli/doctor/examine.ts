@@ -16,71 +16,68 @@ import { type CertificateFacts, checkCertificates, checkClock } from "./checks/t
 import { checkTopic } from "./checks/topics.ts";
 import { checkTransactions } from "./checks/transactions.ts";
 import {
+  type CheckContext,
+  deadline,
   type Examination,
   LOOKUP_STEPS,
-  type Tell,
-  type Visit,
-  WITHOUT_RIGHTS,
-  within,
+  type Reporter,
+  WITHOUT_PERMISSIONS,
 } from "./examination.ts";
 import { examineSources, type Sources } from "./examine-sources.ts";
 import { examineStore } from "./examine-store.ts";
 import { isKafka, readConfig } from "./facts/config.ts";
-import { lookAtData, lookAtFolder } from "./facts/folders.ts";
-import { askBrokers, askTopics, brokerCertificates, type Cluster } from "./facts/kafka.ts";
+import { collectDataFacts, collectFolderFacts } from "./facts/folders.ts";
+import { brokerCertificates, type Cluster, describeTopics, probeBrokers } from "./facts/kafka.ts";
 import { endpointCertificates } from "./facts/store.ts";
-import { askTransactions } from "./facts/transactions.ts";
+import { collectTransactionFacts } from "./facts/transactions.ts";
 
 /** Reports every check except "agent". Leaves connections open, because the process exits afterwards. */
-export async function examine(examination: Examination, tell: Tell): Promise<void> {
-  const { subject, timeoutMs, isSynchronized } = examination;
-  const { facts, config, ...files } = await readConfig(subject, within(timeoutMs));
+export async function examine(examination: Examination, report: Reporter): Promise<void> {
+  const { target, timeoutMs, isSynchronized } = examination;
+  const { facts, config, ...files } = await readConfig(target, deadline(timeoutMs));
   const isUnknown =
-    !subject.hasRights &&
+    !target.hasPermissions &&
     (facts.kind === "refused" ? [facts.problem] : facts.problems).some(({ obstacle }) => obstacle);
-  tell("config", isUnknown ? [skipped(WITHOUT_RIGHTS)] : checkConfig(facts, subject));
+  report("config", isUnknown ? [skipped(WITHOUT_PERMISSIONS)] : checkConfig(facts, target));
   if (config === undefined) {
     const why = "the config cannot be used";
-    tell("clock", checkClock({ isSynchronized, skew: why }, subject));
+    report("clock", checkClock({ isSynchronized, skew: why }, target));
     for (const check of CHECKS)
-      if (!["agent", "config", "clock"].includes(check)) tell(check, [skipped(why)]);
+      if (!["agent", "config", "clock"].includes(check)) report(check, [skipped(why)]);
     return;
   }
-  const visit = { ...examination, ...files, config, tell };
-  const [{ entries, identity, reached }, cluster] = await Promise.all([
-    examineStore(visit),
-    examineSink(visit),
-  ]);
-  const certificates = examineCertificates(visit, { reached, cluster });
-  const sources = await examineSources(entries, visit);
-  examineLimits(sources, visit);
+  const ctx = { ...examination, ...files, config, tell: report };
+  const [{ entries, identity, reached }, cluster] = await Promise.all([examineStore(ctx), examineSink(ctx)]);
+  const certificates = examineCertificates(ctx, { reached, cluster });
+  const sources = await examineSources(entries, ctx);
+  examineLimits(sources, ctx);
   const transactor = entries?.some(isExactlyOnce) ? identity : undefined;
-  tell("topics", await examineTopics(sources, cluster, { ...visit, transactor }));
-  await examineData(sources, visit);
-  tell("certificates", await certificates);
+  report("topics", await examineTopics(sources, cluster, { ...ctx, transactor }));
+  await examineData(sources, ctx);
+  report("certificates", await certificates);
 }
 
 /** Returns undefined if no broker was contacted. */
 async function examineSink({
   config,
-  subject,
+  target,
   unusable,
   timeoutMs,
-  tell,
-}: Visit): Promise<Cluster | undefined> {
+  report,
+}: CheckContext): Promise<Cluster | undefined> {
   const { sink } = config;
   if (isKafka(config) && !unusable.has("sink")) {
-    const cluster = await askBrokers(config, () => within(timeoutMs), within(LOOKUP_STEPS * timeoutMs));
-    tell("sink", checkBrokers(cluster, { sink, subject }));
+    const cluster = await probeBrokers(config, () => deadline(timeoutMs), deadline(LOOKUP_STEPS * timeoutMs));
+    report("sink", checkBrokers(cluster, { sink, target }));
     return cluster;
   }
-  if (isKafka(config)) tell("sink", [skipped("a file under sink: cannot be used")]);
-  else if (sink.type === "stdout") tell("sink", [ok("lines go to standard output")]);
-  else if (!subject.hasRights) tell("sink", [skipped(WITHOUT_RIGHTS)]);
+  if (isKafka(config)) report("sink", [skipped("a file under sink: cannot be used")]);
+  else if (sink.type === "stdout") report("sink", [ok("lines go to standard output")]);
+  else if (!target.hasPermissions) report("sink", [skipped(WITHOUT_PERMISSIONS)]);
   else {
-    const folder = await lookAtFolder(sink.path, { ...within(timeoutMs), account: subject.account });
-    const room = checkFreeSpace(folder);
-    tell("sink", [checkFolder(folder, subject), ...(room.status === "ok" ? [] : [room])]);
+    const folder = await collectFolderFacts(sink.path, { ...deadline(timeoutMs), account: target.account });
+    const space = checkFreeSpace(folder);
+    report("sink", [checkFolder(folder, target), ...(space.status === "ok" ? [] : [space])]);
   }
   return undefined;
 }
@@ -89,20 +86,19 @@ async function examineSink({
 async function examineTopics(
   sources: Sources | undefined,
   cluster: Cluster | undefined,
-  visit: Visit & { readonly transactor: string | undefined },
+  ctx: CheckContext & { readonly transactor: string | undefined },
 ): Promise<readonly Finding[]> {
-  const { sink } = visit.config;
-  if (!isKafka(visit.config)) return [ok(`sink ${sink.type} needs none`)];
+  const { sink } = ctx.config;
+  if (!isKafka(ctx.config)) return [ok(`sink ${sink.type} needs none`)];
   if (cluster?.connection === undefined) return [skipped("no broker of the agent's cluster answers")];
   if (sources === undefined) return [skipped("there is no list")];
   const unknown = sources.unknownTopics.map((topic) => skipped(`${topic}, which no file gives a value yet`));
   try {
     const reached = { ...cluster, connection: cluster.connection };
-    const topics = await askTopics(sources.topics, reached, within(visit.timeoutMs));
-    const context = { sink, principal: principalOf(visit) };
-    const names =
-      visit.transactor === undefined ? undefined : logOptionsOf(sink.transactions, visit.transactor);
-    const transactions = names && (await askTransactions(names, reached, within(visit.timeoutMs)));
+    const topics = await describeTopics(sources.topics, reached, deadline(ctx.timeoutMs));
+    const context = { sink, principal: principalOf(ctx) };
+    const names = ctx.transactor === undefined ? undefined : logOptionsOf(sink.transactions, ctx.transactor);
+    const transactions = names && (await collectTransactionFacts(names, reached, deadline(ctx.timeoutMs)));
     return orOk(
       [
         ...topics.flatMap((topic) => checkTopic(topic, context)),
@@ -118,55 +114,58 @@ async function examineTopics(
 }
 
 /** Follows Kafka's default principal mapping. A distinguished name is written in reverse order (RFC 2253). */
-function principalOf({ config: { sink }, subjects }: Visit): string {
+function principalOf({ config: { sink }, subjects }: CheckContext): string {
   if (sink.sasl.mechanism !== "none") return `User:${sink.sasl.username || "SUBJECT-OF-THE-TOKEN"}`;
   return `User:${subjects.sink?.split("\n").reverse().join(",") ?? "ANONYMOUS"}`;
 }
 
 async function examineData(
   sources: Sources | undefined,
-  { config, subject, timeoutMs, tell }: Visit,
+  { config, target, timeoutMs, report }: CheckContext,
 ): Promise<void> {
-  const data = await lookAtData(config.dataDir, { ...within(timeoutMs), account: subject.account });
-  tell("data", subject.hasRights ? checkData(data, subject) : [skipped(WITHOUT_RIGHTS)]);
-  tell("disk", [checkFreeSpace(data, sources?.buffersBytes)]);
+  const data = await collectDataFacts(config.dataDir, { ...deadline(timeoutMs), account: target.account });
+  report("data", target.hasPermissions ? checkData(data, target) : [skipped(WITHOUT_PERMISSIONS)]);
+  report("disk", [checkFreeSpace(data, sources?.buffersBytes)]);
 }
 
-function examineLimits(sources: Sources | undefined, { config, subject, inotify, tell }: Visit): void {
+function examineLimits(
+  sources: Sources | undefined,
+  { config, target, inotify, report }: CheckContext,
+): void {
   if (sources?.needs === undefined) {
     const why = skipped(
       sources === undefined ? "there is no list" : "the files of the list are not all known",
     );
-    tell("open-files", [why]);
-    tell("inotify", [why]);
+    report("open-files", [why]);
+    report("inotify", [why]);
     return;
   }
   const { files, folders } = sources.needs;
   const { openFilesMax } = config;
-  const heldMax = openFilesLimit(openFilesMax, subject.descriptorsMax).limit;
-  tell("open-files", [
-    checkDescriptors({ files, heldMax, wantedMax: openFilesMax ?? OPEN_FILES_DEFAULT_MAX }, subject),
+  const heldMax = openFilesLimit(openFilesMax, target.descriptorsMax).limit;
+  report("open-files", [
+    checkDescriptors({ files, heldMax, wantedMax: openFilesMax ?? OPEN_FILES_DEFAULT_MAX }, target),
   ]);
-  tell(
+  report(
     "inotify",
     inotify === undefined
       ? [skipped("the kernel does not tell its limits")]
-      : checkInotify(inotify, folders, subject),
+      : checkInotify(inotify, folders, target),
   );
 }
 
 /** Checks the agent's own certificates, and those of the servers that responded. */
 async function examineCertificates(
-  { config, certificates, unusable, timeoutMs }: Visit,
+  { config, certificates, unusable, timeoutMs }: CheckContext,
   { reached, cluster }: { readonly reached: readonly string[]; readonly cluster: Cluster | undefined },
 ): Promise<readonly Finding[]> {
-  const options = within(timeoutMs);
+  const options = deadline(timeoutMs);
   const found: CertificateFacts[] = [...certificates];
   const unseen = [...unusable].map((section) => `${section}, whose files cannot be used`);
-  const note = (server: string, asking: Promise<readonly CertificateFacts[]> | false) =>
-    asking === false
+  const collect = (server: string, request: Promise<readonly CertificateFacts[]> | false) =>
+    request === false
       ? unseen.push(`${server}, which has not answered`)
-      : asking.then(
+      : request.then(
           (chain) => found.push(...chain),
           (error: unknown) => unseen.push(`${server}: ${errorMessage(error)}`),
         );
@@ -176,12 +175,12 @@ async function examineCertificates(
   const brokers = config.sink.tls.enabled ? (cluster?.brokers ?? []) : [];
   await Promise.all([
     ...endpoints.map((endpoint) =>
-      note(endpoint, reached.includes(endpoint) && endpointCertificates(endpoint, config.store, options)),
+      collect(endpoint, reached.includes(endpoint) && endpointCertificates(endpoint, config.store, options)),
     ),
-    ...brokers.map(({ address, answer }) =>
-      note(
+    ...brokers.map(({ address, result }) =>
+      collect(
         `broker ${hostPortText(address)}`,
-        "clusterId" in answer && brokerCertificates(address, config, options),
+        "clusterId" in result && brokerCertificates(address, config, options),
       ),
     ),
   ]);

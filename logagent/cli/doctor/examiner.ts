@@ -11,9 +11,9 @@ import { isDeepStrictEqual } from "node:util";
 import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
-import { type Examination, wholeLimitMs } from "./examination.ts";
+import { type Examination, totalTimeoutMs } from "./examination.ts";
 import { CAPABILITIES } from "./facts/accounts.ts";
-import type { Found } from "./facts/find-subject.ts";
+import type { FoundTarget } from "./facts/find-subject.ts";
 import { SYSTEM_PATH } from "./facts/programs.ts";
 
 /** The hidden `logagent doctor` option that runs the examiner. */
@@ -22,33 +22,36 @@ const EXAMINED = CHECKS.filter((check) => check !== "agent");
 
 /** Resolves with a result for every check, even if the examiner dies or the signal is aborted. */
 export async function runExaminer(
-  found: Found,
-  told: Omit<Examination, "subject" | "changesUser">,
+  found: FoundTarget,
+  input: Omit<Examination, "subject" | "changesUser">,
   { signal }: Abortable,
 ): Promise<readonly Result[]> {
-  const { subject } = found;
-  const { words, changesUser } = launcherOf(found);
-  const [program = "", ...rest] = [...words, ...ownCommandLine(), "doctor", EXAMINER_OPTION];
+  const { target } = found;
+  const { args, changesUser } = launcherOf(found);
+  const [program = "", ...rest] = [...args, ...ownCommandLine(), "doctor", EXAMINER_OPTION];
   // LOGAGENT_* variables may hold passwords, so they go through stdin. Node needs the others at startup.
-  const variables = Object.entries(subject.variables).filter(([name]) => !name.startsWith("LOGAGENT_"));
+  const variables = Object.entries(target.variables).filter(([name]) => !name.startsWith("LOGAGENT_"));
   const child = spawn(program, rest, {
     cwd: "/",
     env: { ...Object.fromEntries(variables), PATH: SYSTEM_PATH },
   });
-  const examination: Examination = { ...told, subject, changesUser };
+  const examination: Examination = { ...input, target, changesUser };
   child.stdin.on("error", () => undefined).end(JSON.stringify(examination));
   const results: Result[] = [];
   const read = async () => {
     for await (const line of createInterface(child.stdout)) results.push(JSON.parse(line));
   };
   try {
-    const [, said, [code, killedBy]] = await untilAborted(
+    const [, stderr, [code, killedBy]] = await untilAborted(
       Promise.all([read(), text(child.stderr), once(child, "exit")]),
       { signal },
     );
-    return withUntold(results, said.trim().split("\n").at(-1) || `it ended with ${killedBy ?? code}`);
+    return withMissingChecks(
+      results,
+      stderr.trim().split("\n").at(-1) || `it ended with ${killedBy ?? code}`,
+    );
   } catch (error) {
-    return withUntold(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
+    return withMissingChecks(results, errorMessage(error), errorCode(error) === "ETIMEDOUT");
   } finally {
     // A process in uninterruptible sleep may survive even this.
     child.kill("SIGKILL");
@@ -58,15 +61,15 @@ export async function runExaminer(
 }
 
 /** The examiner's entry point. Reads its input from stdin, and writes one line of JSON per check. */
-export async function beExaminer(): Promise<void> {
+export async function examinerMain(): Promise<void> {
   const { examine } = await import("./examine.ts");
   const examination = (await json(process.stdin)) as Examination;
   // A pending getaddrinfo can't be canceled and would block a normal exit. The timer covers a killed parent.
   const end = () => process.kill(process.pid, "SIGKILL");
-  setTimeout(end, wholeLimitMs(examination.timeoutMs));
+  setTimeout(end, totalTimeoutMs(examination.timeoutMs));
   try {
     if (examination.changesUser) {
-      const { uid, gid, groups } = examination.subject.account;
+      const { uid, gid, groups } = examination.target.account;
       process.setgroups?.([...groups]);
       process.setgid?.(gid);
       process.setuid?.(uid);
@@ -82,15 +85,15 @@ export async function beExaminer(): Promise<void> {
 }
 
 /** The wrappers to run the examiner with. Node can switch users itself, but can't keep capabilities while doing so. */
-function launcherOf({ subject, caller, namespaces }: Found): {
-  words: readonly string[];
+function launcherOf({ target, caller, namespaces }: FoundTarget): {
+  args: readonly string[];
   changesUser: boolean;
 } {
-  const { account, hasRights, running } = subject;
+  const { account, hasPermissions, running } = target;
   const { uid, gid, groups, capabilities } = account;
   const enter = namespaces.length === 0 ? [] : ["nsenter", `--target=${running?.pid}`, ...namespaces, "--"];
-  if (!hasRights || isDeepStrictEqual(account, caller)) return { words: enter, changesUser: false };
-  if (uid !== 0 && capabilities.length === 0) return { words: enter, changesUser: true };
+  if (!hasPermissions || isDeepStrictEqual(account, caller)) return { args: enter, changesUser: false };
+  if (uid !== 0 && capabilities.length === 0) return { args: enter, changesUser: true };
   const signed = CAPABILITIES.map((name) => `${capabilities.includes(name) ? "+" : "-"}${name}`).join(",");
   const sets = (uid === 0 ? ["bounding-set", "inh-caps"] : ["inh-caps", "ambient-caps"]).map(
     (set) => `--${set}=${signed}`,
@@ -98,7 +101,7 @@ function launcherOf({ subject, caller, namespaces }: Found): {
   // A user namespace may forbid setgroups(2), even for the groups that the process already has.
   const isSameUser = isDeepStrictEqual({ ...account, capabilities: [] }, { ...caller, capabilities: [] });
   const user = isSameUser ? [] : [`--reuid=${uid}`, `--regid=${gid}`, `--groups=${groups.join(",")}`];
-  return { words: [...enter, "setpriv", ...user, ...sets, "--"], changesUser: false };
+  return { args: [...enter, "setpriv", ...user, ...sets, "--"], changesUser: false };
 }
 
 /** The command that reruns this program. The packages' launcher takes the command name as its first argument. */
@@ -112,14 +115,14 @@ function ownCommandLine(): readonly string[] {
   ];
 }
 
-function withUntold(results: readonly Result[], why: string, isTimeout = false): readonly Result[] {
-  const untold = EXAMINED.filter((check) => !results.some((result) => result.check === check));
-  if (untold.length === 0) return results;
+function withMissingChecks(results: readonly Result[], why: string, isTimeout = false): readonly Result[] {
+  const missing = EXAMINED.filter((check) => !results.some((result) => result.check === check));
+  if (missing.length === 0) return results;
   const advice = "A disk or a mount may hang. On a slow machine, give a longer --timeout.";
   const ended = failed(`the checks were not finished: ${why}`, isTimeout ? { advice } : {});
   return [
     { check: "agent", findings: [ended] },
     ...results,
-    ...untold.map((check) => ({ check, findings: [skipped("the checks were not finished")] })),
+    ...missing.map((check) => ({ check, findings: [skipped("the checks were not finished")] })),
   ];
 }

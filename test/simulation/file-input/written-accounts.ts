@@ -29,7 +29,7 @@ export async function checkWritten(
   const byNumber = new Map(losses.map((loss) => [loss.number, loss]));
   const { problems } = audit(
     { checkpoints, losses: byNumber, damaged, writtenAtMs: 0 },
-    { places: new Map(), hasAgent: true },
+    { locations: new Map(), hasAgent: true },
   );
   hold(
     "what is written adds up",

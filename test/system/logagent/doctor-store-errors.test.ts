@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { isOwnCertificateRejected, isVerifyError } from "../../../base/net/tls-errors.ts";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
-import { askEndpoint } from "../../../logagent/cli/doctor/facts/store.ts";
+import { probeEndpoint } from "../../../logagent/cli/doctor/facts/store.ts";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
 
@@ -16,11 +16,11 @@ async function codeAt(endpoint: string, tls: object = {}): Promise<string> {
     store: { endpoints: [endpoint], tls },
     sink: { type: "stdout" },
   });
-  const { state } = await askEndpoint(endpoint, store, {
+  const { state } = await probeEndpoint(endpoint, store, {
     timeoutMs: 5_000,
     signal: AbortSignal.timeout(20_000),
   });
-  return state.kind === "unreachable" ? (state.trouble.code ?? "") : assert.fail(state.kind);
+  return state.kind === "unreachable" ? (state.failure.code ?? "") : assert.fail(state.kind);
 }
 
 async function codeWith({ cert, key }: KeyPair, ca: string, server: object = {}): Promise<string> {

@@ -7,8 +7,8 @@ import { gzipSync } from "node:zlib";
 import { entrySchema } from "../../../conf/collect/entry.ts";
 import { type Audit, audit } from "../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../logagent/cli/audit/audit-text.ts";
-import { findPlaces } from "../../../logagent/cli/audit/file-places.ts";
-import { readAccounts, type WrittenAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
+import { locateFiles } from "../../../logagent/cli/audit/file-places.ts";
+import { readAccounts, type StoredAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
@@ -18,9 +18,9 @@ import { SourceFixture } from "../../support/source-fixture.ts";
 
 const accountsOf = (fixture: SourceFixture) => readAccounts(join(fixture.folder, "checkpoints"));
 
-async function audited(written: WrittenAccounts, hasAgent = true): Promise<Audit> {
+async function audited(written: StoredAccounts, hasAgent = true): Promise<Audit> {
   return audit(written, {
-    places: await findPlaces(written.checkpoints.files, { list: listInodes }),
+    locations: await locateFiles(written.checkpoints.files, { list: listInodes }),
     hasAgent,
   });
 }
@@ -211,12 +211,12 @@ suite("audit()", () => {
     ...record,
     account: { ...record.account, ...account },
   });
-  type Change = (written: WrittenAccounts, last: Checkpoint, loss: JournaledLoss) => WrittenAccounts;
-  const withRecords = (written: WrittenAccounts, records: readonly Checkpoint[]): WrittenAccounts => ({
+  type Change = (written: StoredAccounts, last: Checkpoint, loss: JournaledLoss) => StoredAccounts;
+  const withRecords = (written: StoredAccounts, records: readonly Checkpoint[]): StoredAccounts => ({
     ...written,
     checkpoints: { ...written.checkpoints, files: records },
   });
-  const withLoss = (written: WrittenAccounts, loss: JournaledLoss): WrittenAccounts => ({
+  const withLoss = (written: StoredAccounts, loss: JournaledLoss): StoredAccounts => ({
     ...written,
     losses: new Map([...written.losses, [loss.number, loss]]),
   });

@@ -67,7 +67,7 @@ function mint(store: CheckpointStore, seen: number): Checkpoint {
 }
 
 const auditedHere = async () =>
-  audit(await readAccounts(folder), { places: new Map(), hasAgent: true }).problems;
+  audit(await readAccounts(folder), { locations: new Map(), hasAgent: true }).problems;
 const losses = (path = current()) => decodeLosses(readFileSync(path), path).losses;
 
 suite("the loss journal in a folder", () => {

@@ -1,7 +1,7 @@
 /** Explains why the agent can't access a path, and suggests the smallest change that fixes it. */
 import type { Fix } from "./finding.ts";
 import { changeUnit, install, restart, unitPath } from "./mends.ts";
-import { isInside, type Subject } from "./subject.ts";
+import { isInside, type Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** Groups meant for reading logs. Joining any other group could grant more access than needed. */
@@ -27,42 +27,42 @@ export function obstacleText({ path, owner, group, mode }: Obstacle, named: stri
 }
 
 /** Gives the agent read access past an obstacle: by a log group if possible, or else by ACLs and `grants`. */
-export function letRead(subject: Subject, obstacle: Obstacle, grants: readonly string[]): Fix {
+export function grantRead(target: Target, obstacle: Obstacle, grants: readonly string[]): Fix {
   const { group, mode } = obstacle;
-  if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !subject.groupNames.includes(group)) {
+  if (LOG_GROUPS.includes(group) && (mode & GROUP_MAY_READ) !== 0 && !target.groupNames.includes(group)) {
     return {
       advice: `Give the agent the group ${group}. It has it from its next start on.`,
       commands:
-        subject.unit === undefined
-          ? [command("usermod", "-aG", group, subject.user), ...restart(subject)]
-          : changeUnit(subject, [`SupplementaryGroups=${group}`]),
+        target.unit === undefined
+          ? [command("usermod", "-aG", group, target.user), ...restart(target)]
+          : changeUnit(target, [`SupplementaryGroups=${group}`]),
     };
   }
   const closed = foldersBetween(obstacle);
   return {
     commands: [
-      ...install(subject, { program: "setfacl", from: "acl" }),
-      ...(closed.length === 0 ? [] : [command("setfacl", "-m", `u:${subject.user}:x`, ...closed)]),
+      ...install(target, { program: "setfacl", from: "acl" }),
+      ...(closed.length === 0 ? [] : [command("setfacl", "-m", `u:${target.user}:x`, ...closed)]),
       ...grants,
     ],
   };
 }
 
-export function letReadFile(subject: Subject, obstacle: Obstacle): Fix {
-  return letRead(subject, obstacle, [command("setfacl", "-m", `u:${subject.user}:r`, obstacle.wanted)]);
+export function grantReadFile(target: Target, obstacle: Obstacle): Fix {
+  return grantRead(target, obstacle, [command("setfacl", "-m", `u:${target.user}:r`, obstacle.wanted)]);
 }
 
 /** The unit's sandbox setting that hides a path, if any, and its fix. */
 export function hiddenBy(
-  subject: Subject,
+  target: Target,
   path: string,
 ): { readonly setting: string; readonly fix: Fix } | undefined {
-  const sandbox = subject.unit?.sandbox;
+  const sandbox = target.unit?.sandbox;
   const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
   if (sandbox === undefined) return undefined;
   const by = (setting: string, ...instead: readonly string[]) => ({
-    setting: `${setting} of ${subject.unit?.name}`,
-    mend: { commands: changeUnit(subject, instead) },
+    setting: `${setting} of ${target.unit?.name}`,
+    mend: { commands: changeUnit(target, instead) },
   });
   if (isIn(sandbox.inaccessible)) {
     const others = sandbox.inaccessible.filter((folder) => !isInside(path, folder));
@@ -76,7 +76,7 @@ export function hiddenBy(
 }
 
 /** Whether the agent's unit mounts a path read-only. */
-export function isReadOnlyByUnit({ unit }: Subject, path: string): boolean {
+export function isReadOnlyByUnit({ unit }: Target, path: string): boolean {
   const isIn = (folders: readonly string[]) => folders.some((folder) => isInside(path, folder));
   if (unit === undefined) return false;
   const { protectSystem, protectHome, privateTmp, writable, stateFolders, bound } = unit.sandbox;

@@ -1,7 +1,7 @@
 import { someOf } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, restart } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** Facts collected while locating the agent. */
@@ -12,23 +12,23 @@ export interface AgentFacts {
   /** The name of the agent's unit, if that is masked. */
   readonly maskedUnit: string | undefined;
   /** The value of `--user`. */
-  readonly askedUser: string | undefined;
+  readonly requestedUser: string | undefined;
   readonly isConfigNewer: boolean;
   /** The config file and the environment load without errors. */
   readonly isConfigUsable: boolean;
   /** The doctor's own arguments, for suggesting a rerun. */
-  readonly words: readonly string[];
+  readonly args: readonly string[];
 }
 
 /** Checks whether the agent is running, and reports the account under which the other checks run. */
-export function checkAgent(subject: Subject, facts: AgentFacts): readonly Finding[] {
-  if (subject.isUnseen) {
+export function checkAgent(target: Target, facts: AgentFacts): readonly Finding[] {
+  if (target.isInvisible) {
     const advice = "Run the doctor as root, or in the agent's container.";
     return [failed("a process that cannot be seen from here holds the data folder", { advice })];
   }
   return [
-    ...stateOf(subject, facts),
-    rightsOf(subject, facts),
+    ...stateOf(target, facts),
+    checkAccount(target, facts),
     ...facts.unreadableVariableFiles.map(({ path, why }) =>
       failed(`cannot read the agent's variables in ${path}: ${why}`, {
         commands: [command("ls", "-l", path)],
@@ -37,15 +37,15 @@ export function checkAgent(subject: Subject, facts: AgentFacts): readonly Findin
     ...facts.ignoredVariables.map(({ path, names }) =>
       warning(`systemd ignores ${someOf(names)} in ${path}`, {
         advice: 'Write NAME=value, without "export".',
-        commands: [edit(path), ...(facts.isConfigUsable ? restart(subject) : [])],
+        commands: [edit(path), ...(facts.isConfigUsable ? restart(target) : [])],
       }),
     ),
-    ...staleness(subject, facts),
+    ...checkStaleConfig(target, facts),
   ];
 }
 
-function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding[] {
-  const { running, unit } = subject;
+function stateOf(target: Target, { maskedUnit }: AgentFacts): readonly Finding[] {
+  const { running, unit } = target;
   if (running?.isStopped) {
     const commands = [command("kill", "-CONT", running.pid)];
     return [failed(`process ${running.pid} is stopped by a signal or a debugger`, { commands })];
@@ -65,7 +65,7 @@ function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding
   }
   if (unit === undefined) {
     const advice = "Start it as its user, when nothing else fails.";
-    const commands = [command(...asItsUser(subject), "logagent", "run", "--config", subject.configFile)];
+    const commands = [command(...asItsUser(target), "logagent", "run", "--config", target.configFile)];
     return [warning("no running agent is found", { advice, commands })];
   }
   if (unit.state.startsWith("inactive")) {
@@ -85,7 +85,7 @@ function stateOf(subject: Subject, { maskedUnit }: AgentFacts): readonly Finding
 }
 
 /** Running as root would leave files in the data folder that the agent's own user can't access. */
-function asItsUser({ origin, user, account: { uid, gid } }: Subject): readonly string[] {
+function asItsUser({ origin, user, account: { uid, gid } }: Target): readonly string[] {
   if (origin === "caller" || uid === 0) return [];
   const hasName = user !== String(uid);
   return hasName
@@ -93,9 +93,9 @@ function asItsUser({ origin, user, account: { uid, gid } }: Subject): readonly s
     : ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups"];
 }
 
-function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
-  const { user, account, groupNames, origin, running, unit } = subject;
-  const whose = {
+function checkAccount(target: Target, { requestedUser, args }: AgentFacts): Finding {
+  const { user, account, groupNames, origin, running, unit } = target;
+  const resolveAccount = {
     process: `process ${running?.pid}`,
     unit: unit?.name,
     option: "--user",
@@ -107,9 +107,9 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
     account.uid === 0 && account.capabilities.includes("dac_override")
       ? []
       : [capabilities.join(", ") || "no capabilities"];
-  const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), from ${whose}`;
-  if (!subject.hasRights) {
-    const commands = [command("sudo", "logagent", "doctor", ...words)];
+  const who = `user ${user} (${[`groups ${groupNames.join(", ")}`, ...more].join("; ")}), from ${resolveAccount}`;
+  if (!target.hasPermissions) {
+    const commands = [command("sudo", "logagent", "doctor", ...args)];
     return failed(`cannot take the rights of ${who}`, { advice: "Only root can.", commands });
   }
   if (origin === "caller" && account.uid === 0) {
@@ -117,13 +117,13 @@ function rightsOf(subject: Subject, { askedUser, words }: AgentFacts): Finding {
       advice: "If the agent will run as another user, name it with --user.",
     });
   }
-  const unused = askedUser !== undefined && origin !== "option" ? "; --user is not used" : "";
-  return ok(`checked as ${who}${subject.hasMounts ? ", with its mounts" : ""}${unused}`);
+  const unused = requestedUser !== undefined && origin !== "option" ? "; --user is not used" : "";
+  return ok(`checked as ${who}${target.hasMounts ? ", with its mounts" : ""}${unused}`);
 }
 
 /** Warns if the config changed since the agent started, because the checks use what the next start would read. */
-function staleness(subject: Subject, { isConfigNewer, isConfigUsable }: AgentFacts): readonly Finding[] {
-  const { running, variables, configFile } = subject;
+function checkStaleConfig(target: Target, { isConfigNewer, isConfigUsable }: AgentFacts): readonly Finding[] {
+  const { running, variables, configFile } = target;
   if (running === undefined) return [];
   const started = running.variables ?? variables;
   const names = Object.keys({ ...started, ...variables }).filter(
@@ -141,7 +141,7 @@ function staleness(subject: Subject, { isConfigNewer, isConfigUsable }: AgentFac
   return [
     warning(text, {
       advice: "The checks go by the new values. Restart the agent, so that it does too.",
-      commands: restart(subject),
+      commands: restart(target),
     }),
   ];
 }

@@ -2,9 +2,9 @@ import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionFix } from "./connections.ts";
-import { type Finding, type Fix, failed, ok, type Trouble, warning } from "./finding.ts";
+import { type ErrorInfo, type Finding, type Fix, failed, ok, warning } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 export interface BrokerFacts {
@@ -13,7 +13,7 @@ export interface BrokerFacts {
   readonly isConfigured: boolean;
   /** Undefined if the cluster advertises no broker at this address. */
   readonly nodeId: number | undefined;
-  readonly answer: { readonly clusterId: string } | { readonly trouble: Trouble };
+  readonly result: { readonly clusterId: string } | { readonly failure: ErrorInfo };
 }
 
 export interface ClusterFacts {
@@ -24,12 +24,12 @@ export interface ClusterFacts {
 
 interface Context {
   readonly sink: AgentConfig["sink"];
-  readonly subject: Subject;
+  readonly target: Target;
 }
 
 /** Records go to the advertised addresses. The configured ones are bootstrap servers, and one of them is enough. */
 export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): readonly Finding[] {
-  const ids = brokers.flatMap(({ answer }) => ("clusterId" in answer ? answer.clusterId : []));
+  const ids = brokers.flatMap(({ result }) => ("clusterId" in result ? result.clusterId : []));
   const ours = pin?.clusterId ?? ids[0];
   const { tls, sasl } = context.sink;
   const how = [
@@ -37,33 +37,33 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
     sasl.mechanism !== "none" && `${sasl.mechanism} ${sasl.username}`.trim(),
   ].filter(Boolean);
   return brokers.map((broker) => {
-    const { address, nodeId, isConfigured, answer } = broker;
+    const { address, nodeId, isConfigured, result } = broker;
     const name = `broker ${nodeId === undefined ? "" : `${nodeId} at `}${hostPortText(address)}`;
-    if ("trouble" in answer) {
+    if ("trouble" in result) {
       const bad = nodeId === undefined && ids.length > 0 ? warning : failed;
       const advertised = isConfigured ? "" : " (the address that it advertises)";
-      return bad(`${name}${advertised}: ${answer.trouble.message}`, fixFor(broker, answer.trouble, context));
+      return bad(`${name}${advertised}: ${result.failure.message}`, fixFor(broker, result.failure, context));
     }
-    if (answer.clusterId === ours)
+    if (result.clusterId === ours)
       return ok(`${name} answers${how.length === 0 ? "" : ` (${how.join(", ")})`}`);
-    const text = `${name} belongs to cluster ${answer.clusterId}, expected ${ours}`;
+    const text = `${name} belongs to cluster ${result.clusterId}, expected ${ours}`;
     if (pin?.file === undefined || ids.includes(pin.clusterId))
-      return failed(text, editConfig(context.subject, "Correct sink.brokers or sink.clusterId."));
+      return failed(text, editConfig(context.target, "Correct sink.brokers or sink.clusterId."));
     const advice = "See where sink.brokers lead. Only if that cluster is yours, accept it:";
     return failed(text, { advice, commands: [command("rm", pin.file)] });
   });
 }
 
-function fixFor({ address, isConfigured }: BrokerFacts, trouble: Trouble, { subject }: Context): Fix {
-  const { code, option } = trouble;
+function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { target }: Context): Fix {
+  const { code, option } = failure;
   if (option === "sink.sasl.mechanism")
-    return editConfig(subject, "Set sink.sasl.mechanism to one that the broker offers at this port.");
+    return editConfig(target, "Set sink.sasl.mechanism to one that the broker offers at this port.");
   if (code === "SASL_AUTHENTICATION_FAILED" || code === "ETOKEN")
-    return editOption(subject, {
+    return editOption(target, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice: "Correct the login under sink.sasl.",
     });
-  const fix = connectionFix(trouble, { section: "sink", address }, subject);
+  const fix = connectionFix(failure, { section: "sink", address }, target);
   if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return fix;
   // Kafka's own tools would be redirected to the same address.
   const advice =

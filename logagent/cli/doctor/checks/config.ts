@@ -1,8 +1,8 @@
 import { counted } from "../../../../base/text/format.ts";
-import { hiddenBy, letReadFile, type Obstacle, obstacleText } from "./access.ts";
+import { grantReadFile, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
 import { edit, editConfig } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** A problem with the config file, or with a file that it refers to. */
@@ -29,42 +29,42 @@ export type ConfigFacts =
       readonly savedFile: string | undefined;
     };
 
-export function checkConfig(facts: ConfigFacts, subject: Subject): readonly Finding[] {
-  if (facts.kind === "refused") return [checkFile(facts.problem, subject)];
-  const { configFile, variables, variablesFrom } = subject;
+export function checkConfig(facts: ConfigFacts, target: Target): readonly Finding[] {
+  if (facts.kind === "refused") return [checkFile(facts.problem, target)];
+  const { configFile, variables, variablesFrom } = target;
   const count = Object.keys(variables).filter((name) => name.startsWith("LOGAGENT_")).length;
   const overrides = count === 0 ? "" : `, with ${counted(count, "variable")} from ${variablesFrom}`;
   const unseen = facts.namedFiles.filter((path) => !facts.problems.some((one) => one.path === path));
   return [
     ok(`${configFile} is valid${overrides}`),
-    ...(facts.savedFile === undefined ? [] : [checkSaved(facts.savedFile, subject)]),
-    ...facts.problems.map((problem) => checkFile(problem, subject)),
-    ...(subject.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => checkHidden(path, subject) ?? [])),
+    ...(facts.savedFile === undefined ? [] : [checkSaved(facts.savedFile, target)]),
+    ...facts.problems.map((problem) => checkFile(problem, target)),
+    ...(target.hasMounts ? [] : [configFile, ...unseen].flatMap((path) => checkHidden(path, target) ?? [])),
     ...facts.warnings.map((text) =>
       facts.variableWarnings.includes(text)
-        ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(subject) })
-        : warning(text, editConfig(subject, "Correct it, or leave it if it is meant so.")),
+        ? warning(text, { advice: `Correct it in ${variablesFrom}.`, commands: editVariables(target) })
+        : warning(text, editConfig(target, "Correct it, or leave it if it is meant so.")),
     ),
   ];
 }
 
 function checkFile(
   { path, message, obstacle, isMissing, isFromVariable }: FileProblem,
-  subject: Subject,
+  target: Target,
 ): Finding {
-  const hidden = checkHidden(path, subject);
+  const hidden = checkHidden(path, target);
   if (hidden !== undefined) return hidden;
   if (obstacle !== undefined) {
-    const text = `user ${subject.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
-    return failed(text, letReadFile(subject, obstacle));
+    const text = `user ${target.user} may not read ${path}: ${obstacleText(obstacle, path)}`;
+    return failed(text, grantReadFile(target, obstacle));
   }
-  if (path !== subject.configFile)
-    return failed(message, editConfig(subject, "Put the right file there, or correct its name."));
+  if (path !== target.configFile)
+    return failed(message, editConfig(target, "Put the right file there, or correct its name."));
   if (isMissing) {
     const advice = "Write the file, or name another one with --config.";
     return failed(message, { advice, commands: [edit(path)] });
   }
-  const byVariable = isFromVariable ? editVariables(subject) : [];
+  const byVariable = isFromVariable ? editVariables(target) : [];
   const commands = [
     ...(byVariable.length > 0 ? byVariable : [edit(path)]),
     command("logagent", "doctor", "--config", path),
@@ -72,18 +72,18 @@ function checkFile(
   return failed(message, { commands });
 }
 
-function checkSaved(savedFile: string, { configFile }: Subject): Finding {
+function checkSaved(savedFile: string, { configFile }: Target): Finding {
   return warning(`rpm has put an edited config aside as ${savedFile}, and the agent does not read it`, {
     advice: "Take over what you need of it, and delete it.",
     commands: [command("diff", configFile, savedFile)],
   });
 }
 
-function checkHidden(path: string, subject: Subject): Finding | undefined {
-  const hidden = hiddenBy(subject, path);
+function checkHidden(path: string, target: Target): Finding | undefined {
+  const hidden = hiddenBy(target, path);
   return hidden && failed(`${hidden.setting} hides ${path} from the agent`, hidden.fix);
 }
 
-function editVariables({ variablesFrom }: Subject): readonly string[] {
+function editVariables({ variablesFrom }: Target): readonly string[] {
   return variablesFrom.startsWith("/") ? [edit(variablesFrom)] : [];
 }

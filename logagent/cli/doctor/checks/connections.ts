@@ -3,9 +3,9 @@
 import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
-import type { Fix, Trouble } from "./finding.ts";
+import type { ErrorInfo, Fix } from "./finding.ts";
 import { editConfig, editOption } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** A loopback address suggests that the default config was never edited. */
@@ -19,15 +19,15 @@ export interface Peer {
 
 /** `code` is a Node error code: an errno or a TLS error. */
 export function connectionFix(
-  { code = "", option: suspect }: Omit<Trouble, "message">,
+  { code = "", option: suspect }: Omit<ErrorInfo, "message">,
   { section, address }: Peer,
-  subject: Subject,
+  target: Target,
 ): Fix {
   const [server, option] = section === "store" ? ["store", "store.endpoints"] : ["broker", "sink.brokers"];
   const variable = section === "store" ? "LOGAGENT_STORE_ENDPOINTS" : "LOGAGENT_SINK_BROKERS";
   if ("path" in address)
     return {
-      advice: `See whether the ${server} runs, and whether user ${subject.user} may write its socket.`,
+      advice: `See whether the ${server} runs, and whether user ${target.user} may write its socket.`,
       commands: [command("namei", "-l", address.path)],
     };
   const { host, port } = address;
@@ -48,13 +48,13 @@ export function connectionFix(
     };
   if (isTlsMisconfigured(code) || suspect === `${section}.tls.cert`)
     return editConfig(
-      subject,
+      target,
       `Set ${section}.tls.cert and ${section}.tls.key to a certificate that the ${server} trusts.`,
     );
   if (["ECONNREFUSED", "ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH"].includes(code)) {
-    const place = Object.hasOwn(subject.variables, variable)
-      ? `${variable}, from ${subject.variablesFrom}`
-      : `${option} in ${subject.configFile}`;
+    const place = Object.hasOwn(target.variables, variable)
+      ? `${variable}, from ${target.variablesFrom}`
+      : `${option} in ${target.configFile}`;
     return {
       advice: LOOPBACK.test(host)
         ? `This address is of this machine. Start the ${server} here, or set its address with ${place}. This shows who listens.`
@@ -63,7 +63,7 @@ export function connectionFix(
     };
   }
   const tls = section === "store" ? "https:// or http://" : "sink.tls.enabled and sink.sasl";
-  return editOption(subject, {
+  return editOption(target, {
     variable,
     advice: `See whether ${option} has the right port, and whether ${tls} fit it.`,
   });

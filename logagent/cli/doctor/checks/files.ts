@@ -1,9 +1,9 @@
 import { counted, someOf } from "../../../../base/text/format.ts";
 import { definitionOf, type Problem } from "../../../../conf/diagnostics/problems.ts";
-import { folderOf, hiddenBy, letRead, type Obstacle, obstacleText } from "./access.ts";
+import { folderOf, grantRead, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";
 import { editConfig } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** Per entry and kind of problem. */
@@ -34,16 +34,16 @@ export interface FileFacts {
   readonly topics: readonly string[];
 }
 
-export function checkFiles(facts: FileFacts, subject: Subject): readonly Finding[] {
+export function checkFiles(facts: FileFacts, target: Target): readonly Finding[] {
   const { pattern, root, readable, compressed, denials, problems } = facts;
-  const hidden = subject.hasMounts && readable > 0 ? undefined : hiddenBy(subject, root);
+  const hidden = target.hasMounts && readable > 0 ? undefined : hiddenBy(target, root);
   if (hidden !== undefined)
     return [failed(`${pattern}: ${hidden.setting} hides it from the agent`, hidden.fix)];
   const unshown =
     Math.max(0, denials.length - PROBLEMS_SHOWN_MAX) + Math.max(0, problems.length - PROBLEMS_SHOWN_MAX);
   const findings = [
-    ...denials.slice(0, PROBLEMS_SHOWN_MAX).map((denial) => checkDenial(denial, { facts, subject })),
-    ...problems.slice(0, PROBLEMS_SHOWN_MAX).map((problem) => checkProblem(problem, subject)),
+    ...denials.slice(0, PROBLEMS_SHOWN_MAX).map((denial) => checkDenial(denial, { facts, target })),
+    ...problems.slice(0, PROBLEMS_SHOWN_MAX).map((problem) => checkProblem(problem, target)),
   ];
   if (unshown > 0)
     findings.push(
@@ -69,9 +69,9 @@ export function checkFiles(facts: FileFacts, subject: Subject): readonly Finding
 
 function checkDenial(
   { obstacle, kind, paths }: Denial,
-  { facts, subject }: { facts: FileFacts; subject: Subject },
+  { facts, target }: { facts: FileFacts; target: Target },
 ): Finding {
-  const { user } = subject;
+  const { user } = target;
   const folder = kind === "folder" ? obstacle.wanted : folderOf(obstacle.wanted);
   // A symlink's target may not match the name pattern.
   const isLinked = kind === "files" && !paths.includes(obstacle.wanted);
@@ -84,7 +84,7 @@ function checkDenial(
         : []
       : [`${command("find", folder, "-maxdepth", 1, "-type", "f", "-name", name, "-exec", ...grant)} {} +`];
   // The default ACL covers files that rotation creates later.
-  const fix = letRead(subject, obstacle, [
+  const fix = grantRead(target, obstacle, [
     command("setfacl", "-m", `u:${user}:rx,d:u:${user}:rX`, folder),
     ...ofFiles,
   ]);
@@ -95,10 +95,10 @@ function checkDenial(
   return failed(text, { advice, ...fix });
 }
 
-function checkProblem({ code, message }: Problem, subject: Subject): Finding {
+function checkProblem({ code, message }: Problem, target: Target): Finding {
   const { severity, advice } = definitionOf(code);
   const sentence = `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
   const isFixedInAgentFile = code === "path-not-allowed" || code === "network-mount";
-  const fix = isFixedInAgentFile ? editConfig(subject, sentence) : { advice: sentence };
+  const fix = isFixedInAgentFile ? editConfig(target, sentence) : { advice: sentence };
   return (severity === "error" ? failed : warning)(message, fix);
 }

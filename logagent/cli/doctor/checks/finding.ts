@@ -44,7 +44,7 @@ export interface Result {
 }
 
 /** An error as plain data. */
-export interface Trouble {
+export interface ErrorInfo {
   readonly code: string | undefined;
   readonly message: string;
   /** The option that is most likely wrong. */

@@ -1,10 +1,10 @@
 /** Checks the permissions and free space of the folders that the agent writes to. */
 
 import { someOf } from "../../../../base/text/format.ts";
-import { hiddenBy, isReadOnlyByUnit, letRead, type Obstacle, obstacleText } from "./access.ts";
+import { grantRead, hiddenBy, isReadOnlyByUnit, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig, unitPath } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command, sizeText } from "./words.ts";
 
 const MIB = 1024 * 1024;
@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const FREE_BYTES = { least: MIB, low: 100 * MIB } as const;
 const FREE_INODES = { least: 10, low: 1_000 } as const;
 /** The most paths to list in one command. */
-const STRANGERS_NAMED_MAX = 50;
+const PATHS_NAMED_MAX = 50;
 
 export type FolderState =
   | { readonly kind: "writable" | "read-only" }
@@ -21,7 +21,7 @@ export type FolderState =
   | { readonly kind: "denied"; readonly obstacle: Obstacle }
   | { readonly kind: "unusable"; readonly message: string };
 
-export interface Room {
+export interface FreeSpace {
   /** Available to the agent's user. Only root may use the reserved blocks. */
   readonly freeBytes: number;
   /** Undefined if the file system allocates inodes dynamically. */
@@ -32,12 +32,12 @@ export interface Room {
 export interface FolderFacts {
   readonly path: string;
   readonly state: FolderState;
-  readonly room: Room | undefined;
+  readonly space: FreeSpace | undefined;
 }
 
 export interface DataFacts extends FolderFacts {
   /** The agent's own files and folders that it can't read or write, typically left by a run as root. */
-  readonly strangers: readonly string[];
+  readonly inaccessible: readonly string[];
   /** Files that are corrupt, or that a newer agent wrote. */
   readonly unreadable: readonly {
     readonly path: string;
@@ -46,12 +46,12 @@ export interface DataFacts extends FolderFacts {
   }[];
 }
 
-export function checkData(facts: DataFacts, subject: Subject): readonly Finding[] {
-  const folder = checkFolder(facts, subject);
-  const { strangers, unreadable } = facts;
-  const owner = `${subject.user}:${subject.account.gid}`;
-  const named = strangers.slice(0, STRANGERS_NAMED_MAX);
-  const ofStrangers = failed(`user ${subject.user} may not read and write ${someOf(strangers)}`, {
+export function checkData(facts: DataFacts, target: Target): readonly Finding[] {
+  const folder = checkFolder(facts, target);
+  const { inaccessible, unreadable } = facts;
+  const owner = `${target.user}:${target.account.gid}`;
+  const named = inaccessible.slice(0, PATHS_NAMED_MAX);
+  const accessFinding = failed(`user ${target.user} may not read and write ${someOf(inaccessible)}`, {
     advice: "An agent that once ran as another user leaves such files.",
     commands: [command("chown", "-R", "-h", owner, ...named), command("chmod", "-R", "u+rwX", ...named)],
   });
@@ -60,21 +60,21 @@ export function checkData(facts: DataFacts, subject: Subject): readonly Finding[
       ? failed(message, { advice: "A newer agent wrote it. Install that version again." })
       : warning(message, { commands: [command("mv", path, `${path}.damaged`)] }),
   );
-  const problems = [...(strangers.length === 0 ? [] : [ofStrangers]), ...ofFiles];
+  const problems = [...(inaccessible.length === 0 ? [] : [accessFinding]), ...ofFiles];
   return folder.status === "ok" ? orOk(problems, folder.text) : [folder, ...problems];
 }
 
 /** Checks that the agent can write to the folder. */
-export function checkFolder({ path, state }: FolderFacts, subject: Subject): Finding {
-  const { user, account, unit } = subject;
-  const isOfSystemd = subject.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
+export function checkFolder({ path, state }: FolderFacts, target: Target): Finding {
+  const { user, account, unit } = target;
+  const isOfSystemd = target.running === undefined && unit?.sandbox.stateFolders.includes(path) === true;
   if (isOfSystemd && (state.kind === "missing" || state.kind === "denied"))
     return ok(`systemd gives ${path} to user ${user} at the start`);
   const make = command("install", "-d", "-m", "0700", "-o", user, "-g", account.gid, path);
-  const hidden = hiddenBy(subject, path);
+  const hidden = hiddenBy(target, path);
   if (hidden !== undefined) return failed(`${hidden.setting} hides ${path} from the agent`, hidden.fix);
-  if (isReadOnlyByUnit(subject, path) && !(subject.hasMounts && state.kind === "writable")) {
-    const opened = changeUnit(subject, [`ReadWritePaths=${unitPath(path)}`]);
+  if (isReadOnlyByUnit(target, path) && !(target.hasMounts && state.kind === "writable")) {
+    const opened = changeUnit(target, [`ReadWritePaths=${unitPath(path)}`]);
     const commands = state.kind === "missing" ? [make, ...opened] : opened;
     return failed(`${unit?.name} makes ${path} read-only for the agent`, { commands });
   }
@@ -93,20 +93,20 @@ export function checkFolder({ path, state }: FolderFacts, subject: Subject): Fin
     case "denied": {
       const { obstacle } = state;
       const own = [command("chown", `${user}:${account.gid}`, path), command("chmod", "u+rwx", path)];
-      const fix = obstacle.path === obstacle.wanted ? { commands: own } : letRead(subject, obstacle, [make]);
+      const fix = obstacle.path === obstacle.wanted ? { commands: own } : grantRead(target, obstacle, [make]);
       return failed(`user ${user} may not write ${path}: ${obstacleText(obstacle, path)}`, fix);
     }
     case "unusable":
-      return failed(`cannot use ${path}: ${state.message}`, editConfig(subject, "Name a folder."));
+      return failed(`cannot use ${path}: ${state.message}`, editConfig(target, "Name a folder."));
     default:
       return state satisfies never;
   }
 }
 
 /** `buffersBytes` is how much the syslog buffers may still grow. */
-export function checkFreeSpace({ path, room }: FolderFacts, buffersBytes = 0): Finding {
-  if (room === undefined) return skipped(`${path} cannot be looked at`);
-  const { freeBytes, freeInodes, mountPoint } = room;
+export function checkFreeSpace({ path, space }: FolderFacts, buffersBytes = 0): Finding {
+  if (space === undefined) return skipped(`${path} cannot be looked at`);
+  const { freeBytes, freeInodes, mountPoint } = space;
   const inodes = freeInodes === undefined ? "" : ` and ${freeInodes} inodes`;
   const text = `${sizeText(freeBytes)}${inodes} are free for ${path}`;
   const largest = (...flags: readonly string[]) => ({

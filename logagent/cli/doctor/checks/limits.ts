@@ -3,7 +3,7 @@
 import { counted } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { changeUnit, editConfig } from "./mends.ts";
-import { holderOf, type Subject } from "./subject.ts";
+import { holderOf, type Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** With fewer left, the next connection or checkpoint may fail. */
@@ -33,9 +33,9 @@ export interface InotifyFacts {
   readonly watches: InotifyLimit;
 }
 
-export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, subject: Subject): Finding {
-  const { descriptorsMax: limit, running, unit } = subject;
-  if (limit === undefined) return skipped(`the limit of ${holderOf(subject)} cannot be read`);
+export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts, target: Target): Finding {
+  const { descriptorsMax: limit, running, unit } = target;
+  if (limit === undefined) return skipped(`the limit of ${holderOf(target)} cannot be read`);
   const advised = Math.max(DESCRIPTORS_ADVISED, 2 * limit, 2 * files);
   const raise =
     unit === undefined
@@ -43,18 +43,18 @@ export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
           advice: "Run this in the shell that starts the agent, and start it again.",
           commands: [command("ulimit", "-n", advised)],
         }
-      : { commands: changeUnit(subject, [`LimitNOFILE=${advised}`]) };
+      : { commands: changeUnit(target, [`LimitNOFILE=${advised}`]) };
   const used = running?.descriptors;
-  const allowed = `${holderOf(subject)} may open ${limit}${used === undefined ? "" : ` and has ${used} open`}`;
+  const allowed = `${holderOf(target)} may open ${limit}${used === undefined ? "" : ` and has ${used} open`}`;
   if (used !== undefined && limit - used < DESCRIPTORS_LEFT_MIN) return failed(allowed, raise);
   if (files <= heldMax) return ok(`the list matches ${counted(files, "file")}; ${allowed}`);
   const text = `the list matches ${files} files, and the agent holds ${heldMax} open; the others take turns, and one that is deleted meanwhile is lost`;
   if (heldMax < wantedMax) return warning(`${text}; ${allowed}`, raise);
-  return warning(text, editConfig(subject, `Set openFilesMax: ${2 * files}.`));
+  return warning(text, editConfig(target, `Set openFilesMax: ${2 * files}.`));
 }
 
 /** Without inotify the agent polls, which adds latency but loses nothing. */
-export function checkInotify(facts: InotifyFacts, folders: number, { user }: Subject): readonly Finding[] {
+export function checkInotify(facts: InotifyFacts, folders: number, { user }: Target): readonly Finding[] {
   const needs = [
     { ...facts.instances, what: "instances", needed: Math.min(1, folders) },
     { ...facts.watches, what: "watches", needed: folders },

@@ -5,7 +5,7 @@ import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
 import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command, durationText, sizeText } from "./words.ts";
 
 /** The scratch file for editing a list. It gets overwritten, so it has an unusual name. */
@@ -13,7 +13,7 @@ const DRAFT = "doctor-list.json";
 /** A line that is unacknowledged for this long is stuck. */
 const UNACKED_MS_MAX = 60_000;
 /** Status flags that other checks already cover, or that need no action. */
-const FLAGS_LEFT_OUT =
+const IGNORED_FLAGS =
   /^(?:topic-(?!waiting)|more-topic-flags|worst-truncated|identity-con|address-shared|another-machine|memory-limits-reading|config-slip)/;
 
 export type ListState =
@@ -54,20 +54,17 @@ export interface IdentityFacts {
   readonly ip: string;
   readonly hostname: string;
   /** Warnings about the address that `ip: auto` chose. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
   /** A string says why the store couldn't be queried. */
   readonly claimants: readonly Claimant[] | string;
 }
 
 interface Context {
   readonly store: AgentConfig["store"];
-  readonly subject: Subject;
+  readonly target: Target;
 }
 
-export function checkList(
-  { state, keptEntries }: ListFacts,
-  { store, subject }: Context,
-): readonly Finding[] {
+export function checkList({ state, keptEntries }: ListFacts, { store, target }: Context): readonly Finding[] {
   const kept =
     keptEntries === undefined
       ? ""
@@ -94,7 +91,7 @@ export function checkList(
           `the agent refuses ${state.isStaged ? "what a rollout brings for " : ""}${state.key}: ${state.reason}${kept}`,
           {
             ...(state.isOutsideAllow && {
-              advice: `If the path is meant, add it to allow: in ${subject.configFile} and restart the agent. Otherwise correct the list.`,
+              advice: `If the path is meant, add it to allow: in ${target.configFile} and restart the agent. Otherwise correct the list.`,
             }),
             commands: state.isStaged ? [logctl(store, "rollout", "status")] : put(state.key, get),
           },
@@ -124,91 +121,87 @@ export function checkList(
 }
 
 /** `why` lists the reasons why no endpoint has a route. */
-export function checkNoIdentity(why: readonly string[], subject: Subject): Finding {
+export function checkNoIdentity(why: readonly string[], target: Target): Finding {
   const text = `ip is auto, and this machine's address cannot be found${why.length === 0 ? "" : `: ${someOf(why)}`}`;
-  return failed(text, editConfig(subject, "Look at the network, or set ip: to a name."));
+  return failed(text, editConfig(target, "Look at the network, or set ip: to a name."));
 }
 
 export function checkIdentity(facts: IdentityFacts, context: Context): readonly Finding[] {
   const { ip, claimants } = facts;
-  const { subject, store } = context;
-  const doubts = facts.doubts.map((text) =>
-    warning(text, editConfig(subject, "Put a list under the machine's address, or set ip: to a name.")),
+  const { target, store } = context;
+  const warnings = facts.warnings.map((text) =>
+    warning(text, editConfig(target, "Put a list under the machine's address, or set ip: to a name.")),
   );
-  if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...doubts];
-  if (subject.isUnseen && claimants.length === 1)
-    return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...doubts];
-  const own = claimants.find((claimant) => isOwn(claimant, facts, subject));
+  if (typeof claimants === "string") return [skipped(`${claimants}; the agent goes by ${ip}`), ...warnings];
+  if (target.isInvisible && claimants.length === 1)
+    return [skipped(`the agent with the identity ${ip} may be the one that cannot be seen`), ...warnings];
+  const own = claimants.find((claimant) => isOwn(claimant, facts, target));
   const others = claimants.filter((claimant) => claimant !== own);
   // In a container the previous run has the same PID, so either claimant may be taken for our own.
   const isWaiting = (one: Claimant) =>
-    isOwn(one, facts, subject) && one.status?.flags.includes("identity-awaited") === true;
+    isOwn(one, facts, target) && one.status?.flags.includes("identity-awaited") === true;
   if (others.length === 1 && claimants.some(isWaiting)) {
     const advice = "Keep the identity, and run the doctor again when that lease has ended.";
     return [
       warning(`the status key of ${ip} is still held, perhaps by a run that was killed`, { advice }),
-      ...doubts,
+      ...warnings,
     ];
   }
   if (others.length > 0) {
     const names = others.map(({ status }) =>
       status?.instance ? `process ${status.instance.pid} on ${status.instance.host}` : "one without a name",
     );
-    const fix = editOption(subject, {
+    const fix = editOption(target, {
       variable: "LOGAGENT_IP",
       advice: "Give one of them another ip:, and put a list for it.",
     });
-    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, fix), ...doubts];
+    return [failed(`another agent has the identity ${ip}: ${someOf(names)}`, fix), ...warnings];
   }
-  if (subject.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...doubts];
+  if (target.running === undefined) return [ok(`no other agent has the identity ${ip}`), ...warnings];
   if (own?.status === undefined) {
     const advice = "It may have just started, or run with other values than were checked. Its log says more.";
     const commands =
-      subject.unit === undefined
+      target.unit === undefined
         ? []
-        : [command("journalctl", "--no-pager", "-n", 20, "-u", subject.unit.name)];
+        : [command("journalctl", "--no-pager", "-n", 20, "-u", target.unit.name)];
     return [
       warning(`the agent runs, and the store has no status of it under ${ip}`, { advice, commands }),
-      ...doubts,
+      ...warnings,
     ];
   }
   const page = logctl(store, "agents", ip);
   return [
     ok(`this agent alone has the identity ${ip}`),
-    ...doubts,
-    ...complaintsIn(own.status, { page, subject }),
+    ...warnings,
+    ...checkStatus(own.status, { page, target }),
   ];
 }
 
 /** A killed agent's status stays until its lease expires. A clone has the same leases, but another hostname. */
-function isOwn(
-  { status, hasOurLease }: Claimant,
-  { hostname }: IdentityFacts,
-  { running }: Subject,
-): boolean {
+function isOwn({ status, hasOurLease }: Claimant, { hostname }: IdentityFacts, { running }: Target): boolean {
   const instance = status?.instance;
   if (instance === undefined) return hasOurLease;
   return instance.host === hostname && (hasOurLease || instance.pid === running?.ownPid);
 }
 
 /** Reports the problems in the running agent's status. */
-function complaintsIn(
+function checkStatus(
   { flags, details, totals, config }: AgentStatus,
-  { page, subject }: { page: string; subject: Subject },
+  { page, target }: { page: string; target: Target },
 ): readonly Finding[] {
-  const said = flags.filter((flag) => !FLAGS_LEFT_OUT.test(flag)).map((flag) => details?.[flag] ?? flag);
+  const problems = flags.filter((flag) => !IGNORED_FLAGS.test(flag)).map((flag) => details?.[flag] ?? flag);
   if (totals.oldestUnackedAgeMs > UNACKED_MS_MAX)
-    said.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
-  const audit = command("logagent", "audit", "--config", subject.configFile);
+    problems.push(`lines have waited for ${durationText(totals.oldestUnackedAgeMs)}`);
+  const audit = command("logagent", "audit", "--config", target.configFile);
   const refusals = (config.failed === undefined ? [] : [config.failed]).map(({ revision, reason }) =>
     failed(`the running agent has refused the list of revision ${revision}: ${reason}`, {
       advice: "If the list is ok above, the agent runs with an older config of its own. Then restart it.",
-      commands: restart(subject),
+      commands: restart(target),
     }),
   );
   return [
     ...refusals,
-    ...(said.length === 0 ? [] : [warning(`its status says: ${someOf(said)}`, { commands: [page] })]),
+    ...(problems.length === 0 ? [] : [warning(`its status says: ${someOf(problems)}`, { commands: [page] })]),
     ...(totals.bytesLost === 0
       ? []
       : [warning(`it has lost ${sizeText(totals.bytesLost)} since its start`, { commands: [audit] })]),

@@ -1,7 +1,7 @@
 /** Shell commands that several checks suggest. */
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { Fix } from "./finding.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 /** Unquoted, because $EDITOR may include flags. */
@@ -12,35 +12,35 @@ export function edit(file: string): string {
 }
 
 /** Includes a restart, because the agent reads its config only at startup. */
-export function editConfig(subject: Subject, advice: string): Fix {
-  return { advice, commands: [edit(subject.configFile), ...restart(subject)] };
+export function editConfig(target: Target, advice: string): Fix {
+  return { advice, commands: [edit(target.configFile), ...restart(target)] };
 }
 
 /** Edits the environment file that sets this variable, or else the config file. */
 export function editOption(
-  subject: Subject,
+  target: Target,
   change: { readonly variable: string; readonly advice: string },
 ): Fix {
   const { variable, advice } = change;
-  if (!Object.hasOwn(subject.variables, variable)) return editConfig(subject, advice);
-  const { variablesFrom: from } = subject;
-  const commands = from.startsWith("/") ? [edit(from), ...restart(subject)] : [];
+  if (!Object.hasOwn(target.variables, variable)) return editConfig(target, advice);
+  const { variablesFrom: from } = target;
+  const commands = from.startsWith("/") ? [edit(from), ...restart(target)] : [];
   return { advice: `${advice} It is set by ${variable}, from ${from}.`, commands };
 }
 
 /** Empty unless the agent is running under systemd. */
-export function restart({ unit, running }: Pick<Subject, "unit" | "running">): readonly string[] {
+export function restart({ unit, running }: Pick<Target, "unit" | "running">): readonly string[] {
   return unit === undefined || running === undefined ? [] : [command("systemctl", "restart", unit.name)];
 }
 
 /** Adds settings to the agent's unit in a drop-in, which survives package upgrades. */
-export function changeUnit(subject: Subject, settings: readonly string[]): readonly string[] {
-  const folder = `/etc/systemd/system/${subject.unit?.name ?? "logagent.service"}.d`;
+export function changeUnit(target: Target, settings: readonly string[]): readonly string[] {
+  const folder = `/etc/systemd/system/${target.unit?.name ?? "logagent.service"}.d`;
   return [
     command("mkdir", "-p", folder),
     `${command("printf", "%s\\n", "[Service]", ...settings)} >> ${command(`${folder}/local.conf`)}`,
     "systemctl daemon-reload",
-    ...restart(subject),
+    ...restart(target),
   ];
 }
 
@@ -51,7 +51,7 @@ export function unitPath(path: string): string {
 
 /** Installs the package of a program, if the program is missing. */
 export function install(
-  { programs }: Subject,
+  { programs }: Target,
   wanted: { readonly program: string; readonly from: string },
 ): readonly string[] {
   const installer = ["apt-get", "dnf", "zypper"].find((one) => programs.includes(one));
@@ -62,7 +62,7 @@ export function install(
 /** A `logctl` command for the agent's store. If the agent logs in, the command prompts for root's password. */
 export function logctl(
   { endpoints, tls, username }: AgentConfig["store"],
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): string {
   return command(
     "logctl",
@@ -70,7 +70,7 @@ export function logctl(
     ...(tls.ca === undefined ? [] : [`--cacert=${tls.ca}`]),
     ...(tls.cert === undefined || tls.key === undefined ? [] : [`--cert=${tls.cert}`, `--key=${tls.key}`]),
     ...(username === "" ? [] : ["--user=root"]),
-    ...words,
+    ...args,
   );
 }
 
@@ -80,17 +80,17 @@ export function withPassword(
   lines: readonly string[],
 ): readonly string[] {
   if (username === "") return lines;
-  const ask = "read -rsp 'Password of root in the store: ' ETCDCTL_PASSWORD && export ETCDCTL_PASSWORD";
-  return [ask, ...lines, "unset ETCDCTL_PASSWORD"];
+  const prompt = "read -rsp 'Password of root in the store: ' ETCDCTL_PASSWORD && export ETCDCTL_PASSWORD";
+  return [prompt, ...lines, "unset ETCDCTL_PASSWORD"];
 }
 
 /** A Kafka CLI command. If the brokers need TLS or SASL, it reads the settings from admin.properties. */
 export function kafkaTool(
   { brokers, tls, sasl }: AgentConfig["sink"],
   tool: string,
-  ...words: readonly string[]
+  ...args: readonly string[]
 ): string {
   const isOpen = !tls.enabled && sasl.mechanism === "none";
   const login = isOpen ? [] : ["--command-config=admin.properties"];
-  return command(`kafka-${tool}.sh`, `--bootstrap-server=${brokers.join(",")}`, ...login, ...words);
+  return command(`kafka-${tool}.sh`, `--bootstrap-server=${brokers.join(",")}`, ...login, ...args);
 }

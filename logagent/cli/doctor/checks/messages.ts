@@ -3,7 +3,7 @@ import type { SyslogAddress } from "../../../../conf/collect/inputs/syslog.ts";
 import { checkFiles, type FileFacts } from "./files.ts";
 import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
 import { changeUnit, editConfig, install } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 export interface JournalFacts {
@@ -12,8 +12,8 @@ export interface JournalFacts {
   /** One for each folder. */
   readonly files: readonly FileFacts[];
   /** The journalctl arguments that show the last matching message. */
-  readonly words: readonly string[];
-  readonly answer:
+  readonly args: readonly string[];
+  readonly result:
     | { readonly hasMessages: boolean }
     | { readonly isMissing: boolean; readonly message: string };
 }
@@ -34,11 +34,11 @@ export interface SyslogFacts {
 }
 
 export function checkJournal(
-  { path, folders, files, words, answer }: JournalFacts,
-  subject: Subject,
+  { path, folders, files, args, result }: JournalFacts,
+  target: Target,
 ): readonly Finding[] {
-  if ("isMissing" in answer && answer.isMissing) {
-    const commands = install(subject, { program: "journalctl", from: "systemd" });
+  if ("isMissing" in result && result.isMissing) {
+    const commands = install(target, { program: "journalctl", from: "systemd" });
     return [
       failed(`${path}: journalctl is not installed`, {
         advice: "Install it, or take the entry out.",
@@ -47,7 +47,7 @@ export function checkJournal(
     ];
   }
   const refused = files
-    .flatMap((one) => checkFiles({ ...one, pattern: path }, subject))
+    .flatMap((one) => checkFiles({ ...one, pattern: path }, target))
     .filter(({ status }) => status === "failed");
   if (refused.length > 0) return refused;
   const count = files.reduce((sum, { readable }) => sum + readable, 0);
@@ -60,9 +60,9 @@ export function checkJournal(
       }),
     ];
   }
-  const commands = [command("journalctl", ...words)];
-  if ("message" in answer) return [failed(`${path}: journalctl fails: ${answer.message}`, { commands })];
-  if (answer.hasMessages) return [ok(`${path}: ${counted(count, "journal file")}, readable`)];
+  const commands = [command("journalctl", ...args)];
+  if ("message" in result) return [failed(`${path}: journalctl fails: ${result.message}`, { commands })];
+  if (result.hasMessages) return [ok(`${path}: ${counted(count, "journal file")}, readable`)];
   const advice = "See whether its names are right. If nothing has logged yet, wait.";
   return [warning(`${path}: no message in the journal passes its filters`, { advice, commands })];
 }
@@ -70,12 +70,12 @@ export function checkJournal(
 /** `hasCertificate` means that the config sets `syslog.tls.cert` and `syslog.tls.key`. */
 export function checkSyslog(
   facts: SyslogFacts,
-  { subject, hasCertificate }: { subject: Subject; hasCertificate: boolean },
+  { target, hasCertificate }: { target: Target; hasCertificate: boolean },
 ): readonly Finding[] {
   const { path, address, isOwnAddress, unprivilegedFrom } = facts;
   const { protocol, host, port } = address;
-  const inTheWay = facts.listeners.filter((listener) => overlaps(listener.host, host));
-  if (inTheWay.some(({ inode }) => subject.running?.sockets.includes(inode)))
+  const conflicting = facts.listeners.filter((listener) => overlaps(listener.host, host));
+  if (conflicting.some(({ inode }) => target.running?.sockets.includes(inode)))
     return [ok(`${path}: the agent listens`)];
   const problems: Finding[] = [];
   if (!isOwnAddress)
@@ -85,7 +85,7 @@ export function checkSyslog(
         commands: ["ip -brief address"],
       }),
     );
-  if (inTheWay.length > 0) {
+  if (conflicting.length > 0) {
     const commands = [command("ss", protocol === "udp" ? "-lunp" : "-ltnp", `sport = :${port}`)];
     problems.push(
       failed(`${path}: another program has the port`, {
@@ -94,14 +94,14 @@ export function checkSyslog(
       }),
     );
   }
-  if (port < unprivilegedFrom && !subject.account.capabilities.includes("net_bind_service")) {
+  if (port < unprivilegedFrom && !target.account.capabilities.includes("net_bind_service")) {
     const settings = ["CapabilityBoundingSet", "AmbientCapabilities"].map(
       (name) => `${name}=CAP_NET_BIND_SERVICE`,
     );
     const advice = `Name a port from ${unprivilegedFrom} on, or give the agent CAP_NET_BIND_SERVICE.`;
-    const commands = subject.unit === undefined ? [] : changeUnit(subject, settings);
+    const commands = target.unit === undefined ? [] : changeUnit(target, settings);
     problems.push(
-      failed(`${path}: user ${subject.user} may not listen below port ${unprivilegedFrom}`, {
+      failed(`${path}: user ${target.user} may not listen below port ${unprivilegedFrom}`, {
         advice,
         commands,
       }),
@@ -111,11 +111,11 @@ export function checkSyslog(
     problems.push(
       failed(
         `${path}: the agent has no certificate for it`,
-        editConfig(subject, "Set syslog.tls.cert and syslog.tls.key."),
+        editConfig(target, "Set syslog.tls.cert and syslog.tls.key."),
       ),
     );
-  if (problems.length > 0 || subject.running === undefined)
-    return orOk(problems, `${path}: the port is free, and user ${subject.user} may take it`);
+  if (problems.length > 0 || target.running === undefined)
+    return orOk(problems, `${path}: the port is free, and user ${target.user} may take it`);
   return [
     warning(`${path}: the agent runs, and does not listen`, {
       advice: "It tries again by itself. Its log says what stands in the way.",

@@ -1,16 +1,16 @@
 import { someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionFix, type Peer } from "./connections.ts";
-import { type Finding, failed, ok, skipped, type Trouble, warning } from "./finding.ts";
+import { type ErrorInfo, type Finding, failed, ok, skipped, warning } from "./finding.ts";
 import { editConfig, editOption, logctl } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { command } from "./words.ts";
 
 export type EndpointState =
-  | { readonly kind: "unreachable"; readonly trouble: Trouble }
+  | { readonly kind: "unreachable"; readonly failure: ErrorInfo }
   /** It responds but can't serve a read, usually because it has no leader. */
-  | { readonly kind: "not-serving"; readonly trouble: Trouble }
-  | { readonly kind: "login-refused"; readonly trouble: Trouble }
+  | { readonly kind: "not-serving"; readonly failure: ErrorInfo }
+  | { readonly kind: "login-refused"; readonly failure: ErrorInfo }
   /** The other fields are absent if the user may not call Status. */
   | { readonly kind: "serving"; readonly clusterId?: string; readonly alarms?: readonly string[] };
 
@@ -21,7 +21,7 @@ export interface EndpointFacts {
 }
 
 /** A permission on a key or prefix that the agent needs. */
-export interface KeyRight {
+export interface KeyPermission {
   readonly key: string;
   readonly isPrefix: boolean;
   readonly access: "read" | "write";
@@ -33,33 +33,33 @@ export interface LoginFacts {
   readonly user: string | undefined;
   /** Undefined if the keys differ from those that `logctl fleet enroll` grants. */
   readonly prefix: string | undefined;
-  readonly denied: readonly KeyRight[];
+  readonly denied: readonly KeyPermission[];
   /** An error other than a permission denial. */
-  readonly trouble: Trouble | undefined;
+  readonly failure: ErrorInfo | undefined;
 }
 
 interface Context {
   readonly store: AgentConfig["store"];
-  readonly subject: Subject;
+  readonly target: Target;
 }
 
 /** An offline member is only a warning while another one works, because the agent fails over. */
 export function checkEndpoints(
   endpoints: readonly EndpointFacts[],
-  { store, subject }: Context,
+  { store, target }: Context,
 ): readonly Finding[] {
   const states = endpoints.map(({ state }) => state);
   const bad = states.some(({ kind }) => kind === "serving" || kind === "login-refused") ? warning : failed;
   const findings = endpoints.map(({ endpoint, address, state }) => {
     if (state.kind === "unreachable") {
-      const { message } = state.trouble;
+      const { message } = state.failure;
       return bad(
         `${endpoint}: ${message}`,
-        connectionFix(state.trouble, { section: "store", address }, subject),
+        connectionFix(state.failure, { section: "store", address }, target),
       );
     }
     if (state.kind !== "not-serving") return ok(`${endpoint} answers`);
-    return bad(`${endpoint} answers, and serves no read: ${state.trouble.message}`, {
+    return bad(`${endpoint} answers, and serves no read: ${state.failure.message}`, {
       advice: "More than half of the store's members must run, and reach each other.",
       commands: [logctl(store, "endpoint", "status", "-w", "table")],
     });
@@ -69,7 +69,7 @@ export function checkEndpoints(
     findings.push(
       failed(
         "the endpoints belong to different stores",
-        editConfig(subject, "Name the members of one store in store.endpoints."),
+        editConfig(target, "Name the members of one store in store.endpoints."),
       ),
     );
   const alarms = [...new Set(serving.flatMap((state) => state.alarms ?? []))];
@@ -86,19 +86,19 @@ export function checkEndpoints(
 }
 
 export function checkRefusedLogin(
-  { message }: Trouble,
+  { message }: ErrorInfo,
   ip: string | undefined,
-  { store, subject }: Context,
+  { store, target }: Context,
 ): Finding {
   const enroll = ["fleet", "enroll", `--ip=${ip}`];
   const asRoot = { ...store, username: "root" };
   if (store.username === "") {
     return failed(`the store wants a login, and store.username is not set: ${message}`, {
-      advice: `This makes a login, and prints what goes into ${subject.configFile}.`,
+      advice: `This makes a login, and prints what goes into ${target.configFile}.`,
       commands: ip === undefined ? [] : [logctl(asRoot, ...enroll)],
     });
   }
-  const { advice, commands = [] } = editOption(subject, {
+  const { advice, commands = [] } = editOption(target, {
     variable: "LOGAGENT_STORE_PASSWORD",
     advice: "Correct store.password. If it is lost, the first command prints a new one.",
   });
@@ -111,15 +111,15 @@ export function checkRefusedLogin(
 }
 
 export function checkPermissions(facts: LoginFacts, { store }: Context): Finding {
-  const { ip, user, prefix, denied, trouble } = facts;
+  const { ip, user, prefix, denied, failure } = facts;
   const who = user === undefined ? "the agent" : `user ${user}`;
   if (denied.length === 0) {
-    if (trouble !== undefined) return skipped(`the store does not tell the rights: ${trouble.message}`);
+    if (failure !== undefined) return skipped(`the store does not tell the rights: ${failure.message}`);
     return ok(`${who} may read its lists and write its status`);
   }
   const missing = denied.map(({ key, isPrefix, access }) => `${access} ${key}${isPrefix ? "*" : ""}`);
   const text = `${who} may not ${someOf(missing)}`;
-  const asRoot = (...words: readonly string[]) => logctl({ ...store, username: "root" }, ...words);
+  const asRoot = (...args: readonly string[]) => logctl({ ...store, username: "root" }, ...args);
   const role = `logagent-${ip}`;
   const name = user ?? role;
   if (prefix !== undefined) {

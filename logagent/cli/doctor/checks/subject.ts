@@ -67,7 +67,7 @@ export interface Sandbox {
 }
 
 /** The agent being diagnosed: its credentials, limits and environment. Sent to the examiner as JSON. */
-export interface Subject {
+export interface Target {
   readonly configFile: string;
   readonly origin: "process" | "unit" | "option" | "package" | "caller";
   /** The user name, or the UID if it has none. */
@@ -76,7 +76,7 @@ export interface Subject {
   readonly groupNames: readonly string[];
   readonly running: AgentProcess | undefined;
   /** The data folder is locked by a process that isn't visible: it is in another container or has another user. */
-  readonly isUnseen: boolean;
+  readonly isInvisible: boolean;
   /** Set only if the unit belongs to this agent. */
   readonly unit: Unit | undefined;
   readonly descriptorsMax: number | undefined;
@@ -85,7 +85,7 @@ export interface Subject {
   /** Their source, such as "/etc/logagent/logagent.env" or "process 812". */
   readonly variablesFrom: string;
   /** The examiner runs with the agent's credentials. Otherwise files and ports can't be checked. */
-  readonly hasRights: boolean;
+  readonly hasPermissions: boolean;
   /** The examiner is in the running agent's mount namespace. Otherwise the mounts are inferred from the unit. */
   readonly hasMounts: boolean;
   /** Which of the programs used in suggested commands are installed. */
@@ -93,7 +93,7 @@ export interface Subject {
 }
 
 /** Names the owner of the resource limits in a message. */
-export function holderOf({ running, unit }: Pick<Subject, "running" | "unit">): string {
+export function holderOf({ running, unit }: Pick<Target, "running" | "unit">): string {
   if (running !== undefined) return `process ${running.pid}`;
   return unit === undefined ? "this shell" : unit.name;
 }

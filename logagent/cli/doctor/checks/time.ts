@@ -2,7 +2,7 @@
 import { isRenewalLate } from "../../../../base/net/certificate-renewal.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
 import { install } from "./mends.ts";
-import type { Subject } from "./subject.ts";
+import type { Target } from "./subject.ts";
 import { durationText } from "./words.ts";
 
 /** The HTTP Date header has a resolution of one second, and NTP stays well within this. */
@@ -27,10 +27,10 @@ export interface CertificateFacts {
   readonly shownBy: string;
 }
 
-export function checkClock({ isSynchronized, skew }: ClockFacts, subject: Subject): readonly Finding[] {
-  const commands = subject.programs.includes("chronyc")
+export function checkClock({ isSynchronized, skew }: ClockFacts, target: Target): readonly Finding[] {
+  const commands = target.programs.includes("chronyc")
     ? ["chronyc makestep", "chronyc sources"]
-    : [...install(subject, { program: "systemd-timesyncd", from: "chrony" }), "timedatectl set-ntp true"];
+    : [...install(target, { program: "systemd-timesyncd", from: "chrony" }), "timedatectl set-ntp true"];
   const ofKernel = () => {
     if (typeof isSynchronized === "string") return skipped(`the kernel's state: ${isSynchronized}`);
     if (isSynchronized) return ok("the kernel says that it is synchronized");

@@ -1,5 +1,5 @@
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
-import { type Finding, failed, ok, skipped, type Trouble } from "./finding.ts";
+import { type ErrorInfo, type Finding, failed, ok, skipped } from "./finding.ts";
 import { kafkaTool } from "./mends.ts";
 import { checkTopic, type TopicFacts } from "./topics.ts";
 
@@ -7,7 +7,7 @@ export interface TransactionFacts {
   /** The `transactional.id`. */
   readonly id: string;
   /** Undefined if FindCoordinator succeeded. */
-  readonly coordinatorTrouble: Trouble | undefined;
+  readonly coordinatorFailure: ErrorInfo | undefined;
   /** Only the positions topic. */
   readonly topics: readonly TopicFacts[];
 }
@@ -27,15 +27,15 @@ export function checkTransactions(facts: TransactionFacts, context: Context): re
 }
 
 function checkTransactionalId(
-  { id, coordinatorTrouble: trouble }: TransactionFacts,
+  { id, coordinatorFailure: failure }: TransactionFacts,
   context: Context,
 ): Finding {
-  if (trouble === undefined) return ok(`transactional id ${id}: it has a coordinator`);
-  if (trouble.code === "TRANSACTIONAL_ID_AUTHORIZATION_FAILED") {
+  if (failure === undefined) return ok(`transactional id ${id}: it has a coordinator`);
+  if (failure.code === "TRANSACTIONAL_ID_AUTHORIZATION_FAILED") {
     const commands = [grant(["Write", "Describe"], `--transactional-id=${id}`, context)];
     return failed(`transactional id ${id}: ${context.principal} has no right on it`, { commands });
   }
-  return failed(`transactional id ${id}: ${trouble.message}`, {
+  return failed(`transactional id ${id}: ${failure.message}`, {
     advice: 'Exactly-once entries wait until this is mended. Without "delivery" they ship at least once.',
   });
 }
@@ -45,8 +45,9 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
   const policy = settings["cleanup.policy"];
   if (error === "UNKNOWN_TOPIC_OR_PARTITION")
     return [skipped(`the positions topic ${name} does not exist yet, and the agent will try to create it`)];
-  const lacksRight = error === undefined && (mayWrite === false || mayRead === false || policy === undefined);
-  if (lacksRight || error === "TOPIC_AUTHORIZATION_FAILED") {
+  const lacksPermission =
+    error === undefined && (mayWrite === false || mayRead === false || policy === undefined);
+  if (lacksPermission || error === "TOPIC_AUTHORIZATION_FAILED") {
     const commands = [grant(["Read", "Write", "DescribeConfigs"], `--topic=${name}`, context)];
     return [failed(`${name}: ${context.principal} lacks a right on the positions topic`, { commands })];
   }
@@ -66,6 +67,6 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
 }
 
 function grant(operations: readonly string[], resource: string, { sink, principal }: Context): string {
-  const rights = operations.map((operation) => `--operation=${operation}`);
-  return kafkaTool(sink, "acls", "--add", `--allow-principal=${principal}`, ...rights, resource);
+  const flags = operations.map((operation) => `--operation=${operation}`);
+  return kafkaTool(sink, "acls", "--add", `--allow-principal=${principal}`, ...flags, resource);
 }

@@ -18,8 +18,8 @@ export function durationText(ms: number): string {
 }
 
 /** Builds a shell command line, quoting each argument as needed. */
-export function command(...words: readonly (string | number)[]): string {
-  return words.map((word) => shellWord(String(word))).join(" ");
+export function command(...args: readonly (string | number)[]): string {
+  return args.map((word) => shellWord(String(word))).join(" ");
 }
 
 function shellWord(word: string): string {

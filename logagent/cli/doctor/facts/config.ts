@@ -9,7 +9,7 @@ import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { allowIssues } from "../../../control/config/allow-issues.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";
-import type { Subject } from "../checks/subject.ts";
+import type { Target } from "../checks/subject.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { command } from "../checks/words.ts";
 import { certificateFacts } from "./certificates.ts";
@@ -32,10 +32,7 @@ export interface ReadConfig {
 }
 
 /** Reads the same files as `logagent check`. */
-export async function readConfig(
-  { configFile, variables }: Subject,
-  options: Abortable,
-): Promise<ReadConfig> {
+export async function readConfig({ configFile, variables }: Target, options: Abortable): Promise<ReadConfig> {
   try {
     const { config, warnings, variableWarnings } = await loadAgentConfig(configFile, variables, allowIssues);
     const { problems, namedFiles, ...rest } = await readNamedFiles(config, options);

@@ -20,7 +20,7 @@ import { textsOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
 import { obstacleAt } from "./obstacles.ts";
 
-export interface FileLook extends Abortable {
+export interface FileProbe extends Abortable {
   readonly limits: OpenLimits;
   /** Collects the keys of readable files. Shared across entries, because a file is shipped only once. */
   readonly seen: Set<string>;
@@ -29,8 +29,8 @@ export interface FileLook extends Abortable {
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 
 /** Finds and opens an entry's files with the agent's own code. Rejects with the signal's reason. */
-export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileFacts> {
-  const { limits, seen, signal } = look;
+export async function collectFileFacts(entry: Pattern, probe: FileProbe): Promise<FileFacts> {
+  const { limits, seen, signal } = probe;
   const globs = compileGlob(entry.path);
   const found = await findFiles(globs, { signal, mounts: limits.mounts, excluded: excludedPaths(entry) });
   const problems = [
@@ -43,7 +43,7 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
   let readable = 0;
   let compressed = 0;
   for (const path of found.paths) {
-    if (slice.isOver) await slice.giveTurn(look);
+    if (slice.isOver) await slice.giveTurn(probe);
     const tried = tryFile(path, globs, limits);
     if (tried === undefined) continue;
     if ("problem" in tried) {
@@ -71,8 +71,8 @@ export async function lookAtFiles(entry: Pattern, look: FileLook): Promise<FileF
     readable,
     compressed,
     denials: [
-      ...(await denialsOf(deniedFolders, "folder", look)),
-      ...(await denialsOf(denied, "files", look)),
+      ...(await denialsOf(deniedFolders, "folder", probe)),
+      ...(await denialsOf(denied, "files", probe)),
     ],
     problems,
     folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),

@@ -8,9 +8,9 @@ import { folderOwner, isFolderLocked } from "../../../../base/fs/folder-lock.ts"
 import { invariant } from "../../../../base/invariant.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import type { AgentFacts } from "../checks/agent.ts";
-import type { Account, AgentProcess, Subject, Unit } from "../checks/subject.ts";
+import type { Account, AgentProcess, Target, Unit } from "../checks/subject.ts";
 import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";
-import { readProcess, wayInto } from "./processes.ts";
+import { nsenterFlags, readProcess } from "./processes.ts";
 import { installedPrograms } from "./programs.ts";
 import { ignoredInFile, readUnit, variablesInFile } from "./unit.ts";
 
@@ -23,34 +23,39 @@ export const PACKAGED = {
 } as const;
 
 /** The variables that affect the agent: its options, its trusted CAs and the gRPC proxy. */
-const MATTERS =
+const RELEVANT_VARIABLE =
   /^(?:LOGAGENT_(?!CONFIG$)|GRPC_|SSL_CERT_|NODE_EXTRA_CA_CERTS$|(?:grpc|https?|no_grpc|no)_proxy$)/;
 
 /** The command-line options that select the agent. */
-export interface Asked {
+export interface TargetOptions {
   readonly config?: string;
   readonly user?: string;
   readonly unit: string;
 }
 
-export interface Found {
-  readonly subject: Subject;
+export interface FoundTarget {
+  readonly target: Target;
   readonly facts: Omit<AgentFacts, "words">;
   readonly caller: Account;
   /** See {@link nsenterFlags}. */
   readonly namespaces: readonly string[];
 }
 
-type Variables = Pick<Subject, "variables" | "variablesFrom"> &
+type Variables = Pick<Target, "variables" | "variablesFrom"> &
   Pick<AgentFacts, "unreadableVariableFiles" | "ignoredVariables">;
 
 /** Prefers the running process, then the unit, then `--user`. Throws CodedError "ENOUSER". */
-export async function findSubject(asked: Asked, options: Abortable): Promise<Found> {
+export async function findTarget(requested: TargetOptions, options: Abortable): Promise<FoundTarget> {
   const self = readProcess(process.pid);
   invariant(self !== undefined, "/proc is mounted");
-  const { configFile, unit, maskedUnit } = await findUnit(asked, options);
+  const { configFile, unit, maskedUnit } = await findUnit(requested, options);
   const expected = nextVariables({ configFile, unit });
-  const { running, isUnseen, isConfigNewer, isConfigUsable } = await findProcess({
+  const {
+    running,
+    isUnseen: isInvisible,
+    isConfigNewer,
+    isConfigUsable,
+  } = await findProcess({
     configFile,
     unit,
     variables: expected.variables,
@@ -58,54 +63,54 @@ export async function findSubject(asked: Asked, options: Abortable): Promise<Fou
   const ownUnit = running === undefined || unit?.mainPid !== undefined ? unit : undefined;
   const { unreadableVariableFiles, ignoredVariables, ...variables } =
     ownUnit === undefined && running?.variables !== undefined ? variablesOfProcess(running) : expected;
-  const { origin, account } = await whose(
-    { running, unit: ownUnit, asked, configFile, caller: self.account },
+  const { origin, account } = await resolveAccount(
+    { running, unit: ownUnit, requested, configFile, caller: self.account },
     options,
   );
-  const hasRights = !isUnseen && (self.account.uid === 0 || isDeepStrictEqual(account, self.account));
-  const way = running !== undefined && hasRights ? wayInto(running.pid) : undefined;
-  const subject: Subject = {
+  const hasPermissions = !isInvisible && (self.account.uid === 0 || isDeepStrictEqual(account, self.account));
+  const flags = running !== undefined && hasPermissions ? nsenterFlags(running.pid) : undefined;
+  const target: Target = {
     configFile,
     origin,
     user: await nameOf("passwd", account.uid, options),
     account,
     groupNames: await Promise.all(account.groups.map((gid) => nameOf("group", gid, options))),
-    running: running && { ...running, variables: running.variables && thatMatter(running.variables) },
-    isUnseen,
+    running: running && { ...running, variables: running.variables && relevantVariables(running.variables) },
+    isInvisible,
     unit: ownUnit,
     descriptorsMax: (running ?? ownUnit ?? self).descriptorsMax,
     ...variables,
-    hasRights,
-    hasMounts: way !== undefined,
+    hasPermissions,
+    hasMounts: flags !== undefined,
     programs: installedPrograms(),
   };
   const facts = {
     unreadableVariableFiles,
     ignoredVariables,
-    askedUser: asked.user,
+    askedUser: requested.user,
     isConfigNewer,
     isConfigUsable,
     maskedUnit,
   };
-  return { subject, facts, caller: self.account, namespaces: way ?? [] };
+  return { target, facts, caller: self.account, namespaces: flags ?? [] };
 }
 
 /** A unit that uses a different config file belongs to another agent. */
 async function findUnit(
-  asked: Asked,
+  requested: TargetOptions,
   options: Abortable,
-): Promise<Pick<Subject, "configFile" | "unit"> & Pick<AgentFacts, "maskedUnit">> {
-  const shown = await readUnit(asked.unit, options);
+): Promise<Pick<Target, "configFile" | "unit"> & Pick<AgentFacts, "maskedUnit">> {
+  const shown = await readUnit(requested.unit, options);
   const unit = shown === "masked" ? undefined : shown;
-  if (shown === undefined && asked.unit !== PACKAGED.unit)
-    throw new CodedError("ENOUNIT", `systemd does not run, or has no unit ${asked.unit}`);
+  if (shown === undefined && requested.unit !== PACKAGED.unit)
+    throw new CodedError("ENOUNIT", `systemd does not run, or has no unit ${requested.unit}`);
   const ofUnit = unit?.configFile ?? unit?.variables.LOGAGENT_CONFIG ?? PACKAGED.configFile;
-  const configFile = resolve(asked.config ?? ofUnit);
-  const isOurs = configFile === ofUnit || asked.unit !== PACKAGED.unit;
+  const configFile = resolve(requested.config ?? ofUnit);
+  const isOurs = configFile === ofUnit || requested.unit !== PACKAGED.unit;
   return {
     configFile,
     unit: isOurs ? unit : undefined,
-    maskedUnit: isOurs && shown === "masked" ? asked.unit : undefined,
+    maskedUnit: isOurs && shown === "masked" ? requested.unit : undefined,
   };
 }
 
@@ -114,7 +119,7 @@ async function findProcess({
   configFile,
   unit,
   variables,
-}: Pick<Subject, "configFile" | "unit" | "variables">) {
+}: Pick<Target, "configFile" | "unit" | "variables">) {
   const dataDir = (await loadAgentConfig(configFile, variables).catch(() => undefined))?.config.dataDir;
   const owner = dataDir === undefined ? undefined : await folderOwner(dataDir).catch(() => undefined);
   const pid = owner?.pid ?? unit?.mainPid;
@@ -137,23 +142,23 @@ function startOf(unit: Unit | undefined): number | undefined {
   return systemClock.wallMs() - Number(process.hrtime.bigint()) / 1e6 + unit.startedMonotonicMs;
 }
 
-async function whose(
+async function resolveAccount(
   known: {
     running: AgentProcess | undefined;
     unit: Unit | undefined;
-    asked: Asked;
+    requested: TargetOptions;
     configFile: string;
     caller: Account;
   },
   options: Abortable,
-): Promise<Pick<Subject, "origin" | "account">> {
-  const { running, unit, asked, configFile, caller } = known;
+): Promise<Pick<Target, "origin" | "account">> {
+  const { running, unit, requested, configFile, caller } = known;
   if (running !== undefined) return { origin: "process", account: running.account };
   if (unit !== undefined) return { origin: "unit", account: await accountOfUnit(unit, options) };
-  if (asked.user !== undefined) {
-    const account = await accountOfUser(asked.user, options);
+  if (requested.user !== undefined) {
+    const account = await accountOfUser(requested.user, options);
     if (account === undefined)
-      throw new CodedError("ENOUSER", `--user names ${asked.user}, which does not exist`);
+      throw new CodedError("ENOUSER", `--user names ${requested.user}, which does not exist`);
     return { origin: "option", account };
   }
   const isPackaged = configFile === PACKAGED.configFile && caller.uid === 0;
@@ -162,10 +167,10 @@ async function whose(
 }
 
 /** The environment of the next start. A unit doesn't inherit this shell's, so a password set here must not count. */
-function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit">): Variables {
+function nextVariables({ configFile, unit }: Pick<Target, "configFile" | "unit">): Variables {
   const packaged =
     configFile === PACKAGED.configFile ? [{ path: PACKAGED.variableFile, isOptional: true }] : [];
-  const variables = thatMatter(unit?.variables ?? process.env);
+  const variables = relevantVariables(unit?.variables ?? process.env);
   const unreadableVariableFiles: { path: string; why: string }[] = [];
   const ignoredVariables: { path: string; names: readonly string[] }[] = [];
   let variablesFrom = unit?.name ?? "this shell";
@@ -175,7 +180,7 @@ function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit"
         const text = readFileSync(path, "utf8");
         const names = ignoredInFile(text);
         if (names.length > 0) ignoredVariables.push({ path, names });
-        const found = thatMatter(variablesInFile(text));
+        const found = relevantVariables(variablesInFile(text));
         Object.assign(variables, found);
         if (Object.keys(found).length > 0) variablesFrom = path;
       } catch (error) {
@@ -189,16 +194,16 @@ function nextVariables({ configFile, unit }: Pick<Subject, "configFile" | "unit"
 
 function variablesOfProcess({ pid, variables = {} }: AgentProcess): Variables {
   return {
-    variables: thatMatter(variables),
+    variables: relevantVariables(variables),
     variablesFrom: `process ${pid}`,
     unreadableVariableFiles: [],
     ignoredVariables: [],
   };
 }
 
-function thatMatter(variables: Readonly<Record<string, string | undefined>>): Record<string, string> {
+function relevantVariables(variables: Readonly<Record<string, string | undefined>>): Record<string, string> {
   const pairs = Object.entries(variables).filter(
-    (pair): pair is [string, string] => MATTERS.test(pair[0]) && pair[1] !== undefined,
+    (pair): pair is [string, string] => RELEVANT_VARIABLE.test(pair[0]) && pair[1] !== undefined,
   );
   return Object.fromEntries(pairs);
 }

@@ -17,30 +17,30 @@ import { MountTable } from "../../../inputs/file/disk/mount-table.ts";
 import { pinFile } from "../../../outputs/kafka/cluster/cluster-pin.ts";
 import { DATA_FILES, dataPath } from "../../../runtime/own-files/data-files.ts";
 import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.ts";
-import type { DataFacts, FolderFacts, FolderState, Room } from "../checks/folders.ts";
+import type { DataFacts, FolderFacts, FolderState, FreeSpace } from "../checks/folders.ts";
 import type { Account } from "../checks/subject.ts";
 import { isDenial, obstacleAt } from "./obstacles.ts";
 
 /** How deep to search the data folder. */
 const DEPTH_MAX = 3;
 
-type Looking = Abortable & { readonly account: Account };
+type FolderProbe = Abortable & { readonly account: Account };
 
 /** Writes nothing. */
-export async function lookAtFolder(path: string, options: Looking): Promise<FolderFacts> {
+export async function collectFolderFacts(path: string, options: FolderProbe): Promise<FolderFacts> {
   let nearest = path;
   while (nearest !== "/" && unlessSystemError(() => lstatSync(nearest)) === undefined)
     nearest = dirname(nearest);
   return {
     path,
     state: await stateOf(path, { ...options, nearest }),
-    room: roomAt(nearest, options.account),
+    space: freeSpaceAt(nearest, options.account),
   };
 }
 
-export async function lookAtData(dataDir: string, options: Looking): Promise<DataFacts> {
-  const strangers = Object.values(DATA_FILES).flatMap((name) =>
-    strangersAt(join(dataDir, name), options.account),
+export async function collectDataFacts(dataDir: string, options: FolderProbe): Promise<DataFacts> {
+  const inaccessible = Object.values(DATA_FILES).flatMap((name) =>
+    inaccessibleAt(join(dataDir, name), options.account),
   );
   const files = [
     lastGoodFile(disk, dataPath(dataDir, "lastGood")),
@@ -55,10 +55,13 @@ export async function lookAtData(dataDir: string, options: Looking): Promise<Dat
         unreadable.push({ path: file.path, message: errorMessage(error), isNewer: code === "EVERSION" });
     });
   }
-  return { ...(await lookAtFolder(dataDir, options)), strangers, unreadable };
+  return { ...(await collectFolderFacts(dataDir, options)), inaccessible, unreadable };
 }
 
-async function stateOf(path: string, options: Looking & { readonly nearest: string }): Promise<FolderState> {
+async function stateOf(
+  path: string,
+  options: FolderProbe & { readonly nearest: string },
+): Promise<FolderState> {
   const { account, nearest } = options;
   const error = whyNotWritable(path, { account, isFolder: true });
   if (error === undefined) return { kind: "writable" };
@@ -86,16 +89,16 @@ function whyNotWritable(
   }
 }
 
-function strangersAt(path: string, account: Account, depth = 0): readonly string[] {
+function inaccessibleAt(path: string, account: Account, depth = 0): readonly string[] {
   const stats = unlessSystemError(() => lstatSync(path));
   if (stats === undefined || !(stats.isFile() || stats.isDirectory())) return [];
   if (isDenial(whyNotWritable(path, { account, isFolder: stats.isDirectory() }))) return [path];
   const names =
     stats.isDirectory() && depth < DEPTH_MAX ? (unlessSystemError(() => readdirSync(path)) ?? []) : [];
-  return names.flatMap((name) => strangersAt(join(path, name), account, depth + 1));
+  return names.flatMap((name) => inaccessibleAt(join(path, name), account, depth + 1));
 }
 
-function roomAt(path: string, { uid }: Account): Room | undefined {
+function freeSpaceAt(path: string, { uid }: Account): FreeSpace | undefined {
   return unlessSystemError(() => {
     const { bsize, bavail, bfree, files, ffree } = statfsSync(path);
     return {

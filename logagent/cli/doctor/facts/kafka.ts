@@ -21,7 +21,7 @@ import type { CertificateFacts } from "../checks/time.ts";
 import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../checks/topics.ts";
 import { serverCertificates } from "./certificates.ts";
 import { lookUpAhead } from "./lookups.ts";
-import { troubleOf } from "./obstacles.ts";
+import { errorInfo } from "./obstacles.ts";
 
 /** The bits of AclOperation.WRITE and READ. */
 const MAY_WRITE = 1 << 4;
@@ -38,19 +38,19 @@ interface Dialled extends Pick<BrokerFacts, "address" | "answer"> {
 }
 
 /** Dials the bootstrap brokers, then the advertised ones. Each round has a `newDeadline()`; `lookups` limits DNS. */
-export async function askBrokers(
+export async function probeBrokers(
   config: AgentConfig,
-  patient: () => Abortable,
+  newDeadline: () => Abortable,
   lookups: Abortable,
 ): Promise<Cluster> {
   const dialer = new Dialer(config.sink, { clock: systemClock, variables: () => variablesOf(config) });
-  const dialAll = (addresses: readonly HostPort[], options = patient()) =>
+  const dialAll = (addresses: readonly HostPort[], options = newDeadline()) =>
     Promise.all(addresses.map((address) => dial(dialer, address, options)));
   const pin = await pinOf(config);
   await lookUpAhead(config.sink.brokers, lookups);
   const configured = await dialAll(config.sink.brokers.map(splitHostPort));
   const ours = configured.find(
-    ({ answer }) => "clusterId" in answer && answer.clusterId === (pin?.clusterId ?? answer.clusterId),
+    ({ result }) => "clusterId" in result && result.clusterId === (pin?.clusterId ?? result.clusterId),
   );
   const nodeIds = new Map([...(ours?.nodes ?? [])].map(([id, address]) => [hostPortText(address), id]));
   const others = [...nodeIds.keys()].filter(
@@ -58,9 +58,9 @@ export async function askBrokers(
   );
   await lookUpAhead(others, lookups);
   const advertised = await dialAll(others.map(splitHostPort));
-  const brokers = [...configured, ...advertised].map(({ address, answer }, at) => ({
+  const brokers = [...configured, ...advertised].map(({ address, result }, at) => ({
     address,
-    answer,
+    answer: result,
     isConfigured: at < configured.length,
     nodeId: nodeIds.get(hostPortText(address)),
   }));
@@ -68,7 +68,7 @@ export async function askBrokers(
 }
 
 /** Rejects if the connection closes or the signal is aborted. */
-export async function askTopics(
+export async function describeTopics(
   needs: readonly TopicNeeds[],
   { connection, brokers }: Cluster & { readonly connection: KafkaConnection },
   options: Abortable,
@@ -80,14 +80,14 @@ export async function askTopics(
     connection.request(DESCRIBE_CONFIGS, { topics: names, keys: TOPIC_SETTINGS }),
     options,
   ).catch(() => undefined);
-  const answers = new Map(topics.map((topic) => [topic.name, topic]));
-  const reached = new Set(brokers.filter(({ answer }) => "clusterId" in answer).map(({ nodeId }) => nodeId));
+  const byName = new Map(topics.map((topic) => [topic.name, topic]));
+  const reached = new Set(brokers.filter(({ result }) => "clusterId" in result).map(({ nodeId }) => nodeId));
   return needs.map((need) => {
     const {
       errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION,
       partitions = [],
       rights,
-    } = answers.get(need.name) ?? {};
+    } = byName.get(need.name) ?? {};
     return {
       ...need,
       error: errorCode === CODES.NONE ? undefined : outcomeOf(errorCode).name,
@@ -113,7 +113,7 @@ export async function brokerCertificates(
 
 async function dial(dialer: Dialer, address: HostPort, options: Abortable): Promise<Dialled> {
   const giveUp = new AbortController();
-  const ask = async () => {
+  const connect = async () => {
     const { connection, clusterId } = await dialer.dial(address, giveUp);
     return {
       address,
@@ -123,13 +123,13 @@ async function dial(dialer: Dialer, address: HostPort, options: Abortable): Prom
     };
   };
   try {
-    return await untilAborted(ask(), options);
+    return await untilAborted(connect(), options);
   } catch (error) {
     giveUp.abort(error);
     const cause = rootCause(error);
     return {
       address,
-      answer: { trouble: { ...troubleOf(cause), message: withoutTlsNoise(errorMessage(cause)).trim() } },
+      result: { failure: { ...errorInfo(cause), message: withoutTlsNoise(errorMessage(cause)).trim() } },
     };
   }
 }

@@ -29,12 +29,12 @@ import { PreviousLease } from "../../../control/status/previous-lease.ts";
 import { dataPath } from "../../../runtime/own-files/data-files.ts";
 import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.ts";
 import type { Claimant, ListState } from "../checks/list.ts";
-import { storeTrouble } from "./store.ts";
+import { storeErrorInfo } from "./store.ts";
 
 /** The most agents with the same identity to fetch. */
 const CLAIMANTS_MAX = 20;
 
-export interface Asking extends Abortable {
+export interface StoreQuery extends Abortable {
   readonly config: AgentConfig;
   /** Undefined if the store is unavailable. */
   readonly client: StoreClient | undefined;
@@ -43,12 +43,12 @@ export interface Asking extends Abortable {
 export interface Identity {
   readonly ip: string | undefined;
   /** If `ip` is undefined, these say why. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
 }
 
-export async function findIdentity(asking: Asking): Promise<Identity> {
-  const { config, client } = asking;
-  if (config.ip !== "auto") return { ip: config.ip, doubts: [] };
+export async function findIdentity(query: StoreQuery): Promise<Identity> {
+  const { config, client } = query;
+  if (config.ip !== "auto") return { ip: config.ip, warnings: [] };
   const kept = await identityFile({ disk, dataDir: config.dataDir })
     .read()
     .catch(() => undefined);
@@ -56,15 +56,15 @@ export async function findIdentity(asking: Asking): Promise<Identity> {
   const offerOf = (ip: string) =>
     client === undefined
       ? undefined
-      : askOffer(hostOf(ip, asking), { ...asking, client }).catch(() => undefined);
+      : fetchOffer(hostOf(ip, query), { ...query, client }).catch(() => undefined);
   const own = current === undefined ? undefined : await offerOf(current);
   const keyState = own === undefined ? "unknown" : own.kind === "none" ? "none" : "present";
-  const looking = findAddresses(
+  const lookup = findAddresses(
     linuxMachine,
     config.store.endpoints,
     keyState === "none" ? undefined : current,
   );
-  const found = await untilAborted(looking, asking).catch((error: unknown) => ({
+  const found = await untilAborted(lookup, query).catch((error: unknown) => ({
     address: undefined,
     shared: undefined,
     failures: [errorMessage(error)],
@@ -76,28 +76,28 @@ export async function findIdentity(asking: Asking): Promise<Identity> {
   }
   const facts = { ...found, current, keyState, offers } as const;
   const ip = chooseIdentity(facts);
-  if (ip === undefined) return { ip, doubts: found.failures };
+  if (ip === undefined) return { ip, warnings: found.failures };
   const conditions = identityConditions({ ...facts, current: ip }).filter(
     ({ code }) => code !== "address-shared",
   );
-  return { ip, doubts: conditions.map(({ message }) => message) };
+  return { ip, warnings: conditions.map(({ message }) => message) };
 }
 
 /** Fetches the agent's list from the store. `entries` is set only if the agent would accept it. */
-export async function askList(
+export async function fetchList(
   host: FollowedHost,
-  asking: Asking & { readonly client: StoreClient },
+  query: StoreQuery & { readonly client: StoreClient },
 ): Promise<{ state: ListState; entries?: readonly Entry[] }> {
   let lists: HostLists;
   try {
-    lists = await readHostLists(host, asking);
+    lists = await readHostLists(host, query);
   } catch (error) {
-    return { state: { kind: "unread", why: `it cannot be read: ${storeTrouble(error).message}` } };
+    return { state: { kind: "unread", why: `it cannot be read: ${storeErrorInfo(error).message}` } };
   }
   if (lists.lists.length === 0 && lists.refusal === undefined)
     return { state: { kind: "missing", key: host.keys.list } };
   try {
-    const { entries, warnings } = readLists(lists, asking.config, host);
+    const { entries, warnings } = readLists(lists, query.config, host);
     const groupsWithoutList = lists.groups
       .filter((group) => group !== ALL && !lists.lists.some((list) => list.group === group))
       .map((group) => ({ group, key: groupListKey(host.keys.prefix, group) }));
@@ -119,7 +119,7 @@ export async function askList(
     return {
       state: {
         kind: "refused",
-        ...refusedKey(lists, host, asking),
+        ...refusedKey(lists, host, query),
         reason: errorMessage(error),
         isOutsideAllow,
       },
@@ -144,9 +144,9 @@ export async function keptEntries(
 }
 
 /** Rejects with the client's errors. */
-export async function askClaimants(
+export async function fetchClaimants(
   statusKey: string,
-  { client, config, signal }: Asking & { readonly client: StoreClient },
+  { client, config, signal }: StoreQuery & { readonly client: StoreClient },
 ): Promise<readonly Claimant[]> {
   const leases = new PreviousLease({
     disk,
@@ -167,7 +167,7 @@ export async function askClaimants(
 /** The first read finds the groups. Like the agent, falls back to the host's own list if groups may not be read. */
 async function readHostLists(
   host: FollowedHost,
-  { client, signal }: Asking & { readonly client: StoreClient },
+  { client, signal }: StoreQuery & { readonly client: StoreClient },
 ): Promise<HostLists> {
   const { keys, hasFleet } = host;
   const read = async (ranges: readonly WatchedRange[]) => {
@@ -190,15 +190,15 @@ async function readHostLists(
   return { ...(await read([{ key: keys.list }])), groups: [] };
 }
 
-async function askOffer(
+async function fetchOffer(
   host: FollowedHost,
-  asking: Asking & { readonly client: StoreClient },
+  query: StoreQuery & { readonly client: StoreClient },
 ): Promise<Candidate> {
-  const lists = await readHostLists(host, asking);
+  const lists = await readHostLists(host, query);
   if (lists.membership === undefined && lists.lists.every(({ group }) => group !== undefined))
     return { kind: "none" };
   try {
-    const { merged } = readLists(lists, asking.config, host);
+    const { merged } = readLists(lists, query.config, host);
     return {
       kind: "valid",
       config: lastGoodOf({ key: host.keys.list, revision: lists.revision }, lists, merged),
@@ -212,7 +212,7 @@ async function askOffer(
 function refusedKey(
   { lists, refusal, membership }: HostLists,
   host: FollowedHost,
-  { config }: Asking,
+  { config }: StoreQuery,
 ): Pick<Source, "key" | "isStaged"> {
   const isRefusedUpTo = (_: unknown, at: number) => {
     try {

@@ -16,7 +16,7 @@ import { bufferFolder } from "../../../inputs/syslog/buffer-folders.ts";
 import { SOCKET_TABLES, socketsAt } from "../../../inputs/syslog/listeners/socket-table.ts";
 import { dataPath } from "../../../runtime/own-files/data-files.ts";
 import type { JournalFacts, Listener, SyslogFacts } from "../checks/messages.ts";
-import { type FileLook, lookAtFiles } from "./files.ts";
+import { collectFileFacts, type FileProbe } from "./files.ts";
 import { textOf } from "./processes.ts";
 import { outputOf } from "./programs.ts";
 
@@ -26,15 +26,18 @@ const MACHINE_ID = "[0-9a-f]".repeat(32);
 const LISTENING = { tcp: "0A", udp: "07" } as const;
 
 /** journalctl silently skips unreadable files, so each file is opened here. */
-export async function lookAtJournal({ path, journal }: JournalEntry, look: FileLook): Promise<JournalFacts> {
+export async function collectJournalFacts(
+  { path, journal }: JournalEntry,
+  probe: FileProbe,
+): Promise<JournalFacts> {
   const roots = journalRoots(journal.directory);
   // `allow` doesn't apply to the local journal, wherever journald stores it.
-  const allow = journal.directory === undefined ? compileAllowList(["/**"]) : look.limits.allow;
-  const ofJournal = { ...look, seen: new Set<string>(), limits: { ...look.limits, allow } };
+  const allow = journal.directory === undefined ? compileAllowList(["/**"]) : probe.limits.allow;
+  const ofJournal = { ...probe, seen: new Set<string>(), limits: { ...probe.limits, allow } };
   const ownId = machineIdIn(textOf(MACHINE_ID_FILE) ?? "") ?? "none";
   const files = await Promise.all(
     roots.map(({ folder, isOwnMachineOnly }) =>
-      lookAtFiles(
+      collectFileFacts(
         {
           path: `${escapeGlob(folder)}{,/${isOwnMachineOnly ? ownId : MACHINE_ID}}/*.journal*`,
           topic: "",
@@ -45,11 +48,11 @@ export async function lookAtJournal({ path, journal }: JournalEntry, look: FileL
       ),
     ),
   );
-  const words = ["--no-pager", "--lines=1", ...filtersOf(journal)];
-  const answer = await outputOf(
+  const args = ["--no-pager", "--lines=1", ...filtersOf(journal)];
+  const result = await outputOf(
     "journalctl",
-    [...words, "--quiet", "--output=json", "--output-fields=PRIORITY"],
-    look,
+    [...args, "--quiet", "--output=json", "--output-fields=PRIORITY"],
+    probe,
   ).then(
     (text) => ({ hasMessages: text.trim() !== "" }),
     (error: unknown) => ({
@@ -57,12 +60,15 @@ export async function lookAtJournal({ path, journal }: JournalEntry, look: FileL
       message: errorMessage(error).trim().split("\n").at(-1) ?? "",
     }),
   );
-  look.signal.throwIfAborted();
-  return { path, folders: roots.map(({ folder }) => folder), files, words, answer };
+  probe.signal.throwIfAborted();
+  return { path, folders: roots.map(({ folder }) => folder), files, args, result };
 }
 
 /** Never binds the port itself, which could swallow a message or keep a starting agent from binding it. */
-export async function lookAtSyslog({ path, syslog }: SyslogEntry, options: Abortable): Promise<SyslogFacts> {
+export async function collectSyslogFacts(
+  { path, syslog }: SyslogEntry,
+  options: Abortable,
+): Promise<SyslogFacts> {
   const address = syslogAddress(syslog.listen);
   return {
     path,

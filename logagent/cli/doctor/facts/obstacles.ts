@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { CodedError, errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import type { Obstacle } from "../checks/access.ts";
-import type { Trouble } from "../checks/finding.ts";
+import type { ErrorInfo } from "../checks/finding.ts";
 import { nameOf } from "./accounts.ts";
 
 /** The kernel's MAXSYMLINKS. */
@@ -14,7 +14,7 @@ const names = new Map<string, Promise<string>>();
 
 /** Resolves a denied path as the kernel does, and returns the component at which resolution stops. */
 export async function obstacleAt(refused: string, options: Abortable): Promise<Obstacle> {
-  const { path, wanted } = endOfWay(refused);
+  const { path, wanted } = resolveUntilDenied(refused);
   const { uid = 0, gid = 0, mode = 0 } = unlessSystemError(() => statSync(path)) ?? {};
   const named = (kind: "passwd" | "group", id: number) => {
     const name = names.get(`${kind} ${id}`) ?? nameOf(kind, id, options);
@@ -28,7 +28,7 @@ export function isDenial(error: unknown): boolean {
   return errorCode(error) === "EACCES" || errorCode(error) === "EPERM";
 }
 
-export function troubleOf(error: unknown): Trouble {
+export function errorInfo(error: unknown): ErrorInfo {
   return {
     code: errorCode(error),
     message: errorMessage(error),
@@ -36,7 +36,7 @@ export function troubleOf(error: unknown): Trouble {
   };
 }
 
-function endOfWay(path: string): Pick<Obstacle, "path" | "wanted"> {
+function resolveUntilDenied(path: string): Pick<Obstacle, "path" | "wanted"> {
   let at = "/";
   let rest = path.split("/");
   for (let links = 0; rest.length > 0 && links <= LINKS_MAX; ) {

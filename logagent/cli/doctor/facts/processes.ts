@@ -39,7 +39,7 @@ export function readProcess(pid: number): AgentProcess | undefined {
  * impossible or unsafe. Root runs programs in there, so the root folder and the user namespace must be ours: only root
  * can mount in it.
  */
-export function wayInto(pid: number): readonly string[] | undefined {
+export function nsenterFlags(pid: number): readonly string[] | undefined {
   const identityOf = (path: string) => unlessSystemError(() => `${statSync(path).dev}:${statSync(path).ino}`);
   const isShared = (name: string) => identityOf(`/proc/${pid}/${name}`) === identityOf(`/proc/self/${name}`);
   if (!["ns/user", "ns/pid", "root"].every(isShared)) return undefined;

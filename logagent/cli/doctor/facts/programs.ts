@@ -13,11 +13,11 @@ const DAEMON_FOLDERS = ["/usr/lib/systemd", "/lib/systemd"];
 /** Returns a program's stdout. Rejects if the program is missing or fails. */
 export async function outputOf(
   program: string,
-  words: readonly string[],
+  args: readonly string[],
   { signal }: Abortable,
 ): Promise<string> {
   const options = { env: { PATH: SYSTEM_PATH, LC_ALL: "C" }, signal, killSignal: "SIGKILL" } as const;
-  return (await promisify(execFile)(program, words, options)).stdout;
+  return (await promisify(execFile)(program, args, options)).stdout;
 }
 
 export function installedPrograms(): readonly string[] {

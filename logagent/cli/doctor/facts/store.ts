@@ -11,11 +11,11 @@ import { parseEndpoint } from "../../../../store/client/endpoint.ts";
 import { socketErrorCode } from "../../../../store/client/failure.ts";
 import { dialEndpoint, httpGet } from "../../../../store/client/http-get.ts";
 import type { FollowedHost } from "../../../control/config/host-follower.ts";
-import type { Trouble } from "../checks/finding.ts";
-import type { EndpointFacts, EndpointState, KeyRight, LoginFacts } from "../checks/store.ts";
+import type { ErrorInfo } from "../checks/finding.ts";
+import type { EndpointFacts, EndpointState, KeyPermission, LoginFacts } from "../checks/store.ts";
 import type { CertificateFacts, ClockFacts } from "../checks/time.ts";
 import { serverCertificates } from "./certificates.ts";
-import { troubleOf } from "./obstacles.ts";
+import { errorInfo } from "./obstacles.ts";
 
 type StoreConfig = AgentConfig["store"];
 
@@ -23,12 +23,12 @@ type StoreConfig = AgentConfig["store"];
 const ANY_KEY = "health";
 
 /** The timeout of one request. */
-export interface Patience {
+export interface RequestTimeout {
   readonly timeoutMs: number;
 }
 
 /** A client that retries once, so that it can refresh its auth token. */
-export function clientOf(store: StoreConfig, { timeoutMs }: Patience): StoreClient {
+export function clientOf(store: StoreConfig, { timeoutMs }: RequestTimeout): StoreClient {
   return StoreClient.create({
     endpoints: store.endpoints,
     tls: () => tlsFilesOf(store),
@@ -37,33 +37,34 @@ export function clientOf(store: StoreConfig, { timeoutMs }: Patience): StoreClie
   });
 }
 
-export async function askEndpoint(
+export async function probeEndpoint(
   endpoint: string,
   store: StoreConfig,
-  patience: Patience & Abortable,
+  options: RequestTimeout & Abortable,
 ): Promise<EndpointFacts> {
   return {
     endpoint,
     address: addressOf(endpoint),
-    state: await stateOf({ ...store, endpoints: [endpoint] }, patience),
+    state: await stateOf({ ...store, endpoints: [endpoint] }, options),
   };
 }
 
 /** An anonymous serializable read needs no leader, so it tells an offline member from one without a quorum. */
-async function stateOf(store: StoreConfig, options: Patience & Abortable): Promise<EndpointState> {
+async function stateOf(store: StoreConfig, options: RequestTimeout & Abortable): Promise<EndpointState> {
   const { signal } = options;
-  using stranger = clientOf({ ...store, username: "" }, options);
-  const first = await stranger.get(ANY_KEY, { signal, serializable: true }).then(
+  using anonymous = clientOf({ ...store, username: "" }, options);
+  const first = await anonymous.get(ANY_KEY, { signal, serializable: true }).then(
     () => undefined,
     (error: unknown) => error,
   );
-  if (first !== undefined && !isRefusal(first)) return { kind: "unreachable", trouble: storeTrouble(first) };
+  if (first !== undefined && !isRefusal(first))
+    return { kind: "unreachable", failure: storeErrorInfo(first) };
   using client = clientOf(store, options);
   try {
     await client.get(ANY_KEY, { signal });
   } catch (error) {
     if (!isDenied(error))
-      return { kind: isRefusal(error) ? "login-refused" : "not-serving", trouble: storeTrouble(error) };
+      return { kind: isRefusal(error) ? "login-refused" : "not-serving", trouble: storeErrorInfo(error) };
   }
   const status = await client.status(store.endpoints[0] ?? "", { signal }).catch(() => undefined);
   return {
@@ -76,15 +77,15 @@ async function stateOf(store: StoreConfig, options: Patience & Abortable): Promi
 }
 
 /** Probes write access with a Txn whose put never runs: the store checks permissions for both branches. */
-export async function askRights(
+export async function probePermissions(
   client: StoreClient,
-  rights: readonly KeyRight[],
+  permissions: readonly KeyPermission[],
   { signal }: Abortable,
 ): Promise<Pick<LoginFacts, "denied" | "trouble">> {
   const errors = await Promise.all(
-    rights.map(({ key, isPrefix, access }) => {
+    permissions.map(({ key, isPrefix, access }) => {
       const one = isPrefix ? `${key}any` : key;
-      const asked =
+      const request =
         access === "read"
           ? client.range(key, { prefix: isPrefix, countOnly: true, signal })
           : client.txn(
@@ -94,7 +95,7 @@ export async function askRights(
               },
               { signal },
             );
-      return asked.then(
+      return request.then(
         () => undefined,
         (error: unknown) => error,
       );
@@ -102,15 +103,18 @@ export async function askRights(
   );
   const other = errors.find((error) => error !== undefined && !isDenied(error));
   return {
-    denied: rights.filter((_, at) => isDenied(errors[at])),
-    trouble: other === undefined ? undefined : storeTrouble(other),
+    denied: permissions.filter((_, at) => isDenied(errors[at])),
+    failure: other === undefined ? undefined : storeErrorInfo(other),
   };
 }
 
 /** Every permission that an agent needs. `logctl fleet enroll` grants exactly these. */
-export function rightsNeeded({ keys, hasFleet }: FollowedHost, statusKey: string): readonly KeyRight[] {
-  const read = (key: string, isPrefix: boolean): KeyRight => ({ key, isPrefix, access: "read" });
-  const write = (key: string, isPrefix: boolean): KeyRight => ({ key, isPrefix, access: "write" });
+export function requiredPermissions(
+  { keys, hasFleet }: FollowedHost,
+  statusKey: string,
+): readonly KeyPermission[] {
+  const read = (key: string, isPrefix: boolean): KeyPermission => ({ key, isPrefix, access: "read" });
+  const write = (key: string, isPrefix: boolean): KeyPermission => ({ key, isPrefix, access: "write" });
   const own = [
     read(keys.list, hasFleet),
     write(statusKey, false),
@@ -130,7 +134,7 @@ export function rightsNeeded({ keys, hasFleet }: FollowedHost, statusKey: string
 }
 
 /** Measures the skew with the `Date` header, which every HTTP response has. */
-export async function askClock(
+export async function measureClockSkew(
   endpoint: string,
   store: StoreConfig,
   { signal }: Abortable,
@@ -138,14 +142,14 @@ export async function askClock(
   try {
     const parsed = parseEndpoint(endpoint);
     const socket = await dialEndpoint(parsed, { tls: () => tlsFilesOf(store), signal });
-    const askedAtMs = clock.wallMs();
+    const sentAtMs = clock.wallMs();
     const { headers } = await httpGet(socket, parsed, { path: "/version", signal });
-    const halfMs = (clock.wallMs() - askedAtMs) / 2;
+    const halfMs = (clock.wallMs() - sentAtMs) / 2;
     socket.destroy();
     const theirsMs = Date.parse(headers.date ?? "");
     if (Number.isNaN(theirsMs)) return `${endpoint} does not tell its time`;
     // The header is truncated to whole seconds.
-    return { endpoint, ms: askedAtMs + halfMs - (theirsMs + 500), errorMs: halfMs + 500 };
+    return { endpoint, ms: sentAtMs + halfMs - (theirsMs + 500), errorMs: halfMs + 500 };
   } catch (error) {
     return `${endpoint} does not tell its time: ${errorMessage(signal.aborted ? signal.reason : error)}`;
   }
@@ -165,17 +169,17 @@ export async function endpointCertificates(
 }
 
 /** Omits the RPC name and the endpoint list from the message. */
-export function storeTrouble(error: unknown): Trouble {
+export function storeErrorInfo(error: unknown): ErrorInfo {
   return error instanceof ClientError
     ? { code: socketErrorCode(error.cause) ?? error.code, message: error.detail }
-    : troubleOf(error);
+    : errorInfo(error);
 }
 
 function isRefusal(error: unknown): boolean {
   return (
     isDenied(error) ||
     (error instanceof ClientError && error.code === "Unauthenticated") ||
-    /^etcdserver: .*(?:password|authenticat)/.test(storeTrouble(error).message)
+    /^etcdserver: .*(?:password|authenticat)/.test(storeErrorInfo(error).message)
   );
 }
 

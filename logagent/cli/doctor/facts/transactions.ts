@@ -8,21 +8,21 @@ import { CODES } from "../../../outputs/kafka/outcomes.ts";
 import { FIND_COORDINATOR } from "../../../outputs/kafka/protocol/transactions.ts";
 import { coordinatorError } from "../../../outputs/kafka/transactions/transaction-errors.ts";
 import type { TransactionLogOptions } from "../../../outputs/transaction-log.ts";
-import type { Trouble } from "../checks/finding.ts";
+import type { ErrorInfo } from "../checks/finding.ts";
 import type { TransactionFacts } from "../checks/transactions.ts";
-import { askTopics, type Cluster } from "./kafka.ts";
+import { type Cluster, describeTopics } from "./kafka.ts";
 
 /** A cluster's first FindCoordinator makes it create `__transaction_state`, which takes a moment. */
 const TRIES_MAX = 8;
 const RETRY_MS = 250;
 
 /** Rejects if the connection closes or the signal is aborted. */
-export async function askTransactions(
+export async function collectTransactionFacts(
   names: TransactionLogOptions,
   cluster: Cluster & { readonly connection: KafkaConnection },
   options: Abortable,
 ): Promise<TransactionFacts> {
-  const topics = await askTopics(
+  const topics = await describeTopics(
     [{ name: names.positionsTopic, hasLinesWithoutKey: false }],
     cluster,
     options,
@@ -30,15 +30,15 @@ export async function askTransactions(
   return {
     id: names.id,
     topics,
-    coordinatorTrouble: await askCoordinator(names, cluster.connection, options),
+    coordinatorFailure: await probeCoordinator(names, cluster.connection, options),
   };
 }
 
-async function askCoordinator(
+async function probeCoordinator(
   names: TransactionLogOptions,
   connection: KafkaConnection,
   options: Abortable,
-): Promise<Trouble | undefined> {
+): Promise<ErrorInfo | undefined> {
   try {
     for (let tries = 1; ; tries++) {
       const { errorCode } = await untilAborted(connection.request(FIND_COORDINATOR, names.id), options);

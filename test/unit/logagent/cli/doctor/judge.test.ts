@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
-import { letReadFile } from "../../../../../logagent/cli/doctor/checks/access.ts";
+import { grantReadFile } from "../../../../../logagent/cli/doctor/checks/access.ts";
 import { type AgentFacts, checkAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
 import { connectionFix } from "../../../../../logagent/cli/doctor/checks/connections.ts";
 import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/checks/finding.ts";
 import { checkIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
 import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
 import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
-import type { Subject } from "../../../../../logagent/cli/doctor/checks/subject.ts";
+import type { Target } from "../../../../../logagent/cli/doctor/checks/subject.ts";
 import { checkCertificates, checkClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
 import { checkTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { command } from "../../../../../logagent/cli/doctor/checks/words.ts";
@@ -16,19 +16,19 @@ import { unitIn } from "../../../../../logagent/cli/doctor/facts/unit.ts";
 import { statusOf } from "../../../ctl/fleet-keys.ts";
 
 const DAY_MS = 86_400_000;
-const SUBJECT: Subject = {
+const SUBJECT: Target = {
   configFile: "/etc/logagent/agent.yaml",
   origin: "option",
   user: "logagent",
   account: { uid: 999, gid: 999, groups: [999], capabilities: [] },
   groupNames: ["logagent"],
   running: undefined,
-  isUnseen: false,
+  isInvisible: false,
   unit: undefined,
   descriptorsMax: 1024,
   variables: {},
   variablesFrom: "this shell",
-  hasRights: true,
+  hasPermissions: true,
   hasMounts: false,
   programs: ["apt-get"],
 };
@@ -39,10 +39,10 @@ const FACTS: AgentFacts = {
   unreadableVariableFiles: [],
   ignoredVariables: [],
   maskedUnit: undefined,
-  askedUser: undefined,
+  requestedUser: undefined,
   isConfigNewer: false,
   isConfigUsable: true,
-  words: [],
+  args: [],
 };
 const unitThatIs = (fileState: string) =>
   unitIn(`Id=logagent.service\nLoadState=loaded\nActiveState=inactive\nUnitFileState=${fileState}`);
@@ -106,10 +106,10 @@ test("command() keeps each word one word, and one line", () => {
 
 test("letReadFile() offers a group only if it is one for logs, and installs setfacl where it lacks", () => {
   const obstacle = { wanted: "/var/log/a/b/c.log", path: "/var/log/a", owner: "root", mode: 0o750 };
-  assert.deepEqual(letReadFile(SUBJECT, { ...obstacle, group: "adm" }).commands, [
+  assert.deepEqual(grantReadFile(SUBJECT, { ...obstacle, group: "adm" }).commands, [
     "usermod -aG adm logagent",
   ]);
-  assert.deepEqual(letReadFile(SUBJECT, { ...obstacle, group: "docker" }).commands, [
+  assert.deepEqual(grantReadFile(SUBJECT, { ...obstacle, group: "docker" }).commands, [
     "apt-get install -y acl",
     "setfacl -m u:logagent:x /var/log/a /var/log/a/b",
     "setfacl -m u:logagent:r /var/log/a/b/c.log",
@@ -167,7 +167,7 @@ test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
       unprivilegedFrom: 1024,
       listeners: [{ host: other, inode: 1 }],
     };
-    return statuses(checkSyslog(facts, { subject: SUBJECT, hasCertificate: false }));
+    return statuses(checkSyslog(facts, { target: SUBJECT, hasCertificate: false }));
   };
   assert.deepEqual(
     [of("127.0.0.1", "127.0.0.2"), of("::1", "0.0.0.0"), of("127.0.0.1", "0.0.0.0"), of("127.0.0.1", "::")],
@@ -203,7 +203,7 @@ test("judgeIdentity() advises another identity only when the holder of the key h
       { status: statusOf(), hasOurLease: false },
       { status: statusOf({ flags: [flag] }), hasOurLease: true },
     ];
-    return checkIdentity({ ip: "a", hostname: "web-1", doubts: [], claimants }, context)[0]?.advice ?? "";
+    return checkIdentity({ ip: "a", hostname: "web-1", warnings: [], claimants }, context)[0]?.advice ?? "";
   };
   assert.match(adviceAt("identity-awaited"), /^Keep the identity/);
   assert.match(adviceAt("identity-conflict"), /another ip:/);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
-import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
+import { locateFiles } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
 import { listInodes } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
@@ -66,8 +66,8 @@ suite("a deleted file that is held for a destination that is away", () => {
     await fixture.run(running, 3_000);
     await fixture.checkpoints.persisted();
     const written = await readAccounts(join(fixture.folder, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.files, { list: listInodes });
-    const { problems, totals } = audit(written, { places, hasAgent: true });
+    const places = await locateFiles(written.checkpoints.files, { list: listInodes });
+    const { problems, totals } = audit(written, { locations: places, hasAgent: true });
     assert.deepEqual(
       [problems, totals.lost, totals.lossesUnknown],
       [[], LINE.length, 1],

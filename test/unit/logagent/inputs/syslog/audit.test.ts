@@ -13,7 +13,7 @@ import { SLOW, SyslogFixture } from "./syslog-fixture.ts";
 async function auditOf(fixture: SyslogFixture) {
   assert.equal(fixture.buffers, dataPath(fixture.dataDir, "syslogBuffers"));
   return audit(await readAccounts(dataPath(fixture.dataDir, "checkpoints")), {
-    places: new Map(),
+    locations: new Map(),
     hasAgent: true,
   });
 }

@@ -78,7 +78,10 @@ suite("judgeTransactions()", () => {
   };
   const mendsOf = (topic: Partial<TopicFacts>, code?: string) => {
     const coordinatorTrouble = code === undefined ? undefined : { code, message: code };
-    return checkTransactions({ id: "a", coordinatorTrouble, topics: [{ ...fit, ...topic }] }, context)
+    return checkTransactions(
+      { id: "a", coordinatorFailure: coordinatorTrouble, topics: [{ ...fit, ...topic }] },
+      context,
+    )
       .filter(({ status }) => status === "failed")
       .map(({ commands, text }) => commands?.join() ?? text)
       .join("\n");

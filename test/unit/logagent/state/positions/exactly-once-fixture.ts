@@ -10,7 +10,7 @@ import { systemRandom as random } from "../../../../../base/random.ts";
 import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { entrySchema, type FileEntry } from "../../../../../conf/collect/entry.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
-import { findPlaces } from "../../../../../logagent/cli/audit/file-places.ts";
+import { locateFiles } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { Taps } from "../../../../../logagent/control/queries/taps.ts";
 import { LazyExactlyOnce } from "../../../../../logagent/exactly-once-on-demand.ts";
@@ -86,8 +86,8 @@ export class ExactlyOnceFixture implements AsyncDisposable {
   /** What `logagent audit` says of a data folder. */
   async audit(name = "data") {
     const written = await readAccounts(join(this.folder, name, "checkpoints"));
-    const places = await findPlaces(written.checkpoints.files, new ScanQueue().folders);
-    return audit(written, { places, hasAgent: false });
+    const places = await locateFiles(written.checkpoints.files, new ScanQueue().folders);
+    return audit(written, { locations: places, hasAgent: false });
   }
 
   /** Starts an agent with one entry. It ships app.log exactly once, unless `fields` says otherwise. */
