@@ -186,16 +186,16 @@ export function decodeNode(bytes: Buffer, bounds: KeyBounds): BoltNode | string 
     } else branches.push({ key, child: readNumber(bytes, at + 8) });
   }
   const node: BoltNode = isLeaf ? { kind: "leaf", elements: leaves } : { kind: "branch", elements: branches };
-  return disorder(node, bounds) ?? node;
+  return checkOrder(node, bounds) ?? node;
 }
 
-function disorder({ elements }: BoltNode, { from, to }: KeyBounds): string | undefined {
+function checkOrder({ elements }: BoltNode, { from, to }: KeyBounds): string | undefined {
   let before: Buffer | undefined;
   for (const [i, { key }] of elements.entries()) {
     if (key.length === 0) return `an empty key in element ${i}, expected one byte or more`;
-    const isBehind =
+    const isOrdered =
       before === undefined ? from === undefined || from.compare(key) <= 0 : before.compare(key) < 0;
-    if (!isBehind) return `the key of element ${i} out of order, expected ascending keys`;
+    if (!isOrdered) return `the key of element ${i} out of order, expected ascending keys`;
     before = key;
   }
   if (before === undefined || to === undefined || before.compare(to) < 0) return undefined;

@@ -94,14 +94,14 @@ class TreeBuilder {
       const more = ELEMENT_BYTES + pair.key.byteLength + pair.value.byteLength;
       // Keep at least two values per leaf: on its own, each large value could waste half a page.
       if (elements.length >= 2 && pagesOf(bytes + more) > pagesOf(bytes)) {
-        yield* this.#add({ kind, elements, ...this.#place(bytes) }, 0);
+        yield* this.#add({ kind, elements, ...this.#allocate(bytes) }, 0);
         elements = [];
         bytes = PAGE_HEADER_BYTES;
       }
       elements.push(pair);
       bytes += more;
     }
-    yield* this.#add({ kind, elements, ...this.#place(bytes) }, 0);
+    yield* this.#add({ kind, elements, ...this.#allocate(bytes) }, 0);
     for (let level = 0; ; level += 1) {
       const children = this.#levels[level]?.children ?? [];
       if (children.length === 1) return (children[0] as Child).id;
@@ -125,10 +125,10 @@ class TreeBuilder {
   }
 
   #branch(elements: readonly Child[]): Node {
-    return { kind: "branch", elements, ...this.#place(branchBytes(elements)) };
+    return { kind: "branch", elements, ...this.#allocate(branchBytes(elements)) };
   }
 
-  #place(bytes: number): { readonly id: number; readonly pages: number } {
+  #allocate(bytes: number): { readonly id: number; readonly pages: number } {
     const place = { id: this.#file.nextPage, pages: pagesOf(bytes) };
     this.#file.nextPage += place.pages;
     return place;

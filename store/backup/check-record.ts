@@ -21,16 +21,16 @@ const KEY_BYTES_SHOWN = 40;
 type Source = Pick<Content, "path">;
 
 /** A record of the `key` bucket. */
-export interface Change {
+export interface KeyRecord {
   readonly revision: number;
   /** Decoded as latin1. */
   readonly key: string;
-  readonly isDeletion: boolean;
+  readonly isTombstone: boolean;
   readonly lease: bigint;
 }
 
 /** Like the other checks here, throws CodedError EDAMAGED for a record that would keep the store from starting. */
-export function checkChange(source: Source, pair: BackendPair): Change {
+export function checkKeyRecord(source: Source, pair: BackendPair): KeyRecord {
   const { main, tombstone } = checkRevision(source, pair.key);
   const { key, modRevision, lease } = decoded(source, "key", pair, () => KeyValue.decode(pair.value));
   // `--bump-revision` writes an empty record.
@@ -40,7 +40,7 @@ export function checkChange(source: Source, pair: BackendPair): Change {
       `the record of revision ${main} names revision ${modRevision}, expected its own`,
     );
   }
-  return { revision: main, key: asBuffer(key).toString("latin1"), isDeletion: tombstone, lease };
+  return { revision: main, key: asBuffer(key).toString("latin1"), isTombstone: tombstone, lease };
 }
 
 export function checkRevision(source: Source, bytes: Uint8Array): ReturnType<typeof decodeRevisionKey> {

@@ -8,10 +8,10 @@ import { openBolt } from "./bolt-reader.ts";
 import { type Content, readBucket } from "./content.ts";
 import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
 import { EtcdLog } from "./etcd-log.ts";
-import { readEtcdRoster } from "./etcd-members.ts";
+import { readEtcdMembership } from "./etcd-members.ts";
 import { EtcdWalReader } from "./etcd-wal.ts";
-import { hasLogins } from "./import-content.ts";
-import { type FolderPorts, type NewMember, restoredPosition, writeMemberFolder } from "./member-folder.ts";
+import { isAuthEnabled } from "./import-content.ts";
+import { type FolderDeps, type NewMember, restoredPosition, writeMemberFolder } from "./member-folder.ts";
 import { openReadOnly } from "./read-only-file.ts";
 
 const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
@@ -19,9 +19,9 @@ const WAL_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
 /** Runs the three steps described in take-over.ts. Throws CodedError with only the reason; the caller adds context. */
 export async function convertEtcdFolder(
   dataFolder: string,
-  ports: FolderPorts & { readonly walFolder: string },
+  deps: FolderDeps & { readonly walFolder: string },
 ): Promise<void> {
-  const { disk, logger } = ports;
+  const { disk, logger } = deps;
   const unfinished = join(dataFolder, UNFINISHED_FOLDER);
   await using database = await openReadOnly(join(dataFolder, MEMBER_FOLDER, "snap", "db"));
   // etcd holds a lock on its database while it runs.
@@ -30,8 +30,8 @@ export async function convertEtcdFolder(
   }
   logger.info({ folder: dataFolder }, "taking over the data folder of etcd");
   await rm(unfinished, { recursive: true, force: true });
-  const member = await readMember(await openBolt(database), ports.walFolder, ports);
-  const revision = await writeMemberFolder(unfinished, member, ports).catch(async (error: unknown) => {
+  const member = await readMember(await openBolt(database), deps.walFolder, deps);
+  const revision = await writeMemberFolder(unfinished, member, deps).catch(async (error: unknown) => {
     await rm(unfinished, { recursive: true, force: true });
     throw error;
   });
@@ -44,12 +44,12 @@ export async function convertEtcdFolder(
   );
 }
 
-async function readMember(content: Content, walFolder: string, ports: FolderPorts): Promise<NewMember> {
-  const log = await readLog(content, walFolder, ports);
+async function readMember(content: Content, walFolder: string, deps: FolderDeps): Promise<NewMember> {
+  const log = await readLog(content, walFolder, deps);
   const { identity } = log;
-  const position = log.position({ hasLogins: await hasLogins(content) });
-  const roster = await readEtcdRoster(content);
-  if (findMember(roster.members, identity.memberId) === undefined) {
+  const position = log.position({ isAuthEnabled: await isAuthEnabled(content) });
+  const membership = await readEtcdMembership(content);
+  if (findMember(membership.members, identity.memberId) === undefined) {
     throw new CodedError(
       "EETCDLOG",
       `its log is of member ${idText(identity.memberId)}, which its database does not list`,
@@ -58,10 +58,10 @@ async function readMember(content: Content, walFolder: string, ports: FolderPort
   // The first leader has term 2, so at term 1 the folder is still as etcdutl restored it.
   const isRestored = position.hardState.term === 1 && position.entries.length === 0;
   const begin = isRestored ? restoredPosition(position.applied.index) : position;
-  return { content, identity, roster, position: begin, bumpRevision: 0 };
+  return { content, identity, membership, position: begin, bumpRevision: 0 };
 }
 
-async function readLog(content: Content, folder: string, { disk, logger }: FolderPorts): Promise<EtcdLog> {
+async function readLog(content: Content, folder: string, { disk, logger }: FolderDeps): Promise<EtcdLog> {
   const names = (await namesIn(disk, folder)).filter((name) => WAL_NAME.test(name));
   if (names.length === 0) {
     throw new CodedError(
@@ -85,7 +85,7 @@ async function readLog(content: Content, folder: string, { disk, logger }: Folde
   const reader = new EtcdWalReader();
   for (const name of names) {
     await using file = await openReadOnly(join(folder, name));
-    for await (const record of reader.records(file, { isLast: name === names.at(-1) })) log.take(record);
+    for await (const record of reader.records(file, { isLast: name === names.at(-1) })) log.replay(record);
     if (reader.tornAt === undefined) continue;
     logger.warn(
       { path: file.path, offset: reader.tornAt },

@@ -16,7 +16,7 @@ const CLIENT_REQUESTS = [4, 5, 6, 7, 8, 9, 10];
 /** LeaseCheckpoint and ClusterMemberAttrSet are also encoded identically, and need no permissions. */
 const MEMBER_REQUESTS = [11, 1301];
 /** Reads, Authenticate and etcd's version changes. They change no state that this store keeps. */
-const IDLE_REQUESTS = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900];
+const NO_OP_REQUESTS = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900];
 
 /** Replays etcd's WAL records, and keeps the entries after the database's applied index. Throws CodedError EETCDLOG. */
 export class EtcdLog {
@@ -26,25 +26,25 @@ export class EtcdLog {
   #tail: Entry[] = [];
   #tailBytes = 0;
   /** The log's term at the applied index, if the log covers it. */
-  #termThere: number | undefined;
+  #termAtApplied: number | undefined;
 
   /** `applied` is the last entry applied to the database. */
   constructor(applied: EntryId) {
     this.#applied = applied;
   }
 
-  take({ kind, data }: WalRecord): void {
+  replay({ kind, data }: WalRecord): void {
     const fields = new ProtoFields(data);
     if (kind === RECORD_KIND.metadata) {
       this.#identity = { memberId: fields.id(1), clusterId: fields.id(2) };
     } else if (kind === RECORD_KIND.state) {
       this.#hardState = { term: fields.number(1), vote: fields.id(2), commit: fields.number(3) };
     } else if (kind === RECORD_KIND.entry) {
-      this.#takeEntry(fields);
+      this.#replayEntry(fields);
     } else if (kind === RECORD_KIND.snapshot && fields.number(1) === this.#applied.index) {
       // A snapshot from the leader replaces a conflicting log (Raft §7).
-      if (this.#termThere !== undefined && this.#termThere !== fields.number(2)) this.#dropFrom(0);
-      this.#termThere = fields.number(2);
+      if (this.#termAtApplied !== undefined && this.#termAtApplied !== fields.number(2)) this.#dropFrom(0);
+      this.#termAtApplied = fields.number(2);
     }
   }
 
@@ -54,7 +54,7 @@ export class EtcdLog {
   }
 
   /** Entries keep their index and term, so Raft decides which of them are committed, as it would have in etcd. */
-  position(database: { readonly hasLogins: boolean }): LogPosition {
+  position(database: { readonly isAuthEnabled: boolean }): LogPosition {
     const applied = this.#applied;
     const tail = this.#tail.filter(({ term }) => term >= applied.term);
     const gap = tail.findIndex(({ index }, i) => index !== applied.index + 1 + i);
@@ -74,15 +74,15 @@ export class EtcdLog {
         vote: newest === term ? vote : NONE,
         commit: Math.max(commit, applied.index),
       },
-      entries: tail.map((entry) => ownEntry(entry, database)),
+      entries: tail.map((entry) => convertEntry(entry, database)),
     };
   }
 
   /** An entry replaces the one at its index and all later ones (Raft §5.3). */
-  #takeEntry(fields: ProtoFields): void {
+  #replayEntry(fields: ProtoFields): void {
     const [term, index] = [fields.number(2), fields.number(3)];
     this.#dropFrom(index);
-    if (index === this.#applied.index) this.#termThere = term;
+    if (index === this.#applied.index) this.#termAtApplied = term;
     if (index <= this.#applied.index) return;
     const data = Buffer.from(fields.bytes(4));
     this.#tail.push({ kind: fields.number(1) === 0 ? "normal" : "confChange", term, index, data });
@@ -97,17 +97,17 @@ export class EtcdLog {
   }
 }
 
-function ownEntry(entry: Entry, { hasLogins }: { readonly hasLogins: boolean }): Entry {
+function convertEntry(entry: Entry, { isAuthEnabled }: { readonly isAuthEnabled: boolean }): Entry {
   const beyond = `entry ${entry.index} of its log is not in its database yet`;
   if (entry.kind === "confChange") throw refusal(`${beyond}, and changes the members`);
   const requests = new ProtoFields(entry.data).present.filter((field) => !HEADER_FIELDS.includes(field));
-  if (requests.every((field) => IDLE_REQUESTS.includes(field))) return { ...entry, data: EMPTY_BYTES };
+  if (requests.every((field) => NO_OP_REQUESTS.includes(field))) return { ...entry, data: EMPTY_BYTES };
   if (requests.every((field) => MEMBER_REQUESTS.includes(field))) return entry;
   if (!requests.every((field) => CLIENT_REQUESTS.includes(field))) {
     throw refusal(`${beyond}, and changes users, roles or something else that only etcd can apply`);
   }
   // Permissions are checked at apply time. Deciding differently from etcd would lose the write or split the members.
-  if (hasLogins) throw refusal(`${beyond}, and only etcd can judge the rights of its user`);
+  if (isAuthEnabled) throw refusal(`${beyond}, and only etcd can judge the rights of its user`);
   return entry;
 }
 

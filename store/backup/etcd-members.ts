@@ -4,7 +4,7 @@ import { idText } from "../raft/id-text.ts";
 import { type Content, damaged, readBucket } from "./content.ts";
 
 /** A cluster's current and removed members. */
-export interface Roster {
+export interface Membership {
   readonly members: readonly Member[];
   readonly removed: ReadonlySet<bigint>;
 }
@@ -22,7 +22,7 @@ export function etcdMemberPair({ id, name, peerUrls, clientUrls, isLearner }: Me
 }
 
 /** Reads etcd's `members` and `members_removed` buckets. Throws CodedError EDAMAGED. */
-export async function readEtcdRoster(content: Content): Promise<Roster> {
+export async function readEtcdMembership(content: Content): Promise<Membership> {
   const idOf = (key: string): bigint => {
     if (/^[0-9a-f]{1,16}$/.test(key)) return BigInt(`0x${key}`);
     throw damaged(content.path, `a member has the id ${JSON.stringify(key)}, expected hexadecimal digits`);

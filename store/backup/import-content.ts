@@ -6,7 +6,7 @@ import { encodeRevisionKey } from "../mvcc/revision.ts";
 import {
   checkAlarm,
   checkAuthSetting,
-  checkChange,
+  checkKeyRecord,
   checkLease,
   checkRevision,
   checkRole,
@@ -22,7 +22,7 @@ const NOT_COPIED: readonly Bucket[] = ["meta", "members", "members_removed"];
 const SCHEDULED_KEY = "scheduledCompactRev";
 const COMPACTION_KEYS = [SCHEDULED_KEY, "finishedCompactRev"];
 /** etcd's maximum lease TTL. */
-const ENDLESS_TTL_SECONDS = 9_000_000_000;
+const TTL_SECONDS_MAX = 9_000_000_000;
 const EMPTY = Buffer.alloc(0);
 
 export interface ImportOptions {
@@ -53,7 +53,7 @@ export async function importContent(
     authRoles: (pair) => checkRole(content, pair),
     lease: (pair) => leases.add(checkLease(content, pair)),
     key: (pair) => {
-      const { revision, key, lease } = checkChange(content, pair);
+      const { revision, key, lease } = checkKeyRecord(content, pair);
       newest = revision;
       if (lease === 0n || leases.has(lease)) orphans.delete(key);
       else orphans.set(key, lease);
@@ -67,7 +67,7 @@ export async function importContent(
   if (hasPairs(backend, "authUsers") || hasPairs(backend, "authRoles")) writeUsersFormat(backend);
   // etcd never expires such keys. This store requires the lease to exist.
   for (const id of new Set(orphans.values())) {
-    const lease = encodeLease({ id, ttlSeconds: ENDLESS_TTL_SECONDS, remainingSeconds: 0 });
+    const lease = encodeLease({ id, ttlSeconds: TTL_SECONDS_MAX, remainingSeconds: 0 });
     backend.put("lease", encodeLeaseKey(id), lease);
   }
   const compacted = await copyCompaction(content, backend);
@@ -78,7 +78,7 @@ export async function importContent(
   return Math.max(revision, 1);
 }
 
-export async function hasLogins(content: Content): Promise<boolean> {
+export async function isAuthEnabled(content: Content): Promise<boolean> {
   return (await readBucket(content, "auth")).get("authEnabled")?.[0] === 1;
 }
 

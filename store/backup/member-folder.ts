@@ -11,7 +11,7 @@ import { MemberTable } from "../membership/member-table.ts";
 import { type Entry, type EntryId, type HardState, NONE } from "../raft/types.ts";
 import { Wal, type WalIdentity } from "../wal/wal.ts";
 import type { Content } from "./content.ts";
-import type { Roster } from "./etcd-members.ts";
+import type { Membership } from "./etcd-members.ts";
 import { type ImportOptions, importContent } from "./import-content.ts";
 
 /** The size of the initial WAL segments. The store uses its own size for later ones. */
@@ -26,7 +26,7 @@ export interface LogPosition {
   readonly entries: readonly Entry[];
 }
 
-export interface FolderPorts {
+export interface FolderDeps {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
@@ -35,7 +35,7 @@ export interface FolderPorts {
 export interface NewMember extends ImportOptions {
   readonly content: Content;
   readonly identity: WalIdentity;
-  readonly roster: Roster;
+  readonly membership: Membership;
   readonly position: LogPosition;
 }
 
@@ -53,25 +53,25 @@ export function restoredPosition(memberCount: number): LogPosition {
 export async function writeMemberFolder(
   folder: string,
   member: NewMember,
-  ports: FolderPorts,
+  deps: FolderDeps,
 ): Promise<number> {
-  await ports.disk.makeFolder(folder);
+  await deps.disk.makeFolder(folder);
   const backend = await LmdbBackend.open(join(folder, "db"));
   try {
     const revision = await importContent(member.content, backend, member);
-    writeRoster(backend, member.roster);
+    writeMembership(backend, member.membership);
     const { index, term } = member.position.applied;
     new AppliedIndex(backend).advance(index, term);
-    writeLogId(backend, await writeLog(join(folder, "wal"), member, ports));
+    writeLogId(backend, await writeLog(join(folder, "wal"), member, deps));
     await backend.commit();
-    await ports.disk.syncFolder(folder);
+    await deps.disk.syncFolder(folder);
     return revision;
   } finally {
     await backend.close();
   }
 }
 
-function writeRoster(backend: Backend, { members, removed }: Roster): void {
+function writeMembership(backend: Backend, { members, removed }: Membership): void {
   const table = new MemberTable(backend);
   for (const id of removed) table.apply({ kind: "remove", id });
   for (const member of members) table.apply({ kind: "add", member, learnersMax: 0 });
@@ -86,11 +86,11 @@ function writeRoster(backend: Backend, { members, removed }: Roster): void {
 async function writeLog(
   folder: string,
   { identity, position }: NewMember,
-  ports: FolderPorts,
+  deps: FolderDeps,
 ): Promise<bigint> {
   const { applied, hardState, entries } = position;
   const after = { index: 0, term: 0 };
-  const opened = await Wal.open({ ...ports, folder, identity, after, segmentBytes: SEGMENT_BYTES });
+  const opened = await Wal.open({ ...deps, folder, identity, after, segmentBytes: SEGMENT_BYTES });
   await using wal = opened.wal;
   await wal.reset({ to: applied, hardState: { ...hardState, commit: applied.index } });
   if (entries.length > 0) await wal.append({ hardState, entries });

@@ -1,7 +1,7 @@
 import { BinaryReader, EMPTY_BYTES } from "../proto/binary-reader.ts";
 
 const VARINT = 0;
-const WITH_LENGTH = 2;
+const LENGTH_DELIMITED = 2;
 
 /** Reads a small protobuf message by field number, for etcd messages that have no schema in store/proto. */
 export class ProtoFields {
@@ -13,7 +13,7 @@ export class ProtoFields {
     while (reader.pos < reader.len) {
       const tag = reader.uint32();
       if (tag >>> 3 !== 0 && (tag & 7) === VARINT) this.#fields.set(tag >>> 3, reader.uint64());
-      else if (tag >>> 3 !== 0 && (tag & 7) === WITH_LENGTH) this.#fields.set(tag >>> 3, reader.bytes());
+      else if (tag >>> 3 !== 0 && (tag & 7) === LENGTH_DELIMITED) this.#fields.set(tag >>> 3, reader.bytes());
       else reader.skip(tag);
     }
   }

@@ -43,7 +43,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     lookup: async (host) => (await lookup(host)).address,
     signal,
   });
-  await refuseFilled(dataFolder);
+  await requireEmpty(dataFolder);
   await using _lock = await lockFolder(dataFolder);
   const unfinished = join(dataFolder, UNFINISHED_FOLDER);
   try {
@@ -75,7 +75,7 @@ async function writeRestored(
   const member = {
     content,
     identity: { clusterId, memberId },
-    roster: { members, removed: new Set<bigint>() },
+    membership: { members, removed: new Set<bigint>() },
     position: restoredPosition(members.length),
     bumpRevision,
     signal,
@@ -85,7 +85,7 @@ async function writeRestored(
   return await writeMemberFolder(folder, member, { disk: nodeDisk, random: systemRandom, logger });
 }
 
-async function refuseFilled(folder: string): Promise<void> {
+async function requireEmpty(folder: string): Promise<void> {
   const isEmpty = await readdir(folder).then(
     (names) => names.length === 0,
     (error: unknown) => errorCode(error) === "ENOENT",

@@ -1,5 +1,5 @@
 import { crc32c } from "@node-rs/crc32";
-import { checkChange } from "./check-record.ts";
+import { checkKeyRecord } from "./check-record.ts";
 import { readBucket } from "./content.ts";
 import { openSnapshotFile, type SnapshotFileOptions } from "./snapshot-file.ts";
 
@@ -32,10 +32,10 @@ export async function snapshotStatus(
       hash = crc32c(Buffer.concat(batch.flatMap(({ key, value }) => [key, value])), hash);
       if (bucket !== "key") continue;
       for (const pair of batch) {
-        const change = checkChange(content, pair);
-        ({ revision } = change);
-        if (change.isDeletion) keys.delete(change.key);
-        else keys.add(change.key);
+        const record = checkKeyRecord(content, pair);
+        ({ revision } = record);
+        if (record.isTombstone) keys.delete(record.key);
+        else keys.add(record.key);
       }
     }
   }

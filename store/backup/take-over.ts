@@ -3,13 +3,13 @@ import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 import { readWalStart } from "../wal/open-log.ts";
 import { KEPT_FOLDER, MEMBER_FOLDER, namesIn, rename, UNFINISHED_FOLDER } from "./data-folder.ts";
-import type { FolderPorts } from "./member-folder.ts";
+import type { FolderDeps } from "./member-folder.ts";
 
 const LET_ETCD_FINISH =
   "Start etcd on this folder, wait until it is healthy, stop it with SIGTERM, and start logstore again. " +
   "Or restore a snapshot with `logctl snapshot restore`";
 
-export interface TakeOverOptions extends FolderPorts {
+export interface TakeOverOptions extends FolderDeps {
   /** etcd's WAL folder, if it is outside the data folder. */
   readonly walDir?: string | undefined;
 }
@@ -23,8 +23,8 @@ export interface TakeOverOptions extends FolderPorts {
  *
  * etcd's files are never modified. Throws CodedError ETAKEOVER with advice, or EFOLDER for an unfinished restore.
  */
-export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOptions): Promise<void> {
-  const { disk } = ports;
+export async function takeOverFromEtcd(dataFolder: string, deps: TakeOverOptions): Promise<void> {
+  const { disk } = deps;
   const names = await disk.list(dataFolder);
   if (!names.includes(MEMBER_FOLDER)) {
     if (!names.includes(UNFINISHED_FOLDER)) return;
@@ -34,7 +34,7 @@ export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOption
       `Cannot use data folder ${dataFolder} (--data-dir): a restore into it did not end. Empty it, and restore again`,
     );
   }
-  if (!(await isOfEtcd(disk, join(dataFolder, MEMBER_FOLDER)))) return;
+  if (!(await isEtcdFolder(disk, join(dataFolder, MEMBER_FOLDER)))) return;
   try {
     if (names.includes(KEPT_FOLDER)) {
       throw new CodedError(
@@ -47,8 +47,8 @@ export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOption
     const inside = join(dataFolder, MEMBER_FOLDER, "wal");
     // A restore without --wal-dir writes its WAL here, while --wal-dir may still hold the lost cluster's.
     const isInside = (await namesIn(disk, inside)).some((name) => name.endsWith(".wal"));
-    const walFolder = isInside ? inside : (ports.walDir ?? inside);
-    await convertEtcdFolder(dataFolder, { ...ports, walFolder });
+    const walFolder = isInside ? inside : (deps.walDir ?? inside);
+    await convertEtcdFolder(dataFolder, { ...deps, walFolder });
   } catch (error) {
     const code = errorCode(error);
     if (code === undefined) throw error;
@@ -58,7 +58,7 @@ export async function takeOverFromEtcd(dataFolder: string, ports: TakeOverOption
   }
 }
 
-async function isOfEtcd(disk: Disk, folder: string): Promise<boolean> {
+async function isEtcdFolder(disk: Disk, folder: string): Promise<boolean> {
   const snapshots = await namesIn(disk, join(folder, "snap"));
   if (!snapshots.some((name) => name === "db" || name.endsWith(".snap"))) return false;
   if (!(await disk.list(folder)).includes("db")) return true;

@@ -62,21 +62,21 @@ export class DialBack {
     dial: () => Promise<FrameChannel>,
     options: { readonly signal: AbortSignal },
   ): Promise<FrameChannel> {
-    const asksFirst = this.isPreferred && this.isOffered;
-    const ask = () => this.ask(kind, options);
+    const isDialBackFirst = this.isPreferred && this.isOffered;
+    const request = () => this.request(kind, options);
     try {
-      return await (asksFirst ? ask() : dial());
+      return await (isDialBackFirst ? request() : dial());
     } catch (error) {
       options.signal.throwIfAborted();
-      if (isPeersOwnWord(error)) throw error;
-      const channel = await (asksFirst ? dial() : ask()).catch(() => Promise.reject(error));
-      this.isPreferred = !asksFirst;
+      if (isRefusedByPeer(error)) throw error;
+      const channel = await (isDialBackFirst ? dial() : request()).catch(() => Promise.reject(error));
+      this.isPreferred = !isDialBackFirst;
       return channel;
     }
   }
 
   /** Asks the peer to open a connection. Rejects with a PeerError or the signal's reason. */
-  async ask(kind: ConnectionKind, { signal }: { readonly signal: AbortSignal }): Promise<FrameChannel> {
+  async request(kind: ConnectionKind, { signal }: { readonly signal: AbortSignal }): Promise<FrameChannel> {
     const { dialMs: ms, dialBacksMax, unreadPongBytesMax } = this.#limits;
     const cannot = `Cannot be dialled back by ${idText(this.#id)}`;
     const channel = this.#offered;
@@ -87,7 +87,7 @@ export class DialBack {
       throw new PeerError("EPEERCLOSED", `${cannot}: too many requests wait for it`);
     }
     const request = (limit: AbortSignal) => this.#request(channel, kind, limit);
-    return withDeadline(request, { ms, lateText: `${cannot}: no connection within ${ms} ms`, signal });
+    return withDeadline(request, { ms, timeoutMessage: `${cannot}: no connection within ${ms} ms`, signal });
   }
 
   awaits(kind: ConnectionKind): boolean {
@@ -125,6 +125,6 @@ export class DialBack {
 }
 
 /** Whether the peer itself refused. "cluster" and "target" come from another process that now has its address. */
-export function isPeersOwnWord(error: unknown): boolean {
+export function isRefusedByPeer(error: unknown): boolean {
   return error instanceof PeerRefusal && error.reason !== "cluster" && error.reason !== "target";
 }

@@ -1,6 +1,12 @@
 import type { Later } from "../../base/async/clock.ts";
 import { FrameChannel } from "./frame-channel.ts";
-import { type ConnectionKind, decodeAnswer, encodeHello, type Hello, PeerRefusal } from "./handshake.ts";
+import {
+  type ConnectionKind,
+  decodeHelloResponse,
+  encodeHello,
+  type Hello,
+  PeerRefusal,
+} from "./handshake.ts";
 import type { ByteMeter, PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import type { PeerLimits } from "./peer-limits.ts";
@@ -58,31 +64,31 @@ export async function openChannel(
 ): Promise<FrameChannel> {
   const { limits, meter } = options;
   const { dialMs: ms } = limits;
-  const lateText = `Cannot reach ${url}: no answer within ${ms} ms`;
+  const timeoutMessage = `Cannot reach ${url}: no answer within ${ms} ms`;
   const socket = await connectTo(url, { ...options, timeoutMs: ms });
   const attempt = async (signal: AbortSignal) => {
     const channel = new FrameChannel(await secureFor(url, socket, { ...options, signal }), options);
-    await greet(channel, hello, signal);
+    await handshake(channel, hello, signal);
     channel.open(meter);
     return channel;
   };
   try {
-    return await withDeadline(attempt, { ms, lateText, signal: options.signal });
+    return await withDeadline(attempt, { ms, timeoutMessage, signal: options.signal });
   } catch (error) {
     socket.destroy();
     throw error;
   }
 }
 
-async function greet(channel: FrameChannel, hello: Hello, signal: AbortSignal): Promise<void> {
+async function handshake(channel: FrameChannel, hello: Hello, signal: AbortSignal): Promise<void> {
   const release = channel.destroyOn(signal);
   try {
     channel.write(encodeHello(hello));
-    const answer = decodeAnswer(await channel.read());
-    if (answer.refusal !== undefined) throw new PeerRefusal(answer.refusal, answer, hello);
+    const response = decodeHelloResponse(await channel.read());
+    if (response.refusal !== undefined) throw new PeerRefusal(response.refusal, response, hello);
     if (hello.kind === "call") return;
-    if (answer.clusterId !== hello.clusterId) throw new PeerRefusal("cluster", answer, hello);
-    if (answer.memberId !== hello.to) throw new PeerRefusal("target", answer, hello);
+    if (response.clusterId !== hello.clusterId) throw new PeerRefusal("cluster", response, hello);
+    if (response.memberId !== hello.to) throw new PeerRefusal("target", response, hello);
   } catch (error) {
     channel.destroy(error instanceof Error ? error : new PeerError("EPEERCLOSED", String(error)));
     throw error;

@@ -32,8 +32,8 @@ export class FrameChannel {
   #failure: Error | undefined;
   /** Bytes received since the channel last yielded to the event loop. */
   #turnBytes = 0;
-  #resting = false;
-  #readings = 0;
+  #isYielding = false;
+  #readCount = 0;
 
   constructor(socket: Socket, options: ChannelOptions) {
     this.#socket = socket;
@@ -65,8 +65,8 @@ export class FrameChannel {
   }
 
   /** The number of chunks received. It stops growing when the remote side is idle. */
-  get readings(): number {
-    return this.#readings;
+  get readCount(): number {
+    return this.#readCount;
   }
 
   /** The first undecoded bytes. */
@@ -129,7 +129,7 @@ export class FrameChannel {
    * input would send a TCP reset, which can discard data that the remote side hasn't read yet.
    */
   end(): void {
-    this.#break(new PeerError("EPEERCLOSED", `Connection with ${this.remote} was closed here`));
+    this.#markFailed(new PeerError("EPEERCLOSED", `Connection with ${this.remote} was closed here`));
     if (this.#socket.destroyed || this.#socket.writableEnded) return;
     this.#socket.end();
     this.#socket.resume();
@@ -152,7 +152,7 @@ export class FrameChannel {
 
   #receive(chunk: Buffer): void {
     if (this.#failure !== undefined) return;
-    this.#readings += 1;
+    this.#readCount += 1;
     this.#meter.receivedBytes += chunk.length;
     this.#turnBytes += chunk.length;
     this.#decoder.push(chunk);
@@ -166,16 +166,16 @@ export class FrameChannel {
         if (this.#failure !== undefined) break;
         const frame = this.#decoder.next();
         if (frame === undefined) break;
-        this.#give(frame);
+        this.#dispatch(frame);
       }
     } catch (error) {
       if (!(error instanceof PeerError)) throw error;
-      this.#misread(error);
+      this.#onDecodeError(error);
     }
-    this.#steer();
+    this.#updateFlow();
   }
 
-  #give(frame: Frame): void {
+  #dispatch(frame: Frame): void {
     if (this.#sink !== undefined) {
       this.#sink(frame);
       return;
@@ -186,7 +186,7 @@ export class FrameChannel {
   }
 
   /** A reader may want to reply before closing, so only its read is rejected. With a sink, the channel fails. */
-  #misread(error: PeerError): void {
+  #onDecodeError(error: PeerError): void {
     if (this.#reader === undefined) {
       this.#fail(error);
       return;
@@ -195,7 +195,7 @@ export class FrameChannel {
     this.#reader = undefined;
   }
 
-  #steer(): void {
+  #updateFlow(): void {
     if (this.#failure !== undefined) {
       this.#reader?.reject(this.#failure);
       this.#reader = undefined;
@@ -205,19 +205,19 @@ export class FrameChannel {
       this.#socket.pause();
     } else if (this.#turnBytes < this.#options.limits.receiveBytesPerTurn) {
       this.#socket.resume();
-    } else if (!this.#resting) {
-      this.#rest();
+    } else if (!this.#isYielding) {
+      this.#yield();
     }
   }
 
   /** Yields to the event loop before reading more. */
-  #rest(): void {
-    this.#resting = true;
+  #yield(): void {
+    this.#isYielding = true;
     this.#socket.pause();
     this.#options.later(() => {
-      this.#resting = false;
+      this.#isYielding = false;
       this.#turnBytes = 0;
-      this.#steer();
+      this.#updateFlow();
     });
   }
 
@@ -228,11 +228,11 @@ export class FrameChannel {
 
   #fail(reason: Error): Error {
     this.#socket.destroy();
-    return this.#break(reason);
+    return this.#markFailed(reason);
   }
 
   /** Marks the channel as failed and rejects all waiters. Returns the first failure. */
-  #break(reason: Error): Error {
+  #markFailed(reason: Error): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = reason;
     this.#reader?.reject(reason);

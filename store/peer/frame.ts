@@ -13,10 +13,10 @@ export const FRAME_TYPE = {
   snapshotStart: 6,
   snapshotChunk: 7,
   snapshotEnd: 8,
-  snapshotTaken: 9,
+  snapshotAccepted: 9,
   snapshotRefused: 10,
   call: 11,
-  callAnswer: 12,
+  callResponse: 12,
   messagePart: 13,
   /** Sent only to a dialler that offered it, because the first release closes the connection on this type. */
   dialBack: 14,
@@ -73,8 +73,8 @@ export class FrameDecoder {
   #front: Buffer = Buffer.alloc(0);
   #at = 0;
   /** Chunks received after `#front`. */
-  #behind: Buffer[] = [];
-  #behindBytes = 0;
+  #pending: Buffer[] = [];
+  #pendingBytes = 0;
   /** The bytes needed from `#at` on before the next frame can be complete. */
   #needed = FRAME_HEADER_BYTES;
 
@@ -83,8 +83,8 @@ export class FrameDecoder {
   }
 
   /** Buffered bytes that haven't been returned as frames. */
-  get heldBytes(): number {
-    return this.#front.length - this.#at + this.#behindBytes;
+  get bufferedBytes(): number {
+    return this.#front.length - this.#at + this.#pendingBytes;
   }
 
   /** Up to 16 of the first buffered bytes, for diagnosing input that isn't a frame. */
@@ -96,26 +96,26 @@ export class FrameDecoder {
   /** The chunk must not be modified afterwards. */
   push(chunk: Buffer): void {
     if (chunk.length === 0) return;
-    if (this.#at === this.#front.length && this.#behindBytes === 0) {
+    if (this.#at === this.#front.length && this.#pendingBytes === 0) {
       this.#front = chunk;
       this.#at = 0;
       return;
     }
-    this.#behind.push(chunk);
-    this.#behindBytes += chunk.length;
-    if (this.#behind.length >= CHUNKS_MAX) this.#join();
+    this.#pending.push(chunk);
+    this.#pendingBytes += chunk.length;
+    if (this.#pending.length >= CHUNKS_MAX) this.#join();
   }
 
   /** Returns the next complete frame. Throws PeerError EPEERFRAME, from which the stream cannot recover. */
   next(): Frame | undefined {
-    if (this.heldBytes < this.#needed) return undefined;
+    if (this.bufferedBytes < this.#needed) return undefined;
     if (this.#front.length - this.#at < this.#needed) this.#join();
     const payloadBytes = this.#front.readUInt32LE(this.#at);
     if (payloadBytes < FRAME_TYPE_BYTES || payloadBytes > this.payloadBytesMax) {
       throw notFrame(`expected a length from 1 to ${this.payloadBytesMax}, not ${payloadBytes}`);
     }
     const frameBytes = FRAME_HEADER_BYTES + payloadBytes;
-    if (this.heldBytes < frameBytes) {
+    if (this.bufferedBytes < frameBytes) {
       this.#needed = frameBytes;
       return undefined;
     }
@@ -137,11 +137,11 @@ export class FrameDecoder {
   }
 
   #join(): void {
-    if (this.#behind.length === 0) return;
-    this.#front = Buffer.concat([this.#front.subarray(this.#at), ...this.#behind]);
+    if (this.#pending.length === 0) return;
+    this.#front = Buffer.concat([this.#front.subarray(this.#at), ...this.#pending]);
     this.#at = 0;
-    this.#behind = [];
-    this.#behindBytes = 0;
+    this.#pending = [];
+    this.#pendingBytes = 0;
   }
 }
 

@@ -48,7 +48,7 @@ const REFUSALS = [
 export type Refusal = (typeof REFUSALS)[number];
 
 /** The listener's response to a hello. */
-export interface Answer {
+export interface HelloResponse {
   readonly refusal: Refusal | undefined;
   /** The listener's own IDs and version. */
   readonly clusterId: bigint;
@@ -92,38 +92,38 @@ export function decodeHello(frame: Frame): Hello {
   return kindCode & DIAL_BACK_BIT ? { ...hello, peerUrls, isDialBack: true } : { ...hello, peerUrls };
 }
 
-export function encodeAnswer(answer: Omit<Answer, "version">): Buffer {
+export function encodeHelloResponse(response: Omit<HelloResponse, "version">): Buffer {
   return encodeFrame(FRAME_TYPE.answer, (target) => {
     writeStart(target);
-    target.uint8(answer.refusal === undefined ? 0 : 1 + REFUSALS.indexOf(answer.refusal));
-    target.uint64(answer.clusterId);
-    target.uint64(answer.memberId);
+    target.uint8(response.refusal === undefined ? 0 : 1 + REFUSALS.indexOf(response.refusal));
+    target.uint64(response.clusterId);
+    target.uint64(response.memberId);
   });
 }
 
 /** Throws PeerError EPEERMESSAGE. Ignores trailing fields from a newer version. */
-export function decodeAnswer(frame: Frame): Answer {
+export function decodeHelloResponse(frame: Frame): HelloResponse {
   const source = startOf(frame, FRAME_TYPE.answer, "a peer's answer");
   const version = source.uint16();
   const code = source.uint8();
   const refusal = code === 0 ? undefined : REFUSALS[code - 1];
   if (code !== 0 && refusal === undefined) throw source.malformed(`expected a refusal's code, not ${code}`);
-  const answer = { refusal, clusterId: source.uint64(), memberId: source.uint64(), version };
+  const response = { refusal, clusterId: source.uint64(), memberId: source.uint64(), version };
   if (version <= PEER_VERSION) source.end();
-  return answer;
+  return response;
 }
 
 /** A rejected handshake, as the dialler sees it. Uses etcd's messages where they exist. */
 export class PeerRefusal extends PeerError {
   readonly reason: Refusal;
 
-  constructor(reason: Refusal, answer: Answer, hello: Hello) {
-    super("EPEERREFUSED", refusalText(reason, answer, hello));
+  constructor(reason: Refusal, response: HelloResponse, hello: Hello) {
+    super("EPEERREFUSED", refusalText(reason, response, hello));
     this.reason = reason;
   }
 }
 
-function refusalText(reason: Refusal, answer: Answer, hello: Hello): string {
+function refusalText(reason: Refusal, response: HelloResponse, hello: Hello): string {
   const peer = idText(hello.to);
   switch (reason) {
     case "malformed":
@@ -131,12 +131,12 @@ function refusalText(reason: Refusal, answer: Answer, hello: Hello): string {
     case "version":
       return (
         `request sent was ignored by peer ${peer}: ` +
-        `format version ${PEER_VERSION}, expected ${answer.version} or less`
+        `format version ${PEER_VERSION}, expected ${response.version} or less`
       );
     case "cluster":
       return (
         `request sent was ignored (cluster ID mismatch: ` +
-        `peer[${peer}]=${idText(answer.clusterId)}, local=${idText(hello.clusterId)})`
+        `peer[${peer}]=${idText(response.clusterId)}, local=${idText(hello.clusterId)})`
       );
     case "removed":
       return "the member has been permanently removed from the cluster";
@@ -145,7 +145,7 @@ function refusalText(reason: Refusal, answer: Answer, hello: Hello): string {
     case "target":
       return (
         `request sent was ignored (to field mismatch: ` +
-        `expected member ${peer}, member ${idText(answer.memberId)} listens there)`
+        `expected member ${peer}, member ${idText(response.memberId)} listens there)`
       );
     case "busy":
       return `peer ${peer} is taking a snapshot from this member already`;

@@ -9,10 +9,10 @@ const CONF_STATE_IDS_MAX = 1_024;
 /** The limit on entries per append. The Raft core's batches (`appendBytes`, 1 MiB) have far fewer. */
 const ENTRIES_MAX = 16 * 1024 * 1024;
 /** An entry's header: kind, data length and term. */
-export const ENTRY_START_BYTES = 13;
+export const ENTRY_HEADER_BYTES = 13;
 /** The header sizes of an append and a proposal. */
-const APPEND_START_BYTES = 53;
-const PROPOSAL_START_BYTES = 34;
+const APPEND_HEADER_BYTES = 53;
+const PROPOSAL_HEADER_BYTES = 34;
 
 const ENTRY_KINDS: readonly EntryKind[] = ["normal", "confChange"];
 
@@ -43,28 +43,28 @@ export function carriesEntries(message: Message): message is EntryMessage {
 }
 
 export function encodedBytes(message: EntryMessage): number {
-  if (message.kind === "propose") return PROPOSAL_START_BYTES + message.entry.data.byteLength;
+  if (message.kind === "propose") return PROPOSAL_HEADER_BYTES + message.entry.data.byteLength;
   return message.entries.reduce(
-    (sum, { data }) => sum + ENTRY_START_BYTES + data.byteLength,
-    APPEND_START_BYTES,
+    (sum, { data }) => sum + ENTRY_HEADER_BYTES + data.byteLength,
+    APPEND_HEADER_BYTES,
   );
 }
 
 /** The inverse of {@link decodeMessage}. Integers are little-endian. */
 export function encodeMessage(message: Message, target: FieldWriter): void {
-  encodeStart(message, target);
+  encodeHeader(message, target);
   if (message.kind === "propose") target.bytes(message.entry.data);
   if (message.kind !== "append") return;
   let { index } = message.prev;
   for (const entry of message.entries) {
     index += 1;
-    encodeEntryStart(entry, index, target);
+    encodeEntryHeader(entry, index, target);
     target.bytes(entry.data);
   }
 }
 
 /** Encodes everything except an append's entries and a proposal's data, which follow. */
-export function encodeStart(message: Message, target: FieldWriter): void {
+export function encodeHeader(message: Message, target: FieldWriter): void {
   target.uint8(codeOf(message));
   target.uint64(message.from);
   target.uint64(message.to);
@@ -120,7 +120,7 @@ export function encodeStart(message: Message, target: FieldWriter): void {
 }
 
 /** Encodes the header of an append's entry. Indexes are consecutive, so they aren't written. */
-export function encodeEntryStart(entry: Entry, index: number, target: FieldWriter): void {
+export function encodeEntryHeader(entry: Entry, index: number, target: FieldWriter): void {
   invariant(entry.index === index, `entry ${entry.index} in an append is the one behind ${index - 1}`);
   target.uint8(ENTRY_KINDS.indexOf(entry.kind));
   target.uint32(entry.data.byteLength);
@@ -205,7 +205,7 @@ function readBody(code: number, envelope: Envelope, source: FieldReader): Messag
 function readAppend(envelope: Envelope, source: FieldReader): AppendMessage {
   const prev = readId(source);
   const commit = source.safeUint64();
-  const count = source.count({ max: ENTRIES_MAX, eachBytes: ENTRY_START_BYTES });
+  const count = source.count({ max: ENTRIES_MAX, eachBytes: ENTRY_HEADER_BYTES });
   if (!Number.isSafeInteger(prev.index + count)) {
     throw source.malformed(`${count} entries behind index ${prev.index} are too many`);
   }

@@ -8,7 +8,7 @@ import { MessageAssembler } from "./message-parts.ts";
 import { Outbox } from "./outbox.ts";
 import type { PeerContext, PeerCounters } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
-import { SilenceWatch } from "./timeouts.ts";
+import { IdleWatchdog } from "./timeouts.ts";
 
 const PING = encodeFrame(FRAME_TYPE.ping);
 
@@ -43,15 +43,15 @@ export class MessageLink {
     this.#counters = counters;
     this.#onDialBack = options.onDialBack;
     this.outbox = new Outbox(channel, { limits, later, counters, onRoom: options.onRoom });
-    const watch = new SilenceWatch(() => channel.readings, {
+    const watchdog = new IdleWatchdog(() => channel.readCount, {
       intervalMs: limits.pingIntervalMs,
-      silentLooksMax: limits.silentLooksMax,
-      onLook: () => this.#ping(PING),
-      onSilent: () => channel.destroy(this.#silence()),
+      idleChecksMax: limits.idleChecksMax,
+      onCheck: () => this.#ping(PING),
+      onIdle: () => channel.destroy(this.#idleError()),
     });
     counters.activeConnections += 1;
     this.ended = channel.closed.then((reason) => {
-      watch.stop();
+      watchdog.stop();
       counters.activeConnections -= 1;
       counters.disconnects += 1;
       return reason;
@@ -87,11 +87,11 @@ export class MessageLink {
     this.#pingedAtMs = undefined;
   }
 
-  #silence(): PeerError {
-    const { pingIntervalMs, silentLooksMax } = this.#context.limits;
+  #idleError(): PeerError {
+    const { pingIntervalMs, idleChecksMax } = this.#context.limits;
     return new PeerError(
       "EPEERTIMEOUT",
-      `Connection with ${this.channel.remote} was silent for ${pingIntervalMs * silentLooksMax} ms`,
+      `Connection with ${this.channel.remote} was silent for ${pingIntervalMs * idleChecksMax} ms`,
     );
   }
 }
@@ -108,12 +108,12 @@ export async function receiveMessages(
   options: { readonly context: PeerContext; readonly counters: PeerCounters; readonly onOffer: () => void },
 ): Promise<Error> {
   const { context, counters } = options;
-  const { pingIntervalMs, silentLooksMax, unreadPongBytesMax } = context.limits;
-  const watch = new SilenceWatch(() => channel.readings, {
+  const { pingIntervalMs, idleChecksMax, unreadPongBytesMax } = context.limits;
+  const watchdog = new IdleWatchdog(() => channel.readCount, {
     intervalMs: pingIntervalMs,
-    silentLooksMax,
-    onSilent: () => {
-      const reason = `Connection with ${channel.remote} was silent for ${pingIntervalMs * silentLooksMax} ms`;
+    idleChecksMax,
+    onIdle: () => {
+      const reason = `Connection with ${channel.remote} was silent for ${pingIntervalMs * idleChecksMax} ms`;
       channel.destroy(new PeerError("EPEERTIMEOUT", reason));
     },
   });
@@ -142,7 +142,7 @@ export async function receiveMessages(
     });
     return await channel.closed;
   } finally {
-    watch.stop();
+    watchdog.stop();
     counters.activeConnections -= 1;
     counters.disconnects += 1;
   }

@@ -2,17 +2,17 @@ import { invariant } from "../../base/invariant.ts";
 import { FieldReader, FieldWriter } from "./fields.ts";
 import { FRAME_HEADER_BYTES, FRAME_TYPE, FRAME_TYPE_BYTES, writeFrame } from "./frame.ts";
 import {
-  ENTRY_START_BYTES,
+  ENTRY_HEADER_BYTES,
   type EntryMessage,
   encodedBytes,
-  encodeEntryStart,
-  encodeStart,
+  encodeEntryHeader,
+  encodeHeader,
 } from "./message-codec.ts";
 import { PeerError } from "./peer-error.ts";
 
 /** A part's header: the message's total length and the part's offset. */
 export const PART_HEADER_BYTES = 16;
-const FRAME_START_BYTES = FRAME_HEADER_BYTES + FRAME_TYPE_BYTES + PART_HEADER_BYTES;
+const PART_OVERHEAD_BYTES = FRAME_HEADER_BYTES + FRAME_TYPE_BYTES + PART_HEADER_BYTES;
 /** A message's header must fit in its first part. */
 const PART_BYTES_MIN = 64;
 
@@ -29,7 +29,7 @@ export class MessageParts {
   /** `partBytes` is the most message bytes per part, at least 64. The entries must not be modified until the last part. */
   constructor(message: EntryMessage, { partBytes }: { readonly partBytes: number }) {
     invariant(partBytes >= PART_BYTES_MIN, `parts of ${partBytes} bytes have at least ${PART_BYTES_MIN}`);
-    const frameBytes = FRAME_START_BYTES + partBytes;
+    const frameBytes = PART_OVERHEAD_BYTES + partBytes;
     this.#bytes = encodedBytes(message);
     this.#writer = new FieldWriter({ scratchBytes: frameBytes });
     this.#fields = writeUpTo(frameBytes, message, this.#writer);
@@ -50,7 +50,7 @@ export class MessageParts {
       isLast = this.#fields.next().done === true;
     });
     const frame = this.#writer.take();
-    this.#at += frame.length - FRAME_START_BYTES;
+    this.#at += frame.length - PART_OVERHEAD_BYTES;
     invariant(isLast === (this.#at === this.#bytes), `${this.#at} of ${this.#bytes} bytes are in parts`);
     return frame;
   }
@@ -62,13 +62,13 @@ function* writeUpTo(
   message: EntryMessage,
   target: FieldWriter,
 ): Generator<undefined, void> {
-  encodeStart(message, target);
+  encodeHeader(message, target);
   if (message.kind === "propose") return yield* writeData(message.entry.data);
   let { index } = message.prev;
   for (const entry of message.entries) {
     index += 1;
-    if (target.length + ENTRY_START_BYTES > endBytes) yield;
-    encodeEntryStart(entry, index, target);
+    if (target.length + ENTRY_HEADER_BYTES > endBytes) yield;
+    encodeEntryHeader(entry, index, target);
     yield* writeData(entry.data);
   }
 
@@ -109,14 +109,16 @@ export class MessageAssembler {
    */
   add(body: Buffer): Buffer | undefined {
     if (body.length <= PART_HEADER_BYTES) {
-      throw misfit(`expected more than ${PART_HEADER_BYTES} bytes, not ${body.length}`);
+      throw invalidPart(`expected more than ${PART_HEADER_BYTES} bytes, not ${body.length}`);
     }
     const source = new FieldReader(body, "a part of a message");
     const total = source.safeUint64();
     const offset = source.safeUint64();
     const message = this.#messageOf(total, offset);
     if (source.remaining > total - offset) {
-      throw misfit(`expected at most ${total - offset} bytes at byte ${offset}, not ${source.remaining}`);
+      throw invalidPart(
+        `expected at most ${total - offset} bytes at byte ${offset}, not ${source.remaining}`,
+      );
     }
     message.set(source.bytes(source.remaining), offset);
     this.#at += body.length - PART_HEADER_BYTES;
@@ -127,19 +129,19 @@ export class MessageAssembler {
   }
 
   #messageOf(total: number, offset: number): Buffer {
-    if (offset !== this.#at) throw misfit(`expected the bytes at ${this.#at}, not at ${offset}`);
+    if (offset !== this.#at) throw invalidPart(`expected the bytes at ${this.#at}, not at ${offset}`);
     if (this.#message !== undefined) {
       if (total === this.#message.length) return this.#message;
-      throw misfit(`expected it to belong to ${this.#message.length} bytes, not ${total}`);
+      throw invalidPart(`expected it to belong to ${this.#message.length} bytes, not ${total}`);
     }
     if (total > this.#messageBytesMax) {
-      throw misfit(`expected a message of at most ${this.#messageBytesMax} bytes, not ${total}`);
+      throw invalidPart(`expected a message of at most ${this.#messageBytesMax} bytes, not ${total}`);
     }
     this.#message = Buffer.allocUnsafeSlow(total);
     return this.#message;
   }
 }
 
-function misfit(reason: string): PeerError {
+function invalidPart(reason: string): PeerError {
   return new PeerError("EPEERFRAME", `Cannot use part of a message: ${reason}`);
 }

@@ -84,8 +84,8 @@ export class Outbox {
     if (this.#queue.has(message)) return "taken";
     if (this.#isFullFor(message, bytes)) return "full";
     this.#waiting.entries += 1;
-    const leavesNow = this.#queue.isEmpty && bytes <= this.#limits.partBytes && this.#socketHasRoom;
-    if (leavesNow) this.#frame(message, "entries");
+    const canSendNow = this.#queue.isEmpty && bytes <= this.#limits.partBytes && this.#socketHasRoom;
+    if (canSendNow) this.#frame(message, "entries");
     else this.#queue.add(message, bytes);
     this.#schedule();
     return "taken";
@@ -93,7 +93,7 @@ export class Outbox {
 
   /** Resolves when everything queued has been written to the socket, or the connection has closed. */
   flushed(): Promise<void> {
-    this.#leave();
+    this.#flush();
     if (this.#isEmpty) return Promise.resolve();
     this.#flushed ??= Promise.withResolvers<void>();
     return Promise.race([this.#flushed.promise, this.#gone]);
@@ -133,11 +133,11 @@ export class Outbox {
     this.#isScheduled = true;
     this.#later(() => {
       this.#isScheduled = false;
-      this.#leave();
+      this.#flush();
     });
   }
 
-  #leave(): void {
+  #flush(): void {
     if (this.#channel.failure !== undefined) return;
     for (let next = this.#queue.first; next !== undefined && this.#socketHasRoom; next = this.#queue.first) {
       if (this.#queue.firstBytes > this.#limits.partBytes) {

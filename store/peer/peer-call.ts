@@ -21,12 +21,12 @@ export interface PeerCall {
 const DONE = 0;
 const REFUSED = 1;
 /** The frame type and the method's length. */
-const QUESTION_START_BYTES = FRAME_TYPE_BYTES + 2;
+const REQUEST_HEADER_BYTES = FRAME_TYPE_BYTES + 2;
 /** The frame type and the outcome. */
-const ANSWER_START_BYTES = FRAME_TYPE_BYTES + 1;
+const RESPONSE_HEADER_BYTES = FRAME_TYPE_BYTES + 1;
 /** The limit for method plus body. A listener accepts only handshake-sized frames from an unknown caller. */
-export const QUESTION_BYTES_MAX = HANDSHAKE_BYTES_MAX - QUESTION_START_BYTES;
-export const ANSWER_BYTES_MAX = FRAME_PAYLOAD_BYTES_MAX - ANSWER_START_BYTES;
+export const REQUEST_BYTES_MAX = HANDSHAKE_BYTES_MAX - REQUEST_HEADER_BYTES;
+export const RESPONSE_BYTES_MAX = FRAME_PAYLOAD_BYTES_MAX - RESPONSE_HEADER_BYTES;
 /** Error codes and messages are truncated to this many characters. */
 const REFUSAL_LENGTH_MAX = 10_000;
 
@@ -52,15 +52,15 @@ export interface Callee {
 /** Like {@link callPeer}, on a connection that `callee` opens. */
 export async function callOver(callee: Callee, call: PeerCall, options: PeerCallOptions): Promise<Buffer> {
   const { timeoutMs: ms } = options;
-  const questionBytes = Buffer.byteLength(call.method) + call.body.byteLength;
-  if (questionBytes > QUESTION_BYTES_MAX) {
+  const requestBytes = Buffer.byteLength(call.method) + call.body.byteLength;
+  if (requestBytes > REQUEST_BYTES_MAX) {
     throw new PeerError(
       "EPEERTOOLARGE",
-      `Cannot ask ${callee.name}: the question has ${questionBytes} bytes, expected at most ${QUESTION_BYTES_MAX}`,
+      `Cannot ask ${callee.name}: the question has ${requestBytes} bytes, expected at most ${REQUEST_BYTES_MAX}`,
     );
   }
-  const lateText = `Cannot ask ${callee.name}: no answer within ${ms} ms`;
-  return withDeadline((signal) => ask(callee, call, signal), { ...options, ms, lateText });
+  const timeoutMessage = `Cannot ask ${callee.name}: no answer within ${ms} ms`;
+  return withDeadline((signal) => sendCall(callee, call, signal), { ...options, ms, timeoutMessage });
 }
 
 /** Opens a connection for one call. Rejects like {@link openChannel}. */
@@ -82,12 +82,12 @@ export function dialForCall(
   );
 }
 
-async function ask(callee: Callee, call: PeerCall, signal: AbortSignal): Promise<Buffer> {
+async function sendCall(callee: Callee, call: PeerCall, signal: AbortSignal): Promise<Buffer> {
   const channel = await callee.open(signal);
   const release = channel.destroyOn(signal);
   try {
     channel.write(encodeCall(call));
-    return decodeAnswer(await channel.read());
+    return decodeCallResponse(await channel.read());
   } finally {
     release();
     channel.end();
@@ -109,32 +109,32 @@ export function decodeCall(frame: Frame): PeerCall {
 }
 
 /** Sends EPEERTOOLARGE instead of a response larger than {@link RESPONSE_BYTES_MAX}. */
-export function writeAnswer(channel: FrameChannel, whole: Uint8Array | CodedError): void {
-  const answer = whole instanceof CodedError ? whole : answerOrRefusal(whole);
-  const frame = encodeFrame(FRAME_TYPE.callAnswer, (target) => {
-    if (answer instanceof Uint8Array) {
+export function writeCallResponse(channel: FrameChannel, result: Uint8Array | CodedError): void {
+  const response = result instanceof CodedError ? result : limitResponse(result);
+  const frame = encodeFrame(FRAME_TYPE.callResponse, (target) => {
+    if (response instanceof Uint8Array) {
       target.uint8(DONE);
-      target.bytes(answer);
+      target.bytes(response);
       return;
     }
     target.uint8(REFUSED);
-    target.string(answer.code.slice(0, REFUSAL_LENGTH_MAX));
-    target.string(answer.message.slice(0, REFUSAL_LENGTH_MAX));
+    target.string(response.code.slice(0, REFUSAL_LENGTH_MAX));
+    target.string(response.message.slice(0, REFUSAL_LENGTH_MAX));
   });
   channel.write(frame);
 }
 
-function answerOrRefusal(answer: Uint8Array): Uint8Array | CodedError {
-  if (answer.byteLength <= ANSWER_BYTES_MAX) return answer;
+function limitResponse(response: Uint8Array): Uint8Array | CodedError {
+  if (response.byteLength <= RESPONSE_BYTES_MAX) return response;
   return new PeerError(
     "EPEERTOOLARGE",
-    `Cannot answer call: the answer has ${answer.byteLength} bytes, expected at most ${ANSWER_BYTES_MAX}`,
+    `Cannot answer call: the answer has ${response.byteLength} bytes, expected at most ${RESPONSE_BYTES_MAX}`,
   );
 }
 
-function decodeAnswer(frame: Frame): Buffer {
+function decodeCallResponse(frame: Frame): Buffer {
   const source = new FieldReader(frame.body, "a peer's answer to a call");
-  if (frame.type !== FRAME_TYPE.callAnswer) throw source.malformed(`a frame of type ${frame.type} came`);
+  if (frame.type !== FRAME_TYPE.callResponse) throw source.malformed(`a frame of type ${frame.type} came`);
   const outcome = source.uint8();
   if (outcome === DONE) return source.bytes(source.remaining);
   if (outcome !== REFUSED) throw source.malformed(`no outcome has the code ${outcome}`);
@@ -147,7 +147,7 @@ export type CallHandler = (call: PeerCall, options: { readonly signal: AbortSign
 /** The limit on concurrent calls. Further connections are closed at once. */
 const CALLS_MAX = 64;
 /** The time allowed between the handshake and the request. */
-const QUESTION_MS = 3_000;
+const REQUEST_MS = 3_000;
 
 /** Serves incoming call connections. */
 export class CallServer {
@@ -167,7 +167,7 @@ export class CallServer {
     }
     this.#channels.set(
       channel,
-      this.#answer(channel).finally(() => this.#channels.delete(channel)),
+      this.#handle(channel).finally(() => this.#channels.delete(channel)),
     );
   }
 
@@ -178,21 +178,21 @@ export class CallServer {
     await Promise.all(this.#channels.values());
   }
 
-  async #answer(channel: FrameChannel): Promise<void> {
+  async #handle(channel: FrameChannel): Promise<void> {
     const gone = new AbortController();
     void channel.closed.then((reason) => gone.abort(reason));
     const timer = setTimeout(
-      () => channel.destroy(new PeerError("EPEERTIMEOUT", `no call within ${QUESTION_MS} ms`)),
-      QUESTION_MS,
+      () => channel.destroy(new PeerError("EPEERTIMEOUT", `no call within ${REQUEST_MS} ms`)),
+      REQUEST_MS,
     );
     try {
       const call = decodeCall(await channel.read());
       clearTimeout(timer);
       // Don't wait for a handler that ignores its signal.
       const isGone = channel.closed.then((reason) => Promise.reject(reason));
-      writeAnswer(channel, await Promise.race([this.#handler(call, gone), isGone]));
+      writeCallResponse(channel, await Promise.race([this.#handler(call, gone), isGone]));
     } catch (error) {
-      if (error instanceof CodedError) writeAnswer(channel, error);
+      if (error instanceof CodedError) writeCallResponse(channel, error);
       else if (!gone.signal.aborted) this.#logFault(error);
     } finally {
       clearTimeout(timer);

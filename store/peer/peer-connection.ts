@@ -5,7 +5,7 @@ import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message } from "../raft/message.ts";
 import { dialPeer } from "./dial.ts";
-import { type DialBack, isPeersOwnWord } from "./dial-back.ts";
+import { type DialBack, isRefusedByPeer } from "./dial-back.ts";
 import type { FrameChannel } from "./frame-channel.ts";
 import { type ConnectionKind, PeerRefusal, type Refusal } from "./handshake.ts";
 import { MessageLink } from "./message-link.ts";
@@ -16,12 +16,12 @@ import { PeerError } from "./peer-error.ts";
 interface Attempt {
   readonly url: string;
   /** How long the connection lasted. Undefined if it was never established. */
-  readonly stoodMs: number | undefined;
+  readonly uptimeMs: number | undefined;
   readonly error: unknown;
 }
 
 /** State shared by all connections of one peer. */
-interface PeerParts {
+interface SharedState {
   readonly counters: PeerCounters;
   readonly dialBack: DialBack;
   /** Called when the peer, reached at `url`, requests a dial-back. */
@@ -36,7 +36,7 @@ export class PeerConnection {
   readonly #id: bigint;
   readonly #context: PeerContext;
   readonly #counters: PeerCounters;
-  readonly #parts: PeerParts;
+  readonly #shared: SharedState;
   readonly #stopping = new AbortController();
   readonly #logLimits: LogLimits;
   #urls: readonly string[];
@@ -46,22 +46,22 @@ export class PeerConnection {
   #link: MessageLink | undefined;
   #linkedAtMs = 0;
   /** Whether the handler has been notified that the peer is unreachable. */
-  #isTold = false;
-  #resting = new AbortController();
+  #isReported = false;
+  #backoff = new AbortController();
   #running: Promise<void> | undefined;
 
   constructor(
     peer: { readonly id: bigint; readonly peerUrls: readonly string[] },
     context: PeerContext,
-    parts: PeerParts,
+    shared: SharedState,
   ) {
     this.#id = peer.id;
     this.#urls = peer.peerUrls;
     this.#context = context;
-    this.#counters = parts.counters;
-    this.#parts = parts;
+    this.#counters = shared.counters;
+    this.#shared = shared;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.troubleLogMs });
+    this.#logLimits = new LogLimits({ clock, intervalMs: limits.errorLogMs });
   }
 
   /** Starts dialling. Idempotent. */
@@ -93,7 +93,7 @@ export class PeerConnection {
     this.#counters.droppedMessages += 1;
     if (outcome === "tooLarge")
       this.#log("error", "a message is larger than a peer takes", { kind: message.kind });
-    this.#tell();
+    this.#reportUnreachable();
   }
 
   /** Reconnects if the URLs have changed. */
@@ -108,7 +108,7 @@ export class PeerConnection {
 
   /** Cuts the backoff short. Called when the peer is known to be alive. */
   wake(): void {
-    this.#resting.abort();
+    this.#backoff.abort();
   }
 
   /** Flushes for up to `closeMs`, then closes. Idempotent. */
@@ -132,12 +132,12 @@ export class PeerConnection {
     for (let failures = 0; !signal.aborted; ) {
       const attempt = await this.#attempt(signal);
       if (signal.aborted) return;
-      const isSteady = attempt.stoodMs !== undefined && attempt.stoodMs >= limits.steadyMs;
-      if (isSteady) this.#logLimits.reset();
-      this.#judge(attempt);
-      this.#tell();
-      failures = isSteady ? 0 : failures + 1;
-      await this.#rest(backoffMs(failures, limits.backoff, random));
+      const isStable = attempt.uptimeMs !== undefined && attempt.uptimeMs >= limits.stableMs;
+      if (isStable) this.#logLimits.reset();
+      this.#onFailure(attempt);
+      this.#reportUnreachable();
+      failures = isStable ? 0 : failures + 1;
+      await this.#backOff(backoffMs(failures, limits.backoff, random));
     }
   }
 
@@ -148,16 +148,16 @@ export class PeerConnection {
     try {
       const { channel, dialError } = await this.#connect(url, signal);
       const isDialledBack = dialError !== undefined;
-      this.#parts.dialBack.isPreferred = isDialledBack;
+      this.#shared.dialBack.isPreferred = isDialledBack;
       if (isDialledBack) this.#log("warn", DIALLED_BACK, { url, reason: dialError, remote: channel.remote });
       else this.#log("info", "established connection with peer", { url });
       // The URLs may have changed during the dial.
       if (isDialledBack ? urls !== this.#urls : !this.#urls.includes(url))
         channel.destroy(new PeerError("EPEERCLOSED", "The peer's URLs have changed"));
       const error = await this.#serve(channel, isDialledBack ? undefined : url);
-      return { url, stoodMs: this.#context.clock.monotonicMs() - this.#linkedAtMs, error };
+      return { url, uptimeMs: this.#context.clock.monotonicMs() - this.#linkedAtMs, error };
     } catch (error) {
-      return { url, stoodMs: undefined, error };
+      return { url, uptimeMs: undefined, error };
     }
   }
 
@@ -174,9 +174,9 @@ export class PeerConnection {
     } catch (error) {
       this.#urlTurn += 1;
       this.#failedDials += 1;
-      if (this.#failedDials < this.#urls.length || isPeersOwnWord(error)) throw error;
-      const channel = await this.#parts.dialBack
-        .ask("messages", { signal })
+      if (this.#failedDials < this.#urls.length || isRefusedByPeer(error)) throw error;
+      const channel = await this.#shared.dialBack
+        .request("messages", { signal })
         .catch(() => Promise.reject(error));
       return { channel, dialError: errorMessage(error) };
     }
@@ -188,20 +188,20 @@ export class PeerConnection {
       context: this.#context,
       counters: this.#counters,
       onRoom: () => {
-        this.#isTold = false;
+        this.#isReported = false;
       },
-      onDialBack: url === undefined ? undefined : (kind) => this.#parts.onDialBack(kind, url),
+      onDialBack: url === undefined ? undefined : (kind) => this.#shared.onDialBack(kind, url),
     });
     this.#link = link;
     this.#linkedAtMs = this.#context.clock.monotonicMs();
-    this.#isTold = false;
+    this.#isReported = false;
     if (this.#stopping.signal.aborted) channel.end();
     const reason = await link.ended;
     this.#link = undefined;
     return reason;
   }
 
-  #judge({ url, stoodMs, error }: Attempt): void {
+  #onFailure({ url, uptimeMs, error }: Attempt): void {
     const fields = { url, reason: errorMessage(error) };
     if (error instanceof PeerRefusal) {
       this.#log("warn", REFUSED[error.reason], fields);
@@ -209,7 +209,7 @@ export class PeerConnection {
     } else {
       this.#log(
         "warn",
-        stoodMs === undefined ? "cannot reach peer, trying again" : "lost connection with peer",
+        uptimeMs === undefined ? "cannot reach peer, trying again" : "lost connection with peer",
         fields,
       );
     }
@@ -222,19 +222,19 @@ export class PeerConnection {
   }
 
   /** Deferred, so that `send()` doesn't re-enter its caller. */
-  #tell(): void {
-    if (this.#isTold) return;
-    this.#isTold = true;
+  #reportUnreachable(): void {
+    if (this.#isReported) return;
+    this.#isReported = true;
     const { later, handler } = this.#context;
     later(() => {
       if (!this.#stopping.signal.aborted) handler.unreachable(this.#id);
     });
   }
 
-  async #rest(ms: number): Promise<void> {
-    const resting = new AbortController();
-    this.#resting = resting;
-    await sleepUnlessAborted(this.#context.clock, ms, resting);
+  async #backOff(ms: number): Promise<void> {
+    const backoff = new AbortController();
+    this.#backoff = backoff;
+    await sleepUnlessAborted(this.#context.clock, ms, backoff);
   }
 }
 

@@ -7,15 +7,15 @@ export interface PeerLimits {
   /** How long an inbound connection has to send its hello. */
   readonly helloMs: number;
   /** Inbound connections that haven't completed the handshake. Above this, the oldest is closed. */
-  readonly strangersMax: number;
+  readonly handshakesMax: number;
   /** The backoff between connection attempts. */
   readonly backoff: BackoffLimits;
   /** A connection that lasts this long resets the backoff. */
-  readonly steadyMs: number;
+  readonly stableMs: number;
   /** The interval between pings, and between idle checks. */
   readonly pingIntervalMs: number;
   /** Consecutive idle checks after which a connection is considered dead (etcd's timeout is 5 s). */
-  readonly silentLooksMax: number;
+  readonly idleChecksMax: number;
   /** No more pongs are sent while this many bytes are waiting for the peer to read them. */
   readonly unreadPongBytesMax: number;
   /** The largest message. Must exceed both the largest client request and Raft's append batch. */
@@ -42,11 +42,11 @@ export interface PeerLimits {
   /** A snapshot transfer fails after this long without progress. */
   readonly snapshotStallMs: number;
   /** How long the receiver has to install a snapshot after its last byte. */
-  readonly snapshotTakeMs: number;
+  readonly snapshotInstallMs: number;
   /** The minimum interval between identical log messages about rejected inbound connections. */
-  readonly strangerLogMs: number;
+  readonly rejectLogMs: number;
   /** The minimum interval between identical log messages about one peer's connection errors. */
-  readonly troubleLogMs: number;
+  readonly errorLogMs: number;
   /** How long a locally closed connection may take to flush and to see the remote side close. */
   readonly lingerMs: number;
   /** How long queued messages may take to flush when the transport closes. */
@@ -56,11 +56,11 @@ export interface PeerLimits {
 export const PEER_LIMITS: PeerLimits = {
   dialMs: 2_000,
   helloMs: 3_000,
-  strangersMax: 64,
+  handshakesMax: 64,
   backoff: { baseMs: 50, maxMs: 1_000 },
-  steadyMs: 1_000,
+  stableMs: 1_000,
   pingIntervalMs: 1_000,
-  silentLooksMax: 5,
+  idleChecksMax: 5,
   unreadPongBytesMax: 64 * 1024,
   messageBytesMax: 64 * 1024 * 1024,
   partBytes: 256 * 1024,
@@ -72,9 +72,9 @@ export const PEER_LIMITS: PeerLimits = {
   dialBacksMax: 32,
   snapshotChunkBytes: 256 * 1024,
   snapshotStallMs: 30_000,
-  snapshotTakeMs: 600_000,
-  strangerLogMs: 10_000,
-  troubleLogMs: 30_000,
+  snapshotInstallMs: 600_000,
+  rejectLogMs: 10_000,
+  errorLogMs: 30_000,
   lingerMs: 1_000,
   closeMs: 500,
 };

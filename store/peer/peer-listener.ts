@@ -4,15 +4,15 @@ import { LogLimits } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { TlsAcceptor } from "../tls/types.ts";
 import { FrameChannel } from "./frame-channel.ts";
-import { decodeHello, encodeAnswer, type Hello, type Refusal } from "./handshake.ts";
+import { decodeHello, encodeHelloResponse, type Hello, type Refusal } from "./handshake.ts";
 import type { PeerContext } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
 import { listen, type PeerAddress } from "./peer-socket.ts";
 
 /** Validates inbound connections and takes over the accepted ones. */
-export interface PeerGate {
+export interface ConnectionHandler {
   /** Returns undefined to accept the connection. */
-  judge(hello: Hello): Refusal | undefined;
+  validate(hello: Hello): Refusal | undefined;
   /** Called after the handshake. Takes ownership of the channel. */
   admit(hello: Hello, channel: FrameChannel): void;
 }
@@ -20,19 +20,19 @@ export interface PeerGate {
 /** Listens on the peer ports and performs the listener's side of the handshake. */
 export class PeerListener {
   readonly #context: PeerContext;
-  readonly #gate: PeerGate;
+  readonly #handler: ConnectionHandler;
   readonly #servers: Server[] = [];
   readonly #acceptors: TlsAcceptor[] = [];
   /** Connections that haven't sent a hello yet, or were refused. */
-  readonly #strangers = new Set<FrameChannel>();
+  readonly #handshaking = new Set<FrameChannel>();
   readonly #logLimits: LogLimits;
   #isClosed = false;
 
-  constructor(context: PeerContext, gate: PeerGate) {
+  constructor(context: PeerContext, handler: ConnectionHandler) {
     this.#context = context;
-    this.#gate = gate;
+    this.#handler = handler;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.strangerLogMs });
+    this.#logLimits = new LogLimits({ clock, intervalMs: limits.rejectLogMs });
   }
 
   /** Resolves with the bound port. Rejects with Node's error (EADDRINUSE, EACCES, …). */
@@ -40,7 +40,7 @@ export class PeerListener {
     const { server, port } = await listen(address, (socket) => this.#accept(socket));
     // For example EMFILE. The server keeps listening.
     server.on("error", (error) =>
-      this.#logStranger("the peer port could not take a connection", { reason: errorMessage(error) }),
+      this.#warn("the peer port could not take a connection", { reason: errorMessage(error) }),
     );
     this.#servers.push(server);
     if (address.tls !== undefined) this.#acceptors.push(address.tls);
@@ -54,7 +54,7 @@ export class PeerListener {
       .splice(0)
       .map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
     for (const acceptor of this.#acceptors) acceptor.close();
-    for (const channel of this.#strangers)
+    for (const channel of this.#handshaking)
       channel.destroy(new PeerError("EPEERCLOSED", "The member is closing"));
     await Promise.all(closed);
   }
@@ -67,35 +67,35 @@ export class PeerListener {
     }
     // Evict the oldest. If the newest were refused instead, a few idle connections could lock out real members, which
     // send their hello at once.
-    const oldest = this.#strangers.values().next().value;
-    if (oldest !== undefined && this.#strangers.size >= limits.strangersMax) {
-      this.#strangers.delete(oldest);
+    const oldest = this.#handshaking.values().next().value;
+    if (oldest !== undefined && this.#handshaking.size >= limits.handshakesMax) {
+      this.#handshaking.delete(oldest);
       oldest.destroy(
         new PeerError(
           "EPEERTIMEOUT",
-          `more than ${limits.strangersMax} connections have not said who they are`,
+          `more than ${limits.handshakesMax} connections have not said who they are`,
         ),
       );
     }
     const channel = new FrameChannel(socket, { later, limits });
-    this.#strangers.add(channel);
+    this.#handshaking.add(channel);
     const timer = setTimeout(() => {
       channel.destroy(new PeerError("EPEERTIMEOUT", `no hello within ${limits.helloMs} ms`));
     }, limits.helloMs);
     channel
       .read()
-      .then((frame) => this.#greet(channel, decodeHello(frame)))
+      .then((frame) => this.#onHello(channel, decodeHello(frame)))
       .catch((error: unknown) => this.#reject(channel, error))
       .finally(() => clearTimeout(timer));
-    void channel.closed.then(() => this.#strangers.delete(channel));
+    void channel.closed.then(() => this.#handshaking.delete(channel));
   }
 
-  #greet(channel: FrameChannel, hello: Hello): void {
-    const refusal = this.#gate.judge(hello);
-    this.#answer(channel, refusal);
+  #onHello(channel: FrameChannel, hello: Hello): void {
+    const refusal = this.#handler.validate(hello);
+    this.#respond(channel, refusal);
     if (refusal === undefined) {
-      this.#strangers.delete(channel);
-      this.#gate.admit(hello, channel);
+      this.#handshaking.delete(channel);
+      this.#handler.admit(hello, channel);
       return;
     }
     this.#logRefusal(channel, hello, refusal);
@@ -106,8 +106,8 @@ export class PeerListener {
   #reject(channel: FrameChannel, error: unknown): void {
     if (!(error instanceof PeerError)) throw error;
     const { head, remote } = channel;
-    if (error.code === "EPEERVERSION") this.#answer(channel, "version");
-    else if (error.code === "EPEERMESSAGE") this.#answer(channel, "malformed");
+    if (error.code === "EPEERVERSION") this.#respond(channel, "version");
+    else if (error.code === "EPEERMESSAGE") this.#respond(channel, "malformed");
     else if (isHttp(head)) channel.write(HTTP_REFUSAL);
     channel.end();
     if (this.#isClosed) return;
@@ -119,13 +119,13 @@ export class PeerListener {
       );
       return;
     }
-    const sent = describeStranger(head);
-    this.#logStranger("rejected connection on the peer port", { remote, reason: error.message, sent });
+    const sent = describeClient(head);
+    this.#warn("rejected connection on the peer port", { remote, reason: error.message, sent });
   }
 
-  #answer(channel: FrameChannel, refusal: Refusal | undefined): void {
+  #respond(channel: FrameChannel, refusal: Refusal | undefined): void {
     const { clusterId, id } = this.#context;
-    channel.write(encodeAnswer({ refusal, clusterId, memberId: id }));
+    channel.write(encodeHelloResponse({ refusal, clusterId, memberId: id }));
   }
 
   #logRefusal(channel: FrameChannel, hello: Hello, refusal: Refusal): void {
@@ -145,7 +145,7 @@ export class PeerListener {
     );
   }
 
-  #logStranger(what: string, fields: object): void {
+  #warn(what: string, fields: object): void {
     const suppressed = this.#logLimits.admit(what);
     if (suppressed !== undefined) this.#context.logger.warn({ ...fields, suppressed }, what);
   }
@@ -164,7 +164,7 @@ const REFUSING: Readonly<Record<Refusal, string>> = {
 };
 
 /** Guesses from its first bytes what kind of client connected to the peer port. */
-export function describeStranger(head: Buffer): string {
+export function describeClient(head: Buffer): string {
   const text = head.toString("latin1");
   if (text.startsWith("PRI * HTTP/2"))
     return "an HTTP/2 client, as gRPC ones are: the client port is another one";

@@ -30,7 +30,7 @@ export class PeerState {
   readonly #context: PeerContext;
   readonly #onDialledBack: OnDialledBack;
   readonly #logLimits: LogLimits;
-  readonly #leaving = new AbortController();
+  readonly #closing = new AbortController();
   /** Inbound connections, at most one per kind. */
   readonly #incoming = new Map<ConnectionKind, FrameChannel>();
   readonly #sending = new Set<Promise<void>>();
@@ -47,7 +47,7 @@ export class PeerState {
     this.#isRemote = peer.isRemote;
     this.#context = context;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.troubleLogMs });
+    this.#logLimits = new LogLimits({ clock, intervalMs: limits.errorLogMs });
     this.#onDialledBack = onDialledBack;
     this.dialBack = new DialBack(peer.id, context);
     this.connection = new PeerConnection(peer, context, {
@@ -67,16 +67,16 @@ export class PeerState {
     return this.#isRemote;
   }
 
-  get isHeard(): boolean {
+  get hasIncoming(): boolean {
     return this.#incoming.size > 0;
   }
 
-  get takesSnapshot(): boolean {
+  get isReceivingSnapshot(): boolean {
     return this.#incoming.has("snapshot");
   }
 
   /** Marks the peer as a known member with these URLs. */
-  become(peerUrls: readonly string[]): void {
+  markMember(peerUrls: readonly string[]): void {
     this.#isRemote = false;
     this.connection.setUrls(peerUrls);
   }
@@ -104,7 +104,7 @@ export class PeerState {
 
   /** Opens a connection that the peer requested. On failure, the peer's request times out. */
   async #dialForPeer(kind: ConnectionKind, url: string): Promise<void> {
-    const { signal } = this.#leaving;
+    const { signal } = this.#closing;
     const options = { meter: this.counters, signal, isDialBack: true } as const;
     const channel = await dialPeer(this.#context, { id: this.id, url, kind }, options).catch(
       (error: unknown) => {
@@ -113,7 +113,7 @@ export class PeerState {
     );
     if (channel === undefined) return;
     if (signal.aborted) channel.destroy(signal.reason);
-    else if (kind === "snapshot" && this.takesSnapshot) channel.end();
+    else if (kind === "snapshot" && this.isReceivingSnapshot) channel.end();
     else this.#onDialledBack(kind, channel);
   }
 
@@ -153,7 +153,7 @@ export class PeerState {
   ): Promise<void> {
     const { id, counters } = this;
     const context = this.#context;
-    const signal = AbortSignal.any([options.signal, this.#leaving.signal]);
+    const signal = AbortSignal.any([options.signal, this.#closing.signal]);
     const dial = (url: string) =>
       dialPeer(context, { id, url, kind: "snapshot" }, { meter: counters, signal });
     const open = () => this.#open("snapshot", dial, signal);
@@ -173,7 +173,7 @@ export class PeerState {
   /** Idempotent. */
   async close(): Promise<void> {
     const reason = new PeerError("EPEERCLOSED", "The peer is no longer talked with");
-    this.#leaving.abort(reason);
+    this.#closing.abort(reason);
     this.dialBack.close(reason);
     for (const channel of this.#incoming.values()) channel.destroy(reason);
     await Promise.all([this.connection.close(), ...this.#sending, ...this.#diallingBack]);

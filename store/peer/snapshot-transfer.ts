@@ -7,11 +7,11 @@ import type { FrameChannel } from "./frame-channel.ts";
 import { decodeMessage, encodeMessage } from "./message-codec.ts";
 import type { PeerContext, PeerCounters } from "./peer-context.ts";
 import { PeerError } from "./peer-error.ts";
-import { SilenceWatch } from "./timeouts.ts";
+import { IdleWatchdog } from "./timeouts.ts";
 import type { SnapshotContent } from "./transport.ts";
 
 /** The number of idle checks that `snapshotStallMs` is divided into. */
-export const SNAPSHOT_LOOKS = 5;
+export const STALL_CHECKS = 5;
 
 interface SendOptions {
   /** Opens the connection. Aborts with `signal`. */
@@ -37,7 +37,7 @@ export async function sendSnapshot(
     const release = channel.destroyOn(signal);
     counters.activeConnections += 1;
     try {
-      await new Transfer(channel, context).run(message, content.bytes, body);
+      await new SnapshotSender(channel, context).run(message, content.bytes, body);
     } finally {
       counters.activeConnections -= 1;
       release();
@@ -56,10 +56,10 @@ export async function sendSnapshot(
 }
 
 /** Sends one snapshot over one connection. */
-class Transfer {
+class SnapshotSender {
   readonly #channel: FrameChannel;
   readonly #context: PeerContext;
-  #piecesSent = 0;
+  #chunksSent = 0;
   #isSent = false;
 
   constructor(channel: FrameChannel, context: PeerContext) {
@@ -68,25 +68,25 @@ class Transfer {
   }
 
   async run(message: SnapshotMessage, bytes: number, body: AsyncIterator<Uint8Array>): Promise<void> {
-    const { snapshotStallMs, snapshotTakeMs } = this.#context.limits;
+    const { snapshotStallMs, snapshotInstallMs: snapshotTakeMs } = this.#context.limits;
     // While sending, progress means that chunks drain. Afterwards it means that the receiver's pings arrive.
-    const signs = () => (this.#isSent ? this.#channel.readings : this.#piecesSent);
-    const watch = new SilenceWatch(signs, {
-      intervalMs: snapshotStallMs / SNAPSHOT_LOOKS,
-      silentLooksMax: SNAPSHOT_LOOKS,
-      onSilent: () => this.#giveUp(`nothing of it moved for ${snapshotStallMs} ms`),
+    const activity = () => (this.#isSent ? this.#channel.readCount : this.#chunksSent);
+    const watchdog = new IdleWatchdog(activity, {
+      intervalMs: snapshotStallMs / STALL_CHECKS,
+      idleChecksMax: STALL_CHECKS,
+      onIdle: () => this.#giveUp(`nothing of it moved for ${snapshotStallMs} ms`),
     });
     let timer: NodeJS.Timeout | undefined;
-    const answered = this.#answer();
+    const result = this.#awaitResult();
     const sent = this.#send(message, bytes, body).then(() => {
       const onLate = () => this.#giveUp(`the receiver did not take it within ${snapshotTakeMs} ms`);
       timer = setTimeout(onLate, snapshotTakeMs);
-      return answered;
+      return result;
     });
     try {
-      await Promise.race([answered, sent]);
+      await Promise.race([result, sent]);
     } finally {
-      watch.stop();
+      watchdog.stop();
       clearTimeout(timer);
     }
   }
@@ -102,7 +102,7 @@ class Transfer {
     let sentBytes = 0;
     for (let step = await body.next(); step.done !== true; step = await body.next()) {
       for (let at = 0; at < step.value.byteLength; at += snapshotChunkBytes) {
-        await this.#sendPiece(step.value.subarray(at, at + snapshotChunkBytes));
+        await this.#sendChunk(step.value.subarray(at, at + snapshotChunkBytes));
       }
       sentBytes += step.value.byteLength;
     }
@@ -113,21 +113,21 @@ class Transfer {
     this.#isSent = true;
   }
 
-  async #sendPiece(piece: Uint8Array): Promise<void> {
-    this.#channel.write(encodeFrame(FRAME_TYPE.snapshotChunk, (target) => target.bytes(piece)));
+  async #sendChunk(chunk: Uint8Array): Promise<void> {
+    this.#channel.write(encodeFrame(FRAME_TYPE.snapshotChunk, (target) => target.bytes(chunk)));
     await this.#channel.drained();
-    this.#piecesSent += 1;
+    this.#chunksSent += 1;
     // Yield, or a fast network would starve the event loop.
     await new Promise<void>((resolve) => this.#context.later(resolve));
   }
 
-  async #answer(): Promise<void> {
+  async #awaitResult(): Promise<void> {
     for (;;) {
       const frame = await this.#channel.read();
       switch (frame.type) {
         case FRAME_TYPE.ping:
           continue;
-        case FRAME_TYPE.snapshotTaken:
+        case FRAME_TYPE.snapshotAccepted:
           return;
         case FRAME_TYPE.snapshotRefused: {
           const reason = new FieldReader(frame.body, "a snapshot's refusal").string();
@@ -166,12 +166,12 @@ export async function receiveSnapshot(
 ): Promise<void> {
   const { context, counters } = options;
   const { snapshotStallMs } = context.limits;
-  const body = new SnapshotBody(channel);
-  const watch = new SilenceWatch(() => body.signs, {
-    intervalMs: snapshotStallMs / SNAPSHOT_LOOKS,
-    silentLooksMax: SNAPSHOT_LOOKS,
-    onLook: () => channel.write(PING),
-    onSilent: () => {
+  const body = new SnapshotReader(channel);
+  const watchdog = new IdleWatchdog(() => body.activity, {
+    intervalMs: snapshotStallMs / STALL_CHECKS,
+    idleChecksMax: STALL_CHECKS,
+    onCheck: () => channel.write(PING),
+    onIdle: () => {
       const reason = `Cannot receive snapshot from ${idText(from)}: nothing of it came for ${snapshotStallMs} ms`;
       channel.discard(new PeerError("EPEERTIMEOUT", reason));
     },
@@ -181,7 +181,7 @@ export async function receiveSnapshot(
     const message = await body.start({ from, to: context.id });
     await context.handler.receiveSnapshot(message, body.content());
     counters.snapshotsReceived += 1;
-    channel.write(encodeFrame(FRAME_TYPE.snapshotTaken));
+    channel.write(encodeFrame(FRAME_TYPE.snapshotAccepted));
   } catch (error) {
     counters.snapshotReceiveFailures += 1;
     const reason = errorMessage(error);
@@ -189,7 +189,7 @@ export async function receiveSnapshot(
     const text = reason.slice(0, REASON_LENGTH_MAX);
     channel.write(encodeFrame(FRAME_TYPE.snapshotRefused, (target) => target.string(text)));
   } finally {
-    watch.stop();
+    watchdog.stop();
     await linger(channel, context.limits.closeMs);
     counters.activeConnections -= 1;
   }
@@ -204,7 +204,7 @@ async function linger(channel: FrameChannel, limitMs: number): Promise<void> {
 }
 
 /** Reads the frames of one snapshot. */
-class SnapshotBody {
+class SnapshotReader {
   readonly #channel: FrameChannel;
   #bytes = 0;
   #isReading = false;
@@ -215,9 +215,9 @@ class SnapshotBody {
   }
 
   /** Stops changing only while a read is pending and nothing arrives, so a slow handler isn't taken for a stall. */
-  get signs(): number {
+  get activity(): number {
     if (!this.#isReading) this.#ownPauses += 1;
-    return this.#channel.readings + this.#ownPauses;
+    return this.#channel.readCount + this.#ownPauses;
   }
 
   /** Reads the first frame, which has the snapshot's size and its Raft message. */

@@ -49,8 +49,8 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
   readonly #listener: PeerListener;
   readonly #calls: CallServer;
   readonly #peers = new Map<bigint, PeerState>();
-  readonly #leaving = new Set<Promise<void>>();
-  #hasToldRemoved = false;
+  readonly #tasks = new Set<Promise<void>>();
+  #hasReportedRemoval = false;
   #closed: Promise<void> | undefined;
 
   constructor(options: TcpTransportOptions) {
@@ -59,15 +59,15 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
       later: options.later ?? systemLater,
       limits: { ...PEER_LIMITS, ...options.limits },
       onRemoved: () => {
-        if (this.#hasToldRemoved) return;
-        this.#hasToldRemoved = true;
+        if (this.#hasReportedRemoval) return;
+        this.#hasReportedRemoval = true;
         options.onRemoved();
       },
     };
     this.#isRemoved = options.isRemoved;
     this.#calls = new CallServer(this.#context, options.onCall ?? refuseCall);
     this.#listener = new PeerListener(this.#context, {
-      judge: (hello) => this.#judge(hello),
+      validate: (hello) => this.#validate(hello),
       admit: (hello, channel) => this.#admit(hello, channel),
     });
   }
@@ -107,7 +107,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
       if (id === this.#context.id) continue;
       const known = this.#peers.get(id);
       if (known === undefined) this.#add(id, peerUrls, { isRemote: false });
-      else known.become(peerUrls);
+      else known.markMember(peerUrls);
     }
     for (const [id, peer] of this.#peers) {
       if (!peers.has(id) && (!peer.isRemote || this.#isRemoved(id))) this.#drop(id, peer);
@@ -144,7 +144,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
 
   async #close(): Promise<void> {
     for (const [id, peer] of this.#peers) this.#drop(id, peer);
-    await Promise.all([this.#listener.close(), this.#calls.close(), ...this.#leaving]);
+    await Promise.all([this.#listener.close(), this.#calls.close(), ...this.#tasks]);
   }
 
   #add(id: bigint, peerUrls: readonly string[], options: { readonly isRemote: boolean }): PeerState {
@@ -157,12 +157,12 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
 
   #drop(id: bigint, peer: PeerState): void {
     this.#peers.delete(id);
-    const leaving = peer.close().finally(() => this.#leaving.delete(leaving));
-    this.#leaving.add(leaving);
+    const closing = peer.close().finally(() => this.#tasks.delete(closing));
+    this.#tasks.add(closing);
   }
 
   /** The checks run in the same order as etcd's. */
-  #judge(hello: Hello): Refusal | undefined {
+  #validate(hello: Hello): Refusal | undefined {
     const { id, clusterId, limits } = this.#context;
     if (hello.kind === "call" && !hello.isDialBack) return undefined;
     if (hello.clusterId !== clusterId) return "cluster";
@@ -171,7 +171,7 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
     if (hello.from === id) return "unknown";
     const peer = this.#peers.get(hello.from);
     if (hello.isDialBack) return peer?.dialBack.awaits(hello.kind) ? undefined : "unasked";
-    if (peer !== undefined) return hello.kind === "snapshot" && peer.takesSnapshot ? "busy" : undefined;
+    if (peer !== undefined) return hello.kind === "snapshot" && peer.isReceivingSnapshot ? "busy" : undefined;
     const remotes = [...this.#peers.values()].filter(({ isRemote }) => isRemote).length;
     return hello.peerUrls.length === 0 || remotes >= limits.remotesMax ? "unknown" : undefined;
   }
@@ -201,10 +201,10 @@ export class TcpTransport implements PeerTransport, AsyncDisposable {
 
   #serve(peer: PeerState, kind: Exclude<ConnectionKind, "call">, channel: FrameChannel): void {
     const served = peer.serve(kind, channel).finally(() => {
-      this.#leaving.delete(served);
-      if (peer.isRemote && !peer.isHeard && this.#peers.get(peer.id) === peer) this.#drop(peer.id, peer);
+      this.#tasks.delete(served);
+      if (peer.isRemote && !peer.hasIncoming && this.#peers.get(peer.id) === peer) this.#drop(peer.id, peer);
     });
-    this.#leaving.add(served);
+    this.#tasks.add(served);
   }
 }
 

@@ -27,7 +27,7 @@ function start(
   Member = TestMember,
 ): Promise<TestMember> {
   const onCall: CallHandler = async () => Buffer.from(`${id}`);
-  const limits = { silentLooksMax: 1_000_000, dialMs: 10_000, helloMs: 10_000, ...options.limits };
+  const limits = { idleChecksMax: 1_000_000, dialMs: 10_000, helloMs: 10_000, ...options.limits };
   return Member.start(id, { onCall, ...options, limits });
 }
 
@@ -227,7 +227,7 @@ test("TcpTransport works beside the release, and never asks it to dial back", as
     `${await checkOutRelease()}/test/unit/store/peer/peer-fixture.ts`
   );
   await using old = await start(1n, {}, released.TestMember);
-  await using today = await start(2n, { limits: { troubleLogMs: 0 } });
+  await using today = await start(2n, { limits: { errorLogMs: 0 } });
   old.knows([2n, today.url]);
   today.knows([1n, await nowhere()]);
   await until(() => old.countersOf(2n).roundTripMs > 0, "the release is connected");

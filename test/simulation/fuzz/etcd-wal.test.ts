@@ -35,7 +35,7 @@ test("EtcdLog makes a log that Raft can go on with of any records, or refuses th
     readOrRefused(/^(EETCDLOG|PROTO_MALFORMED)$/, () => {
       const log = new EtcdLog(APPLIED);
       for (const { kind, data } of RECORDS)
-        log.take({ kind, data: random.next() < 0.15 ? mutated(Buffer.from(data), random) : data });
+        log.replay({ kind, data: random.next() < 0.15 ? mutated(Buffer.from(data), random) : data });
       const { hardState, entries } = log.position({ hasLogins: false });
       let before = APPLIED;
       for (const { index, term } of entries) {

@@ -8,7 +8,7 @@ import { openStateMachine } from "../../../store/apply/state-machine.ts";
 import { checkPages } from "../../../store/backend/lmdb-check.ts";
 import { MemBackend } from "../../../store/backend/mem-backend.ts";
 import { openBolt } from "../../../store/backup/bolt-reader.ts";
-import { etcdMemberPair, readEtcdRoster } from "../../../store/backup/etcd-members.ts";
+import { etcdMemberPair, readEtcdMembership } from "../../../store/backup/etcd-members.ts";
 import { importContent } from "../../../store/backup/import-content.ts";
 import { snapshotStatus } from "../../../store/backup/snapshot-status.ts";
 import { encodeLease, encodeLeaseKey } from "../../../store/lease/lease-record.ts";
@@ -68,7 +68,7 @@ async function restore(bytes: Buffer): Promise<void> {
     return file.read(position, length);
   };
   const content = await openBolt({ ...file, read });
-  await readEtcdRoster(content);
+  await readEtcdMembership(content);
   const backend = new MemBackend();
   await importContent(content, backend, { bumpRevision: 0 });
   assert.doesNotThrow(() => openStateMachine({ backend, quotaBytes: 0, minLeaseTtlSeconds: 2 }));

@@ -10,8 +10,8 @@ import { below, damage } from "./files-in-memory.ts";
 /** The position behind a database that ends with entry 5 of term 2. */
 function positionOf(...records: readonly WalRecord[]): ReturnType<EtcdLog["position"]> {
   const log = new EtcdLog({ index: 5, term: 2 });
-  for (const record of records) log.take(record);
-  return log.position({ hasLogins: false });
+  for (const record of records) log.replay(record);
+  return log.position({ isAuthEnabled: false });
 }
 
 const LARGE = Array.from({ length: 12 }, (_, i) => entry(i + 1, 2, request(4, 2_000)));
@@ -57,10 +57,10 @@ test("EtcdLog refuses what it would lose", () => {
 
 test("EtcdLog leaves a client's request to etcd when logins are enabled", () => {
   const log = new EtcdLog({ index: 5, term: 2 });
-  log.take(entry(6, 2, request(1301)));
-  assert.equal(log.position({ hasLogins: true }).entries.length, 1);
-  log.take(entry(7, 2));
-  assert.throws(() => log.position({ hasLogins: true }), /entry 7 .* only etcd can judge the rights/);
+  log.replay(entry(6, 2, request(1301)));
+  assert.equal(log.position({ isAuthEnabled: true }).entries.length, 1);
+  log.replay(entry(7, 2));
+  assert.throws(() => log.position({ isAuthEnabled: true }), /entry 7 .* only etcd can judge the rights/);
 });
 
 test("EtcdWalReader reads over files, and finds one that is missing between them", async () => {

@@ -145,7 +145,7 @@ suite("frames", () => {
       code: "EPEERFRAME",
       message: "Cannot read frame: expected a length from 1 to 1000, not 1001",
     });
-    assert.equal(decoder.heldBytes, 8);
+    assert.equal(decoder.bufferedBytes, 8);
   });
 
   test("FrameDecoder takes longer frames once it is told to", () => {

@@ -12,13 +12,13 @@ import {
   FrameDecoder,
 } from "../../../../store/peer/frame.ts";
 import {
-  type Answer,
-  decodeAnswer,
   decodeHello,
-  encodeAnswer,
+  decodeHelloResponse,
   encodeHello,
+  encodeHelloResponse,
   HANDSHAKE_BYTES_MAX,
   type Hello,
+  type HelloResponse,
 } from "../../../../store/peer/handshake.ts";
 import { PeerError } from "../../../../store/peer/peer-error.ts";
 import { PEER_LIMITS } from "../../../../store/peer/peer-limits.ts";
@@ -70,7 +70,7 @@ suite("handshake", () => {
 
   test("decodeHello() and decodeAnswer() take or refuse whatever they are given", () => {
     const hello = encodeHello(HELLO);
-    const answer = encodeAnswer({ refusal: "busy", clusterId: 1n, memberId: 2n });
+    const answer = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
     fc.assert(
       fc.property(fc.boolean(), fc.nat(), fc.array(fc.nat(), { maxLength: 4 }), (isHello, cut, flips) => {
         const body = Buffer.from((isHello ? hello : answer).subarray(FRAME_HEADER_BYTES + 1));
@@ -81,7 +81,7 @@ suite("handshake", () => {
         };
         try {
           if (isHello) decodeHello(frame);
-          else decodeAnswer(frame);
+          else decodeHelloResponse(frame);
         } catch (error) {
           assert.ok(error instanceof PeerError, `${String(error)} is a PeerError`);
         }
@@ -91,11 +91,11 @@ suite("handshake", () => {
   });
 
   test("decodeAnswer() reads what it knows of a newer version's answer", () => {
-    const frame = frameOf(encodeAnswer({ refusal: "version", clusterId: 5n, memberId: 6n }));
+    const frame = frameOf(encodeHelloResponse({ refusal: "version", clusterId: 5n, memberId: 6n }));
     const body = Buffer.concat([frame.body, Buffer.from("more")]);
     body.writeUInt16LE(2, 8);
-    const expected: Answer = { refusal: "version", clusterId: 5n, memberId: 6n, version: 2 };
-    assert.deepEqual(decodeAnswer({ type: frame.type, body }), expected);
+    const expected: HelloResponse = { refusal: "version", clusterId: 5n, memberId: 6n, version: 2 };
+    assert.deepEqual(decodeHelloResponse({ type: frame.type, body }), expected);
   });
 });
 
@@ -138,7 +138,7 @@ suite("refusals on both sides", () => {
 
   test("a removed member is told so, once", async () => {
     await using one = await TestMember.start(1n);
-    await using two = await TestMember.start(2n, { limits: { strangerLogMs: 0 } });
+    await using two = await TestMember.start(2n, { limits: { rejectLogMs: 0 } });
     two.removed.add(1n);
     one.knows(two);
     await until(() => two.logged("because it was removed").length > 2, "it was refused three times");
@@ -199,7 +199,7 @@ suite("refusals on both sides", () => {
   test("a member with a newer format version is refused, and told what is expected", async () => {
     await using two = await TestMember.start(2n);
     const hello = reframed(encodeHello(HELLO), (payload) => payload.writeUInt16LE(9, 1 + 8));
-    const answer = decodeAnswer(frameOf(await exchange(two.port, hello)));
+    const answer = decodeHelloResponse(frameOf(await exchange(two.port, hello)));
     assert.deepEqual(answer, { refusal: "version", clusterId: CLUSTER, memberId: 2n, version: 1 });
     assert.equal(
       two.logged("rejected connection on the peer port")[0]?.reason,
@@ -236,13 +236,13 @@ suite("strangers on the peer port", () => {
 
   test("a frame that is no hello is refused", async () => {
     await using member = await TestMember.start(2n);
-    const answer = decodeAnswer(frameOf(await exchange(member.port, encodeFrame(FRAME_TYPE.ping))));
+    const answer = decodeHelloResponse(frameOf(await exchange(member.port, encodeFrame(FRAME_TYPE.ping))));
     assert.equal(answer.refusal, "malformed");
     assert.match(String(member.logged(LINE)[0]?.reason), /expected frame type 1, not 4/);
   });
 
   test("what says nothing, or too little, is closed in time", async () => {
-    await using member = await TestMember.start(2n, { limits: { helloMs: 30, strangerLogMs: 0 } });
+    await using member = await TestMember.start(2n, { limits: { helloMs: 30, rejectLogMs: 0 } });
     await exchange(member.port, Buffer.alloc(0));
     await exchange(member.port, Buffer.from("half"));
     const lines = member.logged(LINE);
@@ -261,7 +261,7 @@ suite("strangers on the peer port", () => {
     for (let round = 0; round < 20; round += 1)
       await exchange(member.port, Buffer.from("not a frame at all"));
     assert.equal(member.logged(LINE).length, 1);
-    clock.advance(PEER_LIMITS.strangerLogMs);
+    clock.advance(PEER_LIMITS.rejectLogMs);
     await exchange(member.port, Buffer.from("not a frame at all"));
     assert.deepEqual(
       member.logged(LINE).map(({ suppressed }) => suppressed),
@@ -270,7 +270,7 @@ suite("strangers on the peer port", () => {
   });
 
   test("more of them than the limit: the oldest is closed, and a member comes through", async () => {
-    await using member = await TestMember.start(2n, { limits: { strangersMax: 2, helloMs: 60_000 } });
+    await using member = await TestMember.start(2n, { limits: { handshakesMax: 2, helloMs: 60_000 } });
     await using other = await TestMember.start(3n);
     const held = [connect(member.port, "127.0.0.1"), connect(member.port, "127.0.0.1")];
     await Promise.all(held.map((socket) => once(socket, "connect")));

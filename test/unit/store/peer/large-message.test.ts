@@ -8,7 +8,7 @@ import { append, dialAs, heartbeat, pair, TestMember, until, wiredPair } from ".
 
 const MIB = 1024 * 1024;
 const PONG_BYTES = FRAME_HEADER_BYTES + 1;
-const limits: Partial<PeerLimits> = { messageBytesMax: 65 * MIB, silentLooksMax: 1_000_000 };
+const limits: Partial<PeerLimits> = { messageBytesMax: 65 * MIB, idleChecksMax: 1_000_000 };
 
 /** Its place in the order of arrival is what counts: data are compared where they matter. */
 function nameOf(message: Message): string {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
-import { ANSWER_BYTES_MAX, callPeer, QUESTION_BYTES_MAX } from "../../../../store/peer/peer-call.ts";
+import { callPeer, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "../../../../store/peer/peer-call.ts";
 import { StoreError } from "../../../../store/proto/errors.ts";
 import { TestMember } from "./peer-fixture.ts";
 
@@ -61,12 +61,12 @@ test("callPeer() asks and answers as much as there may be, and says what is too 
   });
   const ask = (questionBytes: number, answerBytes: number) =>
     callPeer(member.url, call("size", `${answerBytes}`.padEnd(questionBytes - 4)), within(5_000));
-  assert.deepEqual(await ask(QUESTION_BYTES_MAX, ANSWER_BYTES_MAX), Buffer.alloc(ANSWER_BYTES_MAX, 1));
-  await assert.rejects(ask(QUESTION_BYTES_MAX + 1, 1), {
+  assert.deepEqual(await ask(REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX), Buffer.alloc(RESPONSE_BYTES_MAX, 1));
+  await assert.rejects(ask(REQUEST_BYTES_MAX + 1, 1), {
     code: "EPEERTOOLARGE",
     message: `Cannot ask ${member.url}: the question has 16382 bytes, expected at most 16381`,
   });
-  await assert.rejects(ask(100, ANSWER_BYTES_MAX + 1), {
+  await assert.rejects(ask(100, RESPONSE_BYTES_MAX + 1), {
     code: "EPEERTOOLARGE",
     message: "Cannot answer call: the answer has 1048575 bytes, expected at most 1048574",
   });

@@ -126,7 +126,7 @@ export async function wiredPair(limits: {
   readonly one?: Partial<PeerLimits>;
   readonly two?: Partial<PeerLimits>;
 }) {
-  const patient = { silentLooksMax: 1_000_000 };
+  const patient = { idleChecksMax: 1_000_000 };
   const one = await TestMember.start(1n, { limits: { ...patient, ...limits.one } });
   const two = await TestMember.start(2n, { limits: { ...patient, ...limits.two } });
   const wire = await TcpProxy.start(two.url);

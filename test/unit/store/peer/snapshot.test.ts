@@ -308,7 +308,7 @@ suite("a snapshot that does not move", () => {
   });
 
   test("is not waited for without end", async () => {
-    await using members = await fixture({ limits: { snapshotStallMs: 100, snapshotTakeMs: 150 } });
+    await using members = await fixture({ limits: { snapshotStallMs: 100, snapshotInstallMs: 150 } });
     const { one, two } = members;
     const end = Promise.withResolvers<void>();
     two.onSnapshot = async (_message, body) => {

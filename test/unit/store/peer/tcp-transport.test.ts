@@ -266,7 +266,7 @@ suite("TcpTransport under pressure", () => {
 
 suite("TcpTransport and silence", () => {
   test("an idle connection stays", async () => {
-    const [one, two] = await pair({ limits: { pingIntervalMs: 5, silentLooksMax: 20 } });
+    const [one, two] = await pair({ limits: { pingIntervalMs: 5, idleChecksMax: 20 } });
     await using _one = one;
     await using _two = two;
     // Pings and their answers only: far more of them than the silent looks that would end it.
@@ -276,7 +276,7 @@ suite("TcpTransport and silence", () => {
   });
 
   test("a connection that is open and silent is closed on both sides, and made anew", async () => {
-    const limits = { pingIntervalMs: 10, silentLooksMax: 5, dialMs: 100 };
+    const limits = { pingIntervalMs: 10, idleChecksMax: 5, dialMs: 100 };
     await using one = await TestMember.start(1n, { limits });
     await using two = await TestMember.start(2n, { limits });
     await using wire = await TcpProxy.start(two.url);
