@@ -59,7 +59,7 @@ export async function keepRegistered(options: RegistrationOptions, { signal }: A
   await ask(REVOKE, { ID: lease }, { members, login: PROXY_ITSELF }).catch((error: unknown) =>
     logger.warn(
       { key, reason: errorMessage(error) },
-      "cannot take the registration back; it runs out by itself",
+      "cannot deregister this proxy; the registration will expire with its lease",
     ),
   );
 }

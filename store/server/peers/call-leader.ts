@@ -46,8 +46,11 @@ export interface Question<Answer> {
 /** `handle` serves the call when this member is the leader. */
 export function leaderAsker(options: AskLeaderOptions & { readonly answer: CallHandler }): AskLeader {
   const ask = questionAsker(options);
-  return (call, waits) =>
-    ask({ here: (own) => options.answer(call, own), there: (send) => send(call) }, waits);
+  return (call, callOptions) =>
+    ask(
+      { here: (localOptions) => options.answer(call, localOptions), there: (send) => send(call) },
+      callOptions,
+    );
 }
 
 /** Like {@link CallLeader}, for a {@link LeaderQuery}. */
@@ -65,8 +68,8 @@ export function questionAsker(options: AskLeaderOptions): AskQuestion {
       signal.throwIfAborted();
       const attempt = new Attempt(replica, signal);
       try {
-        const answer = await tryOnce(options, question, { timeoutMs: leftMs, signal: attempt.signal });
-        if (answer !== undefined) return answer;
+        const result = await tryOnce(options, question, { timeoutMs: leftMs, signal: attempt.signal });
+        if (result !== undefined) return result;
         await clock.sleep(Math.min(RETRY_MS, leftMs), attempt);
       } catch (error) {
         if (!attempt.isOver) throw error;

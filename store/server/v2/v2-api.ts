@@ -60,17 +60,20 @@ async function route(
     return { status: 301, type: "", headers: { Location }, body: "" };
   }
   const asUser = parts.logins.userOf(request);
-  let answer: HttpAnswer;
+  let response: HttpAnswer;
   if (/^\/v2\/keys(?:\/|$)/.test(path)) {
     const method = KEY_METHODS.find((known) => known === request.method);
     if (method === undefined) return notAllowed(KEY_METHODS);
     const target = { method, path: path.slice("/v2/keys".length).replace(/\/$/, ""), query };
-    answer = await answerKeys(request, target, { ...parts, tree: new Tree(asUser, parts) });
+    response = await answerKeys(request, target, { ...parts, tree: new Tree(asUser, parts) });
   } else if (/^\/v2\/(?:members(?:\/|$)|machines$)/.test(path)) {
     if (request.method !== "GET") return notAllowed(["GET"]);
-    answer = await answerMembers(path, { ...parts, asUser });
+    response = await answerMembers(path, { ...parts, asUser });
   } else return plain(404, "404 page not found\n");
-  return { ...answer, headers: { "X-Etcd-Cluster-Id": idText(parts.replica.clusterId), ...answer.headers } };
+  return {
+    ...response,
+    headers: { "X-Etcd-Cluster-Id": idText(parts.replica.clusterId), ...response.headers },
+  };
 }
 
 function notAllowed(methods: readonly string[]): HttpAnswer {

@@ -112,15 +112,15 @@ function requestOf(incoming: IncomingMessage, client: Client, signal: AbortSigna
   };
 }
 
-async function send(answer: HttpAnswer, response: ServerResponse, { signal }: HttpRequest): Promise<void> {
-  response.statusCode = answer.status;
-  response.setHeaders(new Map(Object.entries(headersOf(answer))));
-  if (typeof answer.body === "string") {
-    response.end(answer.body);
+async function send(result: HttpAnswer, response: ServerResponse, { signal }: HttpRequest): Promise<void> {
+  response.statusCode = result.status;
+  response.setHeaders(new Map(Object.entries(headersOf(result))));
+  if (typeof result.body === "string") {
+    response.end(result.body);
     return;
   }
   response.flushHeaders();
-  for await (const piece of answer.body)
+  for await (const piece of result.body)
     if (!response.write(piece)) await once(response, "drain", { signal });
   response.end();
 }

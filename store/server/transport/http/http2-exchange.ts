@@ -32,8 +32,8 @@ export class Http2Exchange implements StreamListener {
       body: this.#body(),
       signal: this.#over.signal,
     })
-      .then((given) =>
-        this.#send(method === "HEAD" && typeof given.body === "string" ? { ...given, body: "" } : given),
+      .then((result) =>
+        this.#send(method === "HEAD" && typeof result.body === "string" ? { ...result, body: "" } : result),
       )
       .catch(() => this.#stream.reset(ERROR.cancel));
   }
@@ -70,20 +70,20 @@ export class Http2Exchange implements StreamListener {
     }
   }
 
-  async #send(answer: HttpAnswer): Promise<void> {
+  async #send(response: HttpAnswer): Promise<void> {
     const stream = this.#stream;
-    const head = encodeHeaders({ ":status": String(answer.status), ...headersOf(answer) });
+    const head = encodeHeaders({ ":status": String(response.status), ...headersOf(response) });
     if (head.length > HEAD_BYTES_MAX)
       return this.#send(
         textAnswer(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
       );
-    if (typeof answer.body === "string") await this.#skipRequest();
+    if (typeof response.body === "string") await this.#skipRequest();
     stream.begin(head);
-    if (typeof answer.body === "string") stream.write(Buffer.from(answer.body));
+    if (typeof response.body === "string") stream.write(Buffer.from(response.body));
     else {
       // An empty write flushes the headers.
       stream.write();
-      for await (const piece of answer.body) {
+      for await (const piece of response.body) {
         stream.write(Buffer.from(piece));
         while (stream.isFull && !this.#over.signal.aborted) await this.#change();
         this.#over.signal.throwIfAborted();

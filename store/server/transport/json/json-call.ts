@@ -42,7 +42,7 @@ export class JsonCall {
     this.#messageBytesMax = options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
   }
 
-  async answer(): Promise<HttpAnswer> {
+  async run(): Promise<HttpAnswer> {
     const handler = this.#options.table.get(this.#path);
     invariant(handler !== undefined, "each route has a handler");
     try {

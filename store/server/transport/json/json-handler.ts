@@ -20,6 +20,6 @@ export function jsonAnswerer(options: JsonGatewayOptions): AnswerHttp {
     if (method === undefined) return errorAnswer({ code: GRPC_CODE.notFound, details: "Not Found" });
     if (request.method !== "POST")
       return errorAnswer({ code: GRPC_CODE.unimplemented, details: "Method Not Allowed" });
-    return new JsonCall(request, method, { ...options, turns }).answer();
+    return new JsonCall(request, method, { ...options, turns }).run();
   };
 }
