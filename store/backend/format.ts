@@ -3,18 +3,18 @@ import { CodedError } from "../../base/errors.ts";
 import type { Backend } from "./port.ts";
 
 /**
- * Version of what the buckets hold (docs/formats/backend.md). Older ones are read, newer ones refused. 1: of a cluster of
- * one member, which does not name it.
+ * The version of the bucket contents (docs/formats/backend.md). Older versions are readable, and newer ones are
+ * rejected. Version 1 is a single-member cluster without membership records.
  */
 const BACKEND_FORMAT_VERSION = 2;
-/** Of a backend that has users or roles, or had them. A release without logins would serve it to everybody. */
+/** Set once a backend has had users or roles, so that a release without auth can't serve it unprotected. */
 const USERS_FORMAT_VERSION = 3;
 
 const FORMAT_KEY = Buffer.from("formatVersion");
 
 /**
- * Writes the format version into an empty backend, and checks it in any other. Throws CodedError EFORMAT, naming `name`
- * (the file), when the version is newer than ours or the record is damaged.
+ * Checks the format version, or writes it if there is none. Throws CodedError EFORMAT if it is too new or malformed.
+ * `name` is the file name for error messages.
  */
 export function checkFormatVersion(backend: Pick<Backend, "get" | "put">, name: string): void {
   const record = backend.get("meta", FORMAT_KEY);
@@ -38,18 +38,17 @@ export function checkFormatVersion(backend: Pick<Backend, "get" | "put">, name: 
   }
 }
 
-/** Of a backend that {@link checkFormatVersion} has accepted. */
+/** Whether the backend has version 1. Requires a prior {@link checkFormatVersion}. */
 export function isFormerFormat(backend: Pick<Backend, "get">): boolean {
   const record = backend.get("meta", FORMAT_KEY);
   return record !== undefined && asBuffer(record).readUInt32BE() < BACKEND_FORMAT_VERSION;
 }
 
-/** The content is from now on what this version writes. */
 export function writeFormatVersion(backend: Pick<Backend, "put">): void {
   writeVersion(backend, BACKEND_FORMAT_VERSION);
 }
 
-/** From now on, a release that knows no users refuses the backend. */
+/** Marks the backend so that releases without auth reject it. */
 export function writeUsersFormat(backend: Pick<Backend, "put">): void {
   writeVersion(backend, USERS_FORMAT_VERSION);
 }

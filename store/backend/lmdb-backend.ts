@@ -19,11 +19,11 @@ import { WriteLayer } from "./write-layer.ts";
 const REPLACED = "a snapshot takes its place";
 
 /**
- * The backend in an LMDB file, a bucket a sub-database. LMDB shows a write only once its transaction is committed; until
- * then reads find it in the overlay. One commit is one transaction, written and synced by LMDB's own thread.
+ * A Backend in an LMDB file, with one sub-database per bucket. Writes are buffered in an overlay, where reads see them.
+ * Each commit is one LMDB transaction, written and synced on LMDB's writer thread.
  */
 export class LmdbBackend implements Backend {
-  /** What the file was like when it was opened. */
+  /** The result of the integrity check at open. */
   readonly checked: CheckedFile;
   readonly #path: string;
   readonly #overlay = new Overlay();
@@ -31,15 +31,15 @@ export class LmdbBackend implements Backend {
   readonly #freeBytes: FreeBytes;
   #env: LmdbEnvironment;
   #rewrite: LmdbRewrite | undefined;
-  /** The last defragmentation that was asked for, and the one that has not begun yet. */
+  /** Settles after the last requested defragmentation. #nextDefragment is the queued one, if any. */
   #defragmented: Promise<unknown> = Promise.resolve();
   #nextDefragment: Promise<void> | undefined;
   #stopDefragment = new AbortController();
   #commits: Promise<void> = Promise.resolve();
   #isInstalling = false;
-  /** The environment is closed: LMDB would not say so, but crash. */
+  /** Set while the environment is closed for an install. LMDB would crash on a read instead of throwing. */
   #isDetached = false;
-  /** A copy's lock file goes with it. */
+  /** A copy removes its lock file on close. */
   #isCopy = false;
   #size: { readonly totalBytes: number; readonly inUseBytes: number };
   #closed: Promise<void> | undefined;
@@ -60,7 +60,7 @@ export class LmdbBackend implements Backend {
     return LmdbBackend.#open(path, await checkRecords(path), freeBytes);
   }
 
-  /** As {@link open}, but records that differ from the seal are taken as they are. `checked.mismatch` tells of them. */
+  /** Like {@link open}, but accepts records that don't match the seal, and reports them in `checked.mismatch`. */
   static async salvage(path: string): Promise<LmdbBackend> {
     return LmdbBackend.#open(path, await checkLmdbFile(path), diskFreeBytes);
   }
@@ -72,7 +72,7 @@ export class LmdbBackend implements Backend {
     const backend = new LmdbBackend(path, env, checked, freeBytes);
     try {
       checkFormatVersion(backend, path);
-      // A new file has a new list of free pages. Without room for one, the old file does all but copies.
+      // Defragmenting rebuilds the free list. If that fails (ENOSPC), everything but copy() still works.
       if (checked.strayPages > 0) await Promise.allSettled([backend.defragment()]);
       await backend.commit();
       await backend.#seal(checked);
@@ -128,7 +128,7 @@ export class LmdbBackend implements Backend {
     }
     await requireRoomForFile(path, this.#size.inUseBytes);
     this.#requireOpen();
-    // A read transaction in a thread of libuv's: LMDB gives it the last commit, and lets writers go on.
+    // Runs in a read transaction on the libuv pool, so it sees the last commit and doesn't block writers.
     const copying = this.#env.root.backup(path, true).then(() => renewSealOfCopy(path));
     this.#copies.add(copying);
     await copying.finally(() => this.#copies.delete(copying));
@@ -150,7 +150,7 @@ export class LmdbBackend implements Backend {
     await this.#commits;
     await Promise.allSettled(this.#copies);
     const checked = await checkRecords(path);
-    // While somebody holds it, giving back the blocks of the old file is not this thread's work.
+    // Keep the old file open, so that its blocks are freed by the async close and not on the main thread.
     const old = await openFile(this.#path);
     try {
       this.#isDetached = true;
@@ -175,7 +175,7 @@ export class LmdbBackend implements Backend {
     if (this.#isInstalling) throw this.#notDefragmented(new CodedError("ECANCELED", REPLACED));
     this.#requireOpen();
     const { signal } = this.#stopDefragment;
-    // One that is under way has passed by what was deleted since it began.
+    // Queue another run, because a running one has already copied keys that were deleted since it started.
     this.#nextDefragment ??= this.#defragmented.then(() => {
       this.#nextDefragment = undefined;
       return this.#defragment(signal).catch((error: unknown) => Promise.reject(this.#notDefragmented(error)));
@@ -202,14 +202,14 @@ export class LmdbBackend implements Backend {
 
   async #defragment(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    // While somebody holds it, giving back the blocks of the old file is not this thread's work.
+    // Keep the old file open, so that its blocks are freed by the async close and not on the main thread.
     await using _held = await openFile(this.#path);
     const old = this.#env;
     const rewrite = await LmdbRewrite.begin(this.#path, old, this.#freeBytes);
     this.#rewrite = rewrite;
     try {
       await rewrite.copy(this.#size.totalBytes, { signal });
-      // Later commits wait behind the rest of the copy. Their writes are read from the overlay meanwhile.
+      // Block later commits during the final phase. Reads see their writes in the overlay.
       const before = this.#commits;
       const finished = before.then(() => rewrite.finish({ signal }));
       this.#commits = finished.then(
@@ -224,7 +224,7 @@ export class LmdbBackend implements Backend {
     }
   }
 
-  /** A rejection is that of a commit: nobody knows which of the two files a crash would leave. */
+  /** A failure here is fatal like a failed commit, because it is unknown which file would survive a crash. */
   async #switchTo(env: LmdbEnvironment): Promise<void> {
     this.#env = env;
     this.#size = env.measure();
@@ -255,7 +255,7 @@ export class LmdbBackend implements Backend {
     this.#overlay.drop(layer);
   }
 
-  /** Gives a file that an older release has written to a seal, for its records as they are. */
+  /** Seals the current records if the seal is missing or stale, as in a file that an older release wrote. */
   async #seal({ sealedTxn }: CheckedFile): Promise<void> {
     if (sealedTxn !== this.#env.lastTxn) await this.#transact(new WriteLayer());
   }

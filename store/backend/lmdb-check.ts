@@ -4,33 +4,32 @@ import { type FoundRecord, walkTree } from "./lmdb-walk.ts";
 import { checksumInPage } from "./record-checksum.ts";
 import { decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 
-/** The flags of the list of free pages: its keys are numbers. The file's flag "no subfolder" may stand beside it. */
+/** MDB_INTEGERKEY. The free list's flags may also include the environment flag MDB_NOSUBDIR. */
 const FREE_TREE_FLAGS = 0x0008;
 const NO_SUBFOLDER_FLAG = 0x4000;
 const NUMBER_BYTES = 8;
 
-/** What a bucket holds. */
 export interface BucketSummary {
-  /** As in a seal, but with a sign. */
+  /** The bucket's checksum as in the seal, but as a signed int32. */
   sum: number;
-  /** No key of the bucket is above this one. It is a latin1 string. */
+  /** An upper bound on the bucket's keys, as a latin1 string. */
   lastKey: string;
 }
 
-/** Of a file whose pages are sound, so that LMDB can open it. */
+/** The result of checking a structurally valid file, which LMDB can safely open. */
 export interface CheckedFile {
   readonly buckets: ReadonlyMap<string, BucketSummary>;
-  /** The last transaction, if it wrote a seal. Otherwise the records could not be checked. */
+  /** The last transaction id, if it wrote a seal. If undefined, the records couldn't be verified. */
   readonly sealedTxn: number | undefined;
-  /** Says which records differ from the seal; undefined if none do. */
+  /** Describes the bucket that doesn't match the seal, if any. */
   readonly mismatch: string | undefined;
-  /** Pages that are neither in use nor free, or free twice. LMDB refuses to copy such a file. */
+  /** Pages that are leaked or listed as free twice. LMDB refuses to copy such a file. */
   readonly strayPages: number;
 }
 
 /**
- * Reads all that the last commit of an LMDB file left, in steps. LMDB itself checks nearly nothing: it serves a changed value, and
- * ends the process at a changed length. Throws CodedError EDAMAGED.
+ * Verifies every page reachable from the last commit, yielding periodically. LMDB itself validates almost nothing: it
+ * serves a corrupt value, and crashes on a corrupt length. Throws CodedError EDAMAGED.
  */
 export function* checkPages(file: PageSource): Generator<undefined, CheckedFile> {
   const pages = new LmdbPages(file);
@@ -47,7 +46,7 @@ export function* checkPages(file: PageSource): Generator<undefined, CheckedFile>
   };
 }
 
-/** Names the first bucket whose records do not have the sum that is expected. */
+/** Describes the first bucket whose checksum differs from `sums`. */
 export function findMismatch(
   sums: Seal["sums"],
   buckets: ReadonlyMap<string, BucketSummary>,
@@ -68,7 +67,7 @@ function* readMainTree(
   const visit = (record: FoundRecord) => {
     const { page, keyStart, keyEnd, isTree } = record;
     const value = bytesOfValue(record);
-    // The library ends the name of a bucket with a zero.
+    // The lmdb package NUL-terminates bucket names.
     const name = page.toString("latin1", keyStart, keyEnd).replace(/\0$/, "");
     if (isTree && value.length === TREE_BYTES) trees.set(name, readTree(value, 0));
     else if (isTree || name !== SEAL_KEY) pages.fail(`${JSON.stringify(name)} is neither bucket nor seal`);
@@ -81,7 +80,7 @@ function* readMainTree(
   return { trees, seal };
 }
 
-/** Each commit writes the root anew. An older one is what a disk leaves that has lost a write. */
+/** Every commit rewrites the root page, so an older root means that the disk lost a write. */
 function requireFreshRoot(pages: LmdbPages): void {
   const { root, depth } = pages.mainTree;
   const header = Buffer.alloc(PAGE.headerBytes);
@@ -102,7 +101,7 @@ function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undef
   return { sum, lastKey: lastKey.toString("latin1") };
 }
 
-/** A record is a count, and so many numbers: a page, 0 for nothing, or minus the length of a run before its first page. */
+/** Each record is a count followed by that many numbers: a page, 0 (unused), or -length and then a run's first page. */
 function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
   const name = "the list of free pages";
   requireFlags(pages, name, (pages.freeTree.flags & ~NO_SUBFOLDER_FLAG) ^ FREE_TREE_FLAGS);

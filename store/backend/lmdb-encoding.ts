@@ -1,4 +1,4 @@
-/** The overlay's keys go straight into LMDB's instructions, and what is read goes into Node's pool. */
+/** Writes latin1 keys directly into lmdb's instruction buffer, and copies read results into Node's Buffer pool. */
 export const BUCKET_ENCODING = {
   encoding: "binary",
   cache: false,
@@ -17,7 +17,7 @@ export const BUCKET_ENCODING = {
   },
 } as const;
 
-/** LMDB lends its own buffer and sets its `length`. Its own copies take new memory each, which makes collections long. */
+/** Copies from lmdb's reused buffer, whose `length` it overrides. Its own copies are unpooled and slow down GC. */
 export function copyLent(lent: Uint8Array, length = lent.length): Buffer {
   const copy = Buffer.allocUnsafe(length);
   Buffer.prototype.copy.call(lent, copy, 0, 0, length);

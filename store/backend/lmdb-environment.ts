@@ -12,7 +12,7 @@ import { checksumOf } from "./record-checksum.ts";
 import { decodeSeal, encodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 import type { Write, WriteLayer } from "./write-layer.ts";
 
-/** A key is bytes, or the same as a latin1 string. Keys that are read are bytes. */
+/** Accepts keys as bytes or latin1 strings, and returns them as bytes. */
 export type LmdbBucket = Database<Buffer, Buffer | string>;
 
 const BINARY = { keyEncoding: "binary", encoding: "binary", cache: false } as const;
@@ -33,13 +33,13 @@ interface EnvironmentStats extends TreeStats {
 }
 
 export interface EnvironmentOptions {
-  /** What the file holds. A bucket that is left out is empty. */
+  /** The current contents of the file. A missing bucket is empty. */
   readonly summaries?: ReadonlyMap<string, BucketSummary>;
-  /** The caller syncs the file, and not each commit. */
+  /** Skip the sync on commit. The caller syncs the file. */
   readonly noSync?: boolean;
 }
 
-/** One LMDB file that is open, a bucket a sub-database. All writes go through here, so that the sums of the seal follow them. */
+/** An open LMDB file. All writes go through this class, which keeps the seal's checksums up to date. */
 export class LmdbEnvironment {
   readonly root: RootDatabase<Buffer, Buffer>;
   readonly summaries: ReadonlyMap<Bucket, BucketSummary>;
@@ -53,7 +53,7 @@ export class LmdbEnvironment {
     );
   }
 
-  /** Opens the file, or makes it. Throws CodedError EOPEN. */
+  /** Opens or creates the file. Throws CodedError EOPEN. */
   static open(path: string, options: EnvironmentOptions): LmdbEnvironment {
     try {
       makeLockFile(lockFileOf(path));
@@ -61,7 +61,7 @@ export class LmdbEnvironment {
         path,
         noSubdir: true,
         maxDbs: BUCKETS.length,
-        // A commit's promise means "synced"; with overlapping syncs it would only mean "visible".
+        // Otherwise a commit would resolve when it is visible, before it is synced.
         overlappingSync: false,
         noSync: options.noSync ?? false,
         ...BINARY,
@@ -77,8 +77,8 @@ export class LmdbEnvironment {
   }
 
   /**
-   * Writes a layer and the seal; resolves when they are synced. One call runs at a time. LMDB's binding puts all writes of one turn of
-   * the event loop into one transaction, and gives them one promise.
+   * Writes a layer and the seal, and resolves when they are synced. Calls must not overlap. They form one transaction
+   * because lmdb batches all writes of an event loop turn.
    */
   async commit(layer: WriteLayer): Promise<void> {
     const txn = this.lastTxn + 1;
@@ -93,13 +93,13 @@ export class LmdbEnvironment {
     try {
       await this.root.put(SEAL_KEY_BYTES, encodeSeal({ txn, sums: this.sums }));
     } catch (error) {
-      // The library keeps the reason in a promise of its own.
+      // lmdb reports the real cause through a separate promise.
       await (error as { readonly commitError?: Promise<never> }).commitError;
       throw error;
     }
   }
 
-  /** One transaction on this thread, without a seal. With `append` the keys lie behind all that the bucket has. */
+  /** Runs one synchronous transaction without a seal. `append` requires keys above all existing ones (MDB_APPEND). */
   writeSync(
     bucket: Bucket,
     writes: readonly (readonly [key: string, write: Write])[],
@@ -116,7 +116,7 @@ export class LmdbEnvironment {
     });
   }
 
-  /** Writes a seal in a transaction of its own. */
+  /** Writes the seal in a separate transaction. */
   sealSync(sums: Seal["sums"]): void {
     const seal = encodeSeal({ txn: this.lastTxn + 1, sums });
     this.root.transactionSync(() => this.root.putSync(SEAL_KEY_BYTES, seal));
@@ -130,7 +130,6 @@ export class LmdbEnvironment {
     return (this.root.getStats() as EnvironmentStats).lastTxnId;
   }
 
-  /** Pairs in a bucket. */
   count(bucket: Bucket): number {
     return (this.bucket(bucket).getStats() as TreeStats).entryCount;
   }
@@ -160,7 +159,7 @@ export function lockFileOf(path: string): string {
   return `${path}-lock`;
 }
 
-/** LMDB gives a copy another number of transaction. The seal gets it too, and keeps its sums: damage in the original still shows. */
+/** Updates the seal to the copy's transaction id. Keeps the checksums, so corruption in the source stays detectable. */
 export async function renewSealOfCopy(path: string): Promise<void> {
   const copy = LmdbEnvironment.open(path, { noSync: true });
   try {
@@ -173,7 +172,7 @@ export async function renewSealOfCopy(path: string): Promise<void> {
   }
 }
 
-/** To be called before the write. A put of a client lies behind all other keys, so it needs no look into the file. */
+/** Call this before the write. Appended keys, which include all client puts, need no lookup of an old value. */
 function follow(summary: BucketSummary, database: LmdbBucket, key: string, write: Write): void {
   let sum = summary.sum + (write === null ? 0 : checksumOf(key, write));
   if (key > summary.lastKey) summary.lastKey = key;

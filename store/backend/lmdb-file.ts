@@ -12,8 +12,8 @@ const HEAD_BYTES = META.version + 4;
 const NO_FILE: CheckedFile = { buckets: new Map(), sealedTxn: undefined, mismatch: undefined, strayPages: 0 };
 
 /**
- * Refuses, with a sentence, a path that LMDB would crash on or wait for: a folder that is not there or not writable, a file that is
- * not LMDB's, and one with a damaged page. Throws CodedError EFORMAT, EDAMAGED, and the system's codes.
+ * Rejects a path on which LMDB would crash or hang: a missing or read-only folder, a non-LMDB file, or a corrupt page.
+ * Throws CodedError EFORMAT, EDAMAGED, or a system error code.
  */
 export async function checkLmdbFile(path: string): Promise<CheckedFile> {
   await checkFolder(path);
@@ -35,7 +35,7 @@ export async function checkLmdbFile(path: string): Promise<CheckedFile> {
   }
 }
 
-/** The same, and it also refuses records that differ from the seal. */
+/** Like {@link checkLmdbFile}, but also rejects records that don't match the seal. */
 export async function checkRecords(path: string): Promise<CheckedFile> {
   const checked = await checkLmdbFile(path);
   if (checked.mismatch !== undefined) throw damagedBackend(path, checked.mismatch);
@@ -79,7 +79,7 @@ function checkHead(file: PageSource): void {
   if (version !== DATA_VERSION) throw foreign(`LMDB data version ${version}`);
 }
 
-/** It waits for the disk on this thread, as LMDB's own reads do. */
+/** Blocks the thread, as LMDB's own reads do. */
 function fill(descriptor: number, target: Buffer, position: number): void {
   for (let at = 0; at < target.length; ) {
     const read = readSync(descriptor, target, at, target.length - at, position + at);

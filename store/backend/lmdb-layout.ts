@@ -1,4 +1,4 @@
-// The bytes of an LMDB file of data version 2, on a machine with 64 bits (liblmdb mdb.c: MDB_page, MDB_node, MDB_db, MDB_meta).
+// The on-disk layout of LMDB data version 2 on 64-bit systems (liblmdb mdb.c: MDB_page, MDB_node, MDB_db, MDB_meta).
 
 export const META_PAGES = 2;
 export const META_MAGIC = 0xbeefc0de;
@@ -7,7 +7,7 @@ export const DATA_VERSION = 2;
 export const PAGE_KIND = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
 export const NODE_KIND = { plain: 0, overflow: 1, tree: 2 } as const;
 
-/** Offsets in a page. `lower` and `upper` bound its unused middle, and count from the end of the header. */
+/** Offsets in a page. `lower` and `upper` bound the free space, relative to the end of the header. */
 export const PAGE = {
   number: 0,
   txn: 8,
@@ -17,9 +17,9 @@ export const PAGE = {
   pages: 20,
   headerBytes: 24,
 } as const;
-/** Offsets in a node. A branch has its child's page where a leaf has size and kind. */
+/** Offsets in a node. A branch node stores its child's page number in place of size and kind. */
 export const NODE = { size: 0, kind: 4, keyBytes: 6, headerBytes: 8 } as const;
-/** Offsets in what a leaf has in place of a large value. */
+/** Offsets in a leaf node's reference to overflow pages. */
 export const OVERFLOW = { page: 0, txn: 8, pages: 16, bytes: 24 } as const;
 /** Offsets in a meta page. */
 export const META = {
@@ -34,7 +34,7 @@ export const META = {
 } as const;
 export const TREE_BYTES = 48;
 
-/** What the file says of one B+ tree. */
+/** The descriptor of a B+ tree (MDB_db). */
 export interface Tree {
   readonly flags: number;
   readonly depth: number;
@@ -42,7 +42,7 @@ export interface Tree {
   readonly leafPages: number;
   readonly overflowPages: number;
   readonly records: number;
-  /** Undefined: the tree is empty. */
+  /** Undefined if the tree is empty. */
   readonly root: number | undefined;
 }
 
@@ -58,12 +58,12 @@ export function readTree(bytes: Buffer, at: number): Tree {
   };
 }
 
-/** 64 bits with a sign. The result is not exact beyond 2^53, where no sound number of a file is. */
+/** Reads an int64. Inexact beyond 2^53, which no valid file reaches. */
 export function readSigned(bytes: Buffer, at: number): number {
   return bytes.readInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at);
 }
 
-/** The same without a sign. */
+/** Reads a uint64, with the same limit. */
 export function readNumber(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at);
 }

@@ -13,26 +13,26 @@ import {
 
 const PAGE_BYTES_MIN = 512;
 const PAGE_BYTES_MAX = 64 * 1024;
-/** LMDB does not write pages that one transaction takes and frees again. So the file may end before its last page. */
+/** LMDB doesn't write pages that are allocated and freed in one transaction, so the file may end before its last page. */
 const UNWRITTEN_PAGES_MAX = 1024 * 1024;
 const OWNER = { nobody: 0, tree: 1, freeList: 2 } as const;
 
-/** A file that nobody writes to while it is read. */
+/** A file that doesn't change while it is being read. */
 export interface PageSource {
   readonly path: string;
   readonly bytes: number;
-  /** Fills `target` with bytes that are in the file. */
+  /** Fills all of `target`. The range must be within the file. */
   read(target: Buffer, position: number): void;
 }
 
-/** The pages of an LMDB file as its last commit left them, and who has each. Every method throws CodedError EDAMAGED. */
+/** Reads pages as of the last commit, and tracks the owner of each. Every method may throw CodedError EDAMAGED. */
 export class LmdbPages {
   readonly pageBytes: number;
-  /** The last transaction. */
+  /** The id of the last transaction. */
   readonly txn: number;
   readonly mainTree: Tree;
   readonly freeTree: Tree;
-  /** Nothing was written to the file since LMDB made it as a copy. All its pages then claim to be of transaction 1. */
+  /** Whether the file is an unmodified LMDB copy, in which every page has transaction id 1. */
   readonly isCopy: boolean;
   readonly #file: PageSource;
   readonly #owners: Uint8Array;
@@ -60,7 +60,7 @@ export class LmdbPages {
     this.#owners = new Uint8Array(count).fill(OWNER.tree, 0, META_PAGES);
   }
 
-  /** Gives so many pages from `number` on to a tree. Each page is taken once, so no walk runs in a circle. */
+  /** Marks `count` pages as belonging to a tree. Marking a page twice fails, which also catches cycles. */
   take(number: number, count: number): void {
     if ((number + count) * this.pageBytes > this.#file.bytes)
       this.fail(
@@ -73,7 +73,6 @@ export class LmdbPages {
     }
   }
 
-  /** Gives pages to the list of free pages. */
   free(number: number, count: number): void {
     this.#requirePages(number, count);
     for (let page = number; page < number + count; page += 1) {
@@ -84,7 +83,7 @@ export class LmdbPages {
     if (this.#freedTwice > this.#owners.length) this.fail("more pages are listed as free than there are");
   }
 
-  /** Pages that nobody has, or that are free twice. They harm no record. */
+  /** Counts pages that are leaked or listed as free twice. They don't affect any record. */
   countStrayPages(): number {
     let count = this.#freedTwice;
     for (
@@ -96,7 +95,7 @@ export class LmdbPages {
     return count;
   }
 
-  /** Fills `target` from a page on that was taken, and checks the page's header. */
+  /** Reads into `target` from a page that is marked as used, and verifies the page header. */
   read(target: Buffer, number: number, kind: keyof typeof PAGE_KIND): void {
     this.#file.read(target, number * this.pageBytes);
     const own = readNumber(target, PAGE.number);
@@ -106,7 +105,7 @@ export class LmdbPages {
     this.requirePast(readNumber(target, PAGE.txn), number);
   }
 
-  /** LMDB takes a page of a later transaction for its own, and writes into memory that may only be read. */
+  /** LMDB would treat a page with a future transaction id as dirty, and write to read-only memory. */
   requirePast(txn: number, page: number): void {
     if (txn > this.txn) this.fail(`page ${page} names transaction ${txn}, and the last one is ${this.txn}`);
   }

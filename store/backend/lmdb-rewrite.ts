@@ -9,41 +9,41 @@ import { type BackendPair, BUCKETS, type Bucket } from "./port.ts";
 import { type FreeBytes, ReservedFile } from "./reserved-file.ts";
 import type { Write, WriteLayer } from "./write-layer.ts";
 
-/** One step reads or writes so many pairs, or so many bytes and one pair more. Then others have a turn. */
+/** Limits on one step, after which the event loop runs. The last pair may exceed the byte limit. */
 const STEP_PAIRS_MAX = 512;
 const STEP_BYTES_MAX = 512 * 1024;
-/** Of committed writes that wait for the new file. With more the rewrite fails. */
+/** The backlog of committed writes to mirror. Defragmentation fails above it. */
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
-/** Pages that a transaction needs beside those of its pairs: the ways from the roots, and the list of free pages. */
+/** Page overhead of a transaction: the paths from the roots, and the free list. */
 const STEP_PAGES = 64;
-/** LMDB has no empty key. Without a start, the library passes over keys that begin with a low byte. */
+/** The smallest LMDB key. Without an explicit start, lmdb skips keys that begin with a low byte. */
 const LEAST_KEY = "\0";
 
-/** Writes to one bucket that go into the new file in one transaction. */
+/** One transaction on the new file, with writes to one bucket. */
 interface Step {
   readonly bucket: Bucket;
-  /** They lie behind all that the bucket has in the new file. */
+  /** Whether the keys are above all of the bucket's keys in the new file. */
   readonly isAppend: boolean;
   readonly writes: (readonly [key: string, write: Write])[];
   bytes: number;
 }
 
 /**
- * Writes the pairs of a backend into a new file, page after full page, while commits to the old file go on. Each bucket is read
- * in key order. A commit to a key that has been read is repeated in the new file; any other is found when its key's turn comes.
+ * Online defragmentation: copies each bucket in key order into a new, densely packed file while commits to the old file
+ * continue. Writes to keys that were already copied are mirrored, and the scan picks up all others.
  */
 export class LmdbRewrite {
   readonly #path: string;
   readonly #source: LmdbEnvironment;
   readonly #file: ReservedFile;
-  /** The last key of each bucket that has been read. */
+  /** The last key scanned in each bucket. */
   readonly #readUpTo = new Map<Bucket, string>();
   /** Oldest first. */
   readonly #steps: Step[] = [];
   #target: LmdbEnvironment | undefined;
   #waitingBytes = 0;
   #writtenBytes = 0;
-  /** A commit was not followed, so the new file can never be complete. */
+  /** The backlog overflowed and a commit was dropped, so the new file can't be completed. */
   #isOverrun = false;
 
   private constructor(path: string, source: LmdbEnvironment, file: ReservedFile) {
@@ -52,7 +52,7 @@ export class LmdbRewrite {
     this.#file = file;
   }
 
-  /** `path` is the file of `source`. Rejects with the disk's error, and leaves nothing behind then. */
+  /** `path` is the file of `source`. On an I/O error, cleans up and rejects. */
   static async begin(path: string, source: LmdbEnvironment, freeBytes: FreeBytes): Promise<LmdbRewrite> {
     await removeRewrite(path);
     try {
@@ -63,7 +63,7 @@ export class LmdbRewrite {
     }
   }
 
-  /** To be called for each commit to the old file, as soon as reads see it. Never throws. */
+  /** Call this for every commit to the old file, as soon as it is visible to reads. Never throws. */
   follow(layer: WriteLayer): void {
     if (this.#waitingBytes > WAITING_BYTES_MAX) this.#isOverrun = true;
     if (this.#isOverrun) return;
@@ -77,15 +77,15 @@ export class LmdbRewrite {
     }
   }
 
-  /** Copies while commits go on. It stops when it has caught up, or after `bytesMax`, because writers may be faster. */
+  /** Copies concurrently with commits until it has caught up, or for at most `bytesMax` in case writers are faster. */
   async copy(bytesMax: number, { signal }: Abortable): Promise<void> {
     await this.#copy(bytesMax, signal);
     await this.#file.sync();
   }
 
   /**
-   * Copies the rest and renames the new file over the old one. No commit may run meanwhile. Resolves with the new file, open; its
-   * folder is not synced yet. After a rejection the old file is in its place.
+   * Copies the rest, renames the new file over the old one, and returns it open. Commits must be paused, and the caller
+   * must sync the folder. On failure the old file stays in place.
    */
   async finish({ signal }: Abortable): Promise<LmdbEnvironment> {
     await this.#copy(Number.POSITIVE_INFINITY, signal);
@@ -101,20 +101,20 @@ export class LmdbRewrite {
     await this.#file.finish(totalBytes);
     const target = LmdbEnvironment.open(path, { summaries: written.summaries });
     this.#target = target;
-    // A lock file holds nothing that a start needs, so a crash between the two does no harm.
+    // A crash between the two renames is harmless, because the lock file has no persistent state.
     await rename(lockFileOf(path), lockFileOf(this.#path));
     await rename(path, this.#path);
     this.#target = undefined;
     return target;
   }
 
-  /** Removes the new file, unless it has taken the old one's place. Idempotent. */
+  /** Removes the new file, unless it has replaced the old one. Idempotent. */
   async close(): Promise<void> {
     const target = this.#target;
     this.#target = undefined;
     await target?.close();
     await removeRewrite(this.#path);
-    // Last, so that giving back the blocks is not the main thread's work.
+    // Close last, so that the blocks are freed off the main thread.
     await this.#file.close();
   }
 
@@ -140,7 +140,7 @@ export class LmdbRewrite {
     return this.#target;
   }
 
-  /** Makes a step of the next pairs of a bucket; false when it has no more. */
+  /** Queues a step with the bucket's next pairs. Returns false at the end of the bucket. */
   #read(bucket: Bucket): boolean {
     const upTo = this.#readUpTo.get(bucket);
     const pairs = this.#source.bucket(bucket).getRange({ start: upTo ?? LEAST_KEY });
@@ -169,7 +169,7 @@ export class LmdbRewrite {
     this.#waitingBytes += bytes;
   }
 
-  /** The last look before the old file is given up. */
+  /** Compares counts and checksums before the old file is replaced. */
   #compare(target: LmdbEnvironment): void {
     for (const bucket of BUCKETS) {
       const [written, expected] = [target.count(bucket), this.#source.count(bucket)];
@@ -179,13 +179,13 @@ export class LmdbRewrite {
         `bucket ${bucket} of the new file has ${written} pairs, expected ${expected}`,
       );
     }
-    // A new seal must not cover a record that has changed on the disk since the start.
+    // Don't seal a record that was corrupted on disk after the backend was opened.
     const mismatch = findMismatch(this.#source.sums, target.summaries);
     if (mismatch !== undefined) throw damagedBackend(this.#path, mismatch);
   }
 }
 
-/** Removes what a rewrite of a file has left. A crash may have interrupted it, and nothing in it may be used again. */
+/** Removes the temporary files of a defragmentation. An interrupted one can't be resumed. */
 export async function removeRewrite(path: string): Promise<void> {
   await rm(rewriteOf(path), { force: true });
   await rm(lockFileOf(rewriteOf(path)), { force: true });
@@ -199,7 +199,7 @@ function isFull({ writes, bytes }: Step): boolean {
   return writes.length >= STEP_PAIRS_MAX || bytes >= STEP_BYTES_MAX;
 }
 
-/** What the file may have grown to after a step. A pair takes up to twice its size; one amid others also changes two pages. */
+/** Upper bound on the file size after a step: twice each pair's size, plus two dirty pages per non-append write. */
 function bytesAfter(target: LmdbEnvironment, { isAppend, writes, bytes }: Step): number {
   const pages = STEP_PAGES + (isAppend ? 0 : 2 * writes.length);
   return target.measure().totalBytes + 2 * bytes + pages * target.pageBytes;

@@ -1,5 +1,5 @@
-// LMDB does not survive a full disk. It gets SIGBUS when it touches its lock file. After a failed write of pages, lmdb 3.5.6 writes its
-// message beyond the end of a buffer. So the room is made sure of before LMDB needs it.
+// LMDB doesn't survive a full disk: touching its lock file raises SIGBUS, and after a failed page write lmdb 3.5.6
+// overflows its error message buffer. So disk space is checked or reserved before LMDB needs it.
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { CodedError, errorCode } from "../../base/errors.ts";
@@ -8,11 +8,11 @@ import { diskFreeBytes } from "./reserved-file.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
-/** More than LMDB's table of readers takes. */
+/** Larger than LMDB's reader table. */
 const LOCK_FILE_BYTES = 12 * KIB;
-/** For the ways from the roots and the list of free pages in one transaction, or for a new file with its empty buckets. */
+/** The overhead of one transaction (root paths and free list), and enough for a new file with empty buckets. */
 const TRANSACTION_BYTES = 256 * KIB;
-/** With so much more free space than a commit needs, nobody takes it all meanwhile. The WAL's next segment has 64 MiB. */
+/** With this much spare space, a commit needs no reservation. Preallocating a WAL segment takes 64 MiB. */
 const AMPLE_BYTES = 256 * MIB;
 
 export interface FileSize {
@@ -20,7 +20,7 @@ export interface FileSize {
   readonly inUseBytes: number;
 }
 
-/** Gives a lock file its blocks, unless it has some. Throws the disk's error. */
+/** Allocates the lock file's blocks, unless it has some. Throws I/O errors. */
 export function makeLockFile(path: string): void {
   if ((statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) > 0) return;
   try {
@@ -31,7 +31,7 @@ export function makeLockFile(path: string): void {
   }
 }
 
-/** For a file that LMDB is about to make, with so many bytes of content. Throws CodedError ENOSPC. */
+/** Throws CodedError ENOSPC unless a new LMDB file with `bytes` of content fits on the disk. */
 export async function requireRoomForFile(path: string, bytes: number): Promise<void> {
   const free = await diskFreeBytes(dirname(path));
   const needed = bytes + LOCK_FILE_BYTES + TRANSACTION_BYTES;
@@ -43,8 +43,8 @@ export async function requireRoomForFile(path: string, bytes: number): Promise<v
 }
 
 /**
- * On a disk that is nearly full, adds zeros to the file for a commit of so many bytes. Nobody else may write to it meanwhile. If they
- * do not fit but the file's free pages may do, LMDB gets its try: so a compaction can still make room. Rejects with the disk's error.
+ * On a nearly full disk, extends the file with zeros for a commit of `bytes`. There must be no concurrent writer.
+ * Ignores ENOSPC if the file's free pages may suffice, so that a compaction can still free space.
  */
 export async function reserveForCommit(path: string, size: FileSize, bytes: number): Promise<void> {
   const growth = 2 * bytes + TRANSACTION_BYTES;

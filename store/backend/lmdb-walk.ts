@@ -1,36 +1,36 @@
 import { NODE, NODE_KIND, OVERFLOW, PAGE, readNumber, type Tree } from "./lmdb-layout.ts";
 import type { LmdbPages } from "./lmdb-pages.ts";
 
-/** LMDB's cursors go no deeper. */
+/** LMDB's maximum cursor depth. */
 const DEPTH_MAX = 32;
-/** Between two yields: about a millisecond. */
+/** Bytes read between yields: about a millisecond of work. */
 const STEP_BYTES = 512 * 1024;
-/** The keys of the list of free pages are numbers of transactions. */
+/** The keys of the free list are transaction ids. */
 const NUMBER_KEY_BYTES = 8;
 
-/** A record where it lies. It holds until the visitor returns. */
+/** A zero-copy view of a record, valid until the visitor returns. */
 export interface FoundRecord {
   page: Buffer;
   keyStart: number;
   keyEnd: number;
-  /** The page again, or the pages of a large value. */
+  /** A view of the same page, or of the value's overflow pages. */
   values: DataView;
   valueStart: number;
   valueEnd: number;
-  /** The value describes a tree of its own. */
+  /** Whether the value is the descriptor of a sub-database. */
   isTree: boolean;
 }
 
 export interface WalkOptions {
-  /** For messages: "bucket key". */
+  /** For error messages, such as "bucket key". */
   readonly name: string;
   readonly keys: "bytes" | "numbers";
   readonly visit: (record: Readonly<FoundRecord>) => void;
 }
 
 /**
- * Visits the records of a tree in order, in steps, and checks all that LMDB takes on trust: lengths, the order of keys, and the tree's
- * counts. Returns the last key, which is empty if there is none. Throws CodedError EDAMAGED.
+ * Visits a tree's records in order, yielding periodically, and verifies what LMDB trusts: lengths, key order and the
+ * tree's counts. Returns the last key, or an empty buffer. Throws CodedError EDAMAGED.
  */
 export function walkTree(pages: LmdbPages, tree: Tree, options: WalkOptions): Generator<undefined, Buffer> {
   return new TreeWalk(pages, options).run(tree);
@@ -40,10 +40,10 @@ class TreeWalk {
   readonly #pages: LmdbPages;
   readonly #options: WalkOptions;
   readonly #counted = { branchPages: 0, leafPages: 0, overflowPages: 0, records: 0 };
-  /** A buffer for each height. Leaves have height 1. */
+  /** One page buffer per tree level. Leaves have height 1. */
   readonly #buffers: Buffer[] = [];
   readonly #record: FoundRecord;
-  /** The last key that was passed. If it is a branch's, the next one may equal it. */
+  /** The previous key. The next key may equal it only if it is a branch key. */
   readonly #last: { bytes: Buffer; start: number; end: number; isBranch: boolean };
   #large = Buffer.alloc(0);
   #spareLeaf: Buffer;
@@ -87,7 +87,7 @@ class TreeWalk {
     for (let index = 0; index < count; index += 1) {
       const at = nodeAt(page, index);
       const start = at + NODE.headerBytes;
-      // LMDB never looks at the first key of a branch.
+      // LMDB ignores the first key of a branch page.
       if (index > 0) this.#pass(page, number, start, start + uint16(page, at + NODE.keyBytes), true);
       const child = page.readUIntLE(at, 6);
       if (height > 2) yield* this.#branch(child, height - 1);
@@ -99,7 +99,7 @@ class TreeWalk {
   }
 
   #leaf(number: number): void {
-    // Two buffers take turns, because the last key may lie in the leaf before.
+    // Alternate between two buffers, because #last may point into the previous leaf.
     const page = this.#buffer(1);
     this.#buffers[1] = this.#spareLeaf;
     this.#spareLeaf = page;
@@ -125,7 +125,7 @@ class TreeWalk {
     }
   }
 
-  /** Reads a page, checks that its nodes fill the room behind its unused middle, and returns their number. */
+  /** Reads a page, verifies that its nodes exactly fill the area after the free space, and returns the node count. */
   #load(page: Buffer, number: number, kind: "branch" | "leaf"): number {
     this.#pages.take(number, 1);
     this.#pages.read(page, number, kind);
@@ -164,7 +164,7 @@ class TreeWalk {
     return viewOf(this.#large);
   }
 
-  /** Keys of leaves and branches ascend together. Otherwise a search would miss a record that is there. */
+  /** Branch and leaf keys must form one ascending sequence, or a lookup could miss a record. */
   #pass(page: Buffer, number: number, start: number, end: number, isBranch: boolean): void {
     const last = this.#last;
     let order = end - start - (last.end - last.start);
@@ -208,7 +208,7 @@ function nodeAt(page: Buffer, index: number): number {
   return PAGE.headerBytes + uint16(page, PAGE.headerBytes + 2 * index);
 }
 
-/** Infinite for a node of an unknown kind. */
+/** Returns Infinity for an unknown node kind. */
 function nodeBytes(page: Buffer, at: number, pageKind: "branch" | "leaf"): number {
   const head = NODE.headerBytes + uint16(page, at + NODE.keyBytes);
   if (pageKind === "branch") return head;

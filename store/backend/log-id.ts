@@ -5,9 +5,8 @@ const KEY = Buffer.from("log_id");
 const BYTES = 8;
 
 /**
- * Id of the WAL whose entries this backend has applied (bucket "meta"); undefined: of none yet. Backends and logs of
- * members that were set up alike look alike, down to the indexes: without it, one beside another's log would be taken for
- * its own.
+ * Returns the id of the WAL that this backend was built from, if any. Identically configured members can have the same
+ * indexes, so only this id detects a backend that is paired with another member's WAL.
  */
 export function readLogId(backend: Pick<Backend, "get">): bigint | undefined {
   const record = backend.get("meta", KEY);
@@ -20,7 +19,7 @@ export function writeLogId(backend: Pick<Backend, "put">, logId: bigint): void {
   backend.put("meta", KEY, bytes);
 }
 
-/** Of a copy that goes to another member, whose log it will belong to. */
+/** For a snapshot, which will belong to the receiver's WAL. */
 export function removeLogId(backend: Pick<Backend, "delete">): void {
   backend.delete("meta", KEY);
 }

@@ -12,19 +12,19 @@ import type { WriteLayer } from "./write-layer.ts";
 
 export { MemFile } from "./mem-file.ts";
 
-/** Estimated cost of a pair beside its bytes, for size(). */
+/** Estimated overhead per pair, for size(). */
 const PAIR_OVERHEAD_BYTES = 16;
 
 export interface MemBackendOptions {
-  /** The committed content; empty by default. */
+  /** The committed content. Empty by default. */
   readonly file?: MemFile;
-  /** Where copies go and come from; without one there are none. */
+  /** Required for copy(), openCopy() and install(). */
   readonly disk?: Disk;
-  /** Awaited by each commit and install before it takes effect: where a simulator puts its delay, or a crash. */
+  /** Awaited before each commit or install takes effect, so that a simulator can inject a delay or a crash. */
   readonly beforeCommit?: () => Promise<void>;
 }
 
-/** A backend in memory that forgets, when it crashes, what was not committed: for tests and the simulator. */
+/** An in-memory Backend that loses uncommitted writes in a simulated crash. */
 export class MemBackend implements Backend {
   readonly file: MemFile;
   readonly #disk: Disk | undefined;
@@ -33,7 +33,7 @@ export class MemBackend implements Backend {
   #commits: Promise<void> = Promise.resolve();
   #state: "open" | "installing" | "closing" | "closed" | "crashed" = "open";
 
-  /** Throws CodedError EFORMAT when the file is of a newer version. */
+  /** Throws CodedError EFORMAT if the file has a newer format. */
   constructor(options: MemBackendOptions = {}) {
     this.file = options.file ?? new MemFile();
     this.#disk = options.disk;
@@ -127,7 +127,7 @@ export class MemBackend implements Backend {
     this.#state = "open";
   }
 
-  /** A deletion frees its memory at its commit, so nothing is left to give back. */
+  /** Only waits for commits, because deletions free their memory immediately. */
   async defragment(): Promise<void> {
     this.#assertOpen();
     await this.#commits;
@@ -141,8 +141,8 @@ export class MemBackend implements Backend {
   }
 
   /**
-   * The process dies: what was not committed is gone, commits under way (and those that the dead still ask for) never
-   * settle, and nothing else may be called any more. `file` stays as it is.
+   * Simulates a process crash. Uncommitted writes are lost, pending and later commits never settle, and no other method
+   * may be called. `file` is preserved.
    */
   crash(): void {
     this.#state = "crashed";
@@ -175,7 +175,7 @@ export class MemBackend implements Backend {
   }
 }
 
-/** A copy that is looked into, or changed: its commits go to its file. */
+/** An opened copy, whose commits are written back to its file. */
 class CopyInMemory extends MemBackend {
   readonly #disk: Disk;
   readonly #path: string;

@@ -7,7 +7,7 @@ import { BUCKETS, type Bucket } from "./port.ts";
 const BTree = BTreeModule.default;
 export type MemTree = InstanceType<typeof BTree<string, Uint8Array>>;
 
-/** What survives a crash of a backend in memory: the committed pairs. Open a new backend over it to "restart". */
+/** The committed pairs, which survive a crash. Open a new MemBackend on it to simulate a restart. */
 export class MemFile {
   #buckets: ReadonlyMap<Bucket, MemTree> = new Map(BUCKETS.map((bucket) => [bucket, new BTree()]));
 
@@ -19,7 +19,7 @@ export class MemFile {
     return this.#buckets.get(bucket) as MemTree;
   }
 
-  /** Takes over the content of another one, which is not used any more. */
+  /** Takes over the content of `other`, which must not be used afterwards. */
   replaceBy(other: MemFile): void {
     this.#buckets = other.#buckets;
   }
@@ -30,8 +30,8 @@ const PAIR_HEADER_BYTES = 8;
 const CRC_BYTES = 4;
 
 /**
- * The content as bytes, the same for the same content: magic; for each bucket the number of its pairs, and for each pair
- * the lengths of key and value, the key and the value; CRC32C. Numbers are 4 bytes, big-endian.
+ * Deterministic encoding: magic, then each bucket's pair count and pairs (key length, value length, key, value), then a
+ * CRC32C. Numbers are big-endian uint32.
  */
 export function encodeMemFile(file: MemFile): Buffer {
   const parts: Buffer[] = [uint32(MAGIC)];
@@ -46,7 +46,7 @@ export function encodeMemFile(file: MemFile): Buffer {
   return Buffer.concat([content, uint32(crc32c(content))]);
 }
 
-/** Throws CodedError EFORMAT, naming `name`, for bytes that {@link encodeMemFile} did not write. */
+/** Throws CodedError EFORMAT for invalid bytes. `name` is the file name for the error message. */
 export function decodeMemFile(bytes: Buffer, name: string): MemFile {
   const end = bytes.length - CRC_BYTES;
   if (

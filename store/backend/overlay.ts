@@ -4,8 +4,8 @@ import type { BackendKey, BackendPair, Bucket } from "./port.ts";
 import { type SortedWrites, type Write, WriteLayer } from "./write-layer.ts";
 
 /**
- * What was written and is not yet in the file: the layer that takes writes, over the frozen ones whose commits are under
- * way. Reads look here first, newest layer first.
+ * The write buffer in front of the file: one mutable layer on top of frozen layers that are being committed. Reads
+ * check the layers first, from newest to oldest.
  */
 export class Overlay {
   #pending = new WriteLayer();
@@ -20,7 +20,7 @@ export class Overlay {
     this.#pending.set(bucket, latin1FromBytes(key), write);
   }
 
-  /** The newest write to a key; undefined when no layer holds one. */
+  /** Returns the latest buffered write to a key, if any. */
   get(bucket: Bucket, key: BackendKey): Write | undefined {
     const text = latin1FromBytes(key);
     const write = this.#pending.in(bucket).get(text);
@@ -32,7 +32,7 @@ export class Overlay {
     return undefined;
   }
 
-  /** Ends the layer that takes writes and returns it; reads see it until it is dropped. */
+  /** Freezes and returns the mutable layer. It stays visible to reads until it is dropped. */
   freeze(): WriteLayer {
     const layer = this.#pending;
     this.#frozen.push(layer);
@@ -40,20 +40,20 @@ export class Overlay {
     return layer;
   }
 
-  /** Forgets what was written since the last layer was frozen. */
+  /** Discards the writes since the last freeze. */
   forget(): void {
     this.#pending = new WriteLayer();
   }
 
-  /** The file now holds the layer; layers are dropped in the order they were frozen. */
+  /** Drops a committed layer. Layers must be dropped in the order they were frozen. */
   drop(layer: WriteLayer): void {
     invariant(this.#frozen[0] === layer, "layers leave the overlay in the order they were frozen");
     this.#frozen.shift();
   }
 
   /**
-   * The file's pairs, in order and from `from` on, with the layers' writes over them; at most `limit` (0: all). To be
-   * walked in one turn of the event loop and without writing meanwhile.
+   * Merges the buffered writes into `filePairs` in key order, up to `limit` pairs (0 for no limit). Consume the result
+   * synchronously, without writing.
    */
   *merge(
     bucket: Bucket,
@@ -80,7 +80,7 @@ function* mergePairs(writes: MergedWrites, filePairs: Iterable<BackendPair>): Ge
   for (const pair of filePairs) {
     const key = latin1FromBytes(pair.key);
     yield* writes.takeBelow(key);
-    // A write to the same key takes the pair's place; it comes out with the next ones.
+    // A buffered write shadows the pair. The next takeBelow() emits it.
     if (writes.key !== key) yield pair;
   }
   yield* writes.takeBelow(undefined);
@@ -92,7 +92,7 @@ interface Cursor {
   at: number;
 }
 
-/** Walks several layers' writes in key order; of writes to one key, the first layer's counts. */
+/** A k-way merge of layers in key order. For equal keys the first layer wins. */
 class MergedWrites {
   readonly #cursors: readonly Cursor[];
   readonly #to: string | undefined;
@@ -107,12 +107,12 @@ class MergedWrites {
     this.#findNext();
   }
 
-  /** The key of the next write; undefined at the end. */
+  /** The next key, or undefined at the end. */
   get key(): string | undefined {
     return this.#key;
   }
 
-  /** Takes the writes below `limitKey` (undefined: all) and yields those that are not deletions. */
+  /** Consumes the writes below `limitKey` (all if undefined), and yields those that aren't deletions. */
   *takeBelow(limitKey: string | undefined): Generator<BackendPair> {
     while (this.#key !== undefined && (limitKey === undefined || this.#key < limitKey)) {
       const key = this.#key;

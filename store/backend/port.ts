@@ -1,11 +1,6 @@
-/**
- * The key-value file under the store, as a synchronous port. Keys and values are bytes; keys compare bytewise. Buckets
- * have etcd's names. Writes are seen by reads at once and become durable, all together, in `commit()`: the applied
- * index is written in the same commit as the data, so that a crash never separates them.
- */
 export type Bucket = (typeof BUCKETS)[number];
 
-/** In the order of their names in etcd's schema. An older release does not see a bucket that was added after it. */
+/** Bucket names follow etcd's schema. Older releases ignore buckets that were added later. */
 export const BUCKETS = [
   "key",
   "meta",
@@ -18,53 +13,52 @@ export const BUCKETS = [
   "authRoles",
 ] as const;
 
-/** Bytes, or the same as a latin1 string, which costs less. */
+/** Bytes, or the equivalent latin1 string, which is cheaper. */
 export type BackendKey = Uint8Array | string;
 
 export interface Backend {
-  /** The value, owned by the backend and not to be written to; undefined when absent. */
+  /** Returns undefined if the key is absent. The backend owns the value, so don't modify it. */
   get(bucket: Bucket, key: BackendKey): Uint8Array | undefined;
   /**
-   * Pairs with `from` <= key < `to` in order; `to` undefined: to the end of the bucket. At most `limit` (0: all). To be
-   * walked in the same turn of the event loop, and without writing to the bucket meanwhile.
+   * Returns the pairs in [from, to) in key order. An undefined `to` and a `limit` of 0 mean unbounded. Consume the
+   * result synchronously, without writing to the bucket.
    */
   range(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, limit: number): Iterable<BackendPair>;
-  /** `value` is the backend's from then on; `key` is copied. */
+  /** Takes ownership of `value`, and copies `key`. */
   put(bucket: Bucket, key: BackendKey, value: Uint8Array): void;
   delete(bucket: Bucket, key: Uint8Array): void;
   /**
-   * Makes every write so far durable; resolves when it is. Writes made meanwhile belong to the next commit. A rejection is
-   * final: what is in the file is the last commit that resolved, or this one; the process has to end.
+   * Atomically makes all earlier writes durable. Later writes belong to the next commit. A rejection is fatal and the
+   * process must exit: the file holds either this commit or the previous one.
    */
   commit(): Promise<void>;
-  /** Bytes written of which no commit has resolved: {@link size} does not know them. */
+  /** Bytes written but not yet committed, which {@link size} doesn't include. */
   readonly pendingBytes: number;
-  /** Size of the file, and the part of it in use, in bytes. */
+  /** The file size, and how much of it is in use. */
   size(): { readonly totalBytes: number; readonly inUseBytes: number };
   /**
-   * A consistent copy of what is committed, into a new file; compact, and not synced: it is there to be read, or sent.
-   * Neither reads nor commits wait for it. Throws CodedError EEXIST when there is a file, and ENOSPC.
+   * Writes a consistent, compacted copy of the committed state to a new file, without syncing it. Doesn't block reads
+   * or commits. Throws CodedError EEXIST or ENOSPC.
    */
   copy(path: string): Promise<void>;
   /**
-   * Opens a file that `copy` made (here or on another member) as a backend of its own, which is closed before the file is
-   * moved or installed. Throws CodedError ENOENT, EFORMAT, EDAMAGED.
+   * Opens the output of any member's `copy` as a separate backend. Close it before moving or installing the file.
+   * Throws CodedError ENOENT, EFORMAT or EDAMAGED.
    */
   openCopy(path: string): Promise<Backend>;
   /**
-   * Puts a file that `copy` made in the place of the whole content, durably: after a crash there is the one or the other.
-   * The file is synced, and is gone from `path` afterwards. Commits and copies under way are waited for; what was written
-   * since the last commit is forgotten. Until it resolves only `size` and `pendingBytes` may be asked for. A rejection is
-   * final: the process has to end.
+   * Atomically and durably replaces the content with the synced copy at `path`, which is moved. Waits for running
+   * commits and copies, and discards uncommitted writes. Only `size` and `pendingBytes` may be used until it resolves.
+   * A rejection is fatal.
    */
   install(path: string): Promise<void>;
   /**
-   * Gives the disk back what the committed content does not need. Reads, writes and commits go on meanwhile, and a crash loses
-   * no commit. Rejects with a CodedError, after which the backend works as before: ENOSPC, ECANCELED when it is closed or a file
-   * is installed, or another error of the disk.
+   * Releases unused space to the file system. It is crash-safe, and reads, writes and commits continue meanwhile.
+   * Rejects with a CodedError and leaves the backend usable: ECANCELED on close or install, ENOSPC, or another I/O
+   * error.
    */
   defragment(): Promise<void>;
-  /** Waits for commits and copies under way, and closes; what no commit has taken is forgotten. Idempotent. */
+  /** Waits for running commits and copies, then closes. Discards uncommitted writes. Idempotent. */
   close(): Promise<void>;
 }
 

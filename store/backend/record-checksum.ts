@@ -1,15 +1,15 @@
 import { crc32c } from "@node-rs/crc32";
 
-/** From this size on a value gets the library's CRC32C. For a smaller one the call would cost more than a hash here. */
+/** Values of at least this size use native CRC32C. Below it, the call costs more than hashing in JavaScript. */
 const LARGE_VALUE_BYTES = 1024;
 /** FNV-1a, 32 bits. */
 const KEY_BASIS = 0x811c9dc5;
 const KEY_PRIME = 0x01000193;
 
-/** Of the memory that held the last small value. Those of one commit, or of one page, mostly share it. */
+/** Cached view of the last small value's ArrayBuffer, which consecutive values usually share. */
 let view: DataView = new DataView(new ArrayBuffer(0));
 
-/** The checksum of a record whose key is a latin1 string (docs/formats/backend.md). One flipped bit always changes it. */
+/** Checksums a record with a latin1 key (docs/formats/backend.md). Detects every single-bit flip. */
 export function checksumOf(key: string, value: Uint8Array): number {
   let seed = KEY_BASIS;
   for (let at = 0; at < key.length; at += 1) seed = Math.imul(seed ^ (key.charCodeAt(at) & 0xff), KEY_PRIME);
@@ -19,7 +19,7 @@ export function checksumOf(key: string, value: Uint8Array): number {
   return murmur3(view, byteOffset, byteOffset + value.length, seed);
 }
 
-/** The same of a record that lies in the pages of a file. */
+/** The same checksum, for a record inside an LMDB page. */
 export function checksumInPage(record: {
   readonly page: Uint8Array;
   readonly keyStart: number;
@@ -36,7 +36,7 @@ export function checksumInPage(record: {
   return crc32c(new Uint8Array(values.buffer, values.byteOffset + valueStart, bytes), seed >>> 0);
 }
 
-/** MurmurHash3 of 32 bits, as a number with a sign. */
+/** 32-bit MurmurHash3, as a signed integer. */
 function murmur3(bytes: DataView, start: number, end: number, seed: number): number {
   let hash = seed | 0;
   let at = start;

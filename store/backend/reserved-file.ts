@@ -5,14 +5,13 @@ import type { DiskFile } from "../../base/fs/disk.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 
 const MIB = 1024 * 1024;
-/** The file grows by so much at a time. */
 const GROWTH_BYTES = MIB;
-/** Growth between two syncs: a sync of the WAL must not wait behind all of the file. */
+/** Sync in small batches, so that a WAL sync never queues behind the whole file. */
 const SYNC_EVERY_BYTES = 8 * MIB;
-/** Free space that is left to the WAL's next segment and to the backend. Of a disk with less than twice that, half is left. */
+/** Free space to leave for the WAL and the backend, but at most half of what is free at the start. */
 const SPARED_BYTES = 128 * MIB;
 
-/** Bytes that this user can still write into a folder. */
+/** Returns the bytes available to this user on the folder's file system. */
 export type FreeBytes = (folder: string) => Promise<number>;
 
 export const diskFreeBytes: FreeBytes = async (folder) => {
@@ -21,8 +20,8 @@ export const diskFreeBytes: FreeBytes = async (folder) => {
 };
 
 /**
- * Takes the disk space of a file before LMDB writes to it. A full disk is then an error here, and not inside LMDB, which does
- * not survive every failed write. Nor does the file take the last of the space, for want of which the member would end.
+ * Preallocates a file before LMDB writes to it, so that a full disk fails here and not inside LMDB. Leaves headroom,
+ * because the member would exit if its WAL or backend ran out of space.
  */
 export class ReservedFile {
   readonly #file: DiskFile;
@@ -37,7 +36,7 @@ export class ReservedFile {
     this.#sparedBytes = sparedBytes;
   }
 
-  /** Makes an empty file, on a disk that has room for a beginning. Rejects with ENOSPC, or another error of the disk. */
+  /** Creates an empty file, after checking that it can grow. Rejects with ENOSPC or another I/O error. */
   static async create(path: string, freeBytes: FreeBytes): Promise<ReservedFile> {
     const freeHere = () => freeBytes(dirname(path));
     const sparedBytes = Math.min(SPARED_BYTES, Math.floor((await freeHere()) / 2));
@@ -53,7 +52,7 @@ export class ReservedFile {
     }
   }
 
-  /** Adds zeros until the file has so many bytes. Nobody else may write to it meanwhile. Rejects as {@link create} does. */
+  /** Extends the file with zeros to at least `bytes`. There must be no concurrent writer. Rejects like {@link create}. */
   async reserve(bytes: number): Promise<void> {
     for (let size = await this.#file.size(); size < bytes; size += GROWTH_BYTES) {
       const free = await this.#freeBytes();
@@ -70,7 +69,7 @@ export class ReservedFile {
     }
   }
 
-  /** Gives back what lies behind so many bytes, and syncs. */
+  /** Truncates the file to `bytes` and syncs it. */
   async finish(bytes: number): Promise<void> {
     await this.#file.truncate(bytes);
     await this.sync();

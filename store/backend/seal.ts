@@ -1,16 +1,16 @@
 import { crc32c } from "@node-rs/crc32";
 import { asBuffer } from "../../base/as-buffer.ts";
 
-/** Of the seal in LMDB's main tree, beside the names of the buckets. There older releases neither see it nor hash it. */
+/** The seal's key in LMDB's main database, next to the bucket names, where older releases neither read nor hash it. */
 export const SEAL_KEY = "seal";
 
 const CRC_BYTES = 4;
 
-/** Each commit writes one (docs/formats/backend.md). */
+/** The integrity record that every commit writes, with one checksum per bucket (docs/formats/backend.md). */
 export interface Seal {
-  /** LMDB's number of the commit. If the file has a later one, a release without seals wrote it, and the sums do not count. */
+  /** The LMDB transaction id. If the file has a later one, an older release wrote to it and `sums` is stale. */
   readonly txn: number;
-  /** For each bucket the sum of the checksums of its records, modulo 2^32. So a write changes it without a look at the others. */
+  /** Per bucket, the sum of its record checksums modulo 2^32, which can be updated incrementally. */
   readonly sums: Readonly<Record<string, number>>;
 }
 
@@ -22,7 +22,7 @@ export function encodeSeal(seal: Seal): Buffer {
   return bytes;
 }
 
-/** Undefined: the bytes are damaged. */
+/** Returns undefined if the record is corrupt. */
 export function decodeSeal(record: Uint8Array): Seal | undefined {
   const bytes = asBuffer(record);
   const text = bytes.subarray(CRC_BYTES);

@@ -1,11 +1,11 @@
 import type { Backend, BackendPair, Bucket } from "./port.ts";
 
-/** Pairs between two yields: a few milliseconds. */
+/** A few milliseconds of work. */
 const PAIRS_A_STEP = 500;
-/** Behind a key it makes the next possible one. */
+/** Appending it to a key gives the key's immediate successor. */
 const ZERO = Buffer.from([0]);
 
-/** Visits the pairs of a bucket in order and in steps, between which the bucket may be written to. */
+/** Visits a bucket's pairs in key order, yielding periodically. The bucket may be modified between yields. */
 export function* visitBucket(
   backend: Pick<Backend, "range">,
   bucket: Bucket,

@@ -1,15 +1,15 @@
 import { compareLatin1 } from "./latin1.ts";
 import { BUCKETS, type Bucket } from "./port.ts";
 
-/** A write to one key: the value, or null for "deleted". */
+/** The new value of a key, or null for a deletion. */
 export type Write = Uint8Array | null;
 
-/** Writes that become durable together, by bucket; keys are latin1 strings (latin1.ts). */
+/** The writes of one commit, by bucket. Keys are latin1 strings. */
 export class WriteLayer {
   readonly #buckets = new Map<Bucket, SortedWrites>(BUCKETS.map((bucket) => [bucket, new SortedWrites()]));
   #bytes = 0;
 
-  /** Bytes of keys and values written, each time they were. */
+  /** Total key and value bytes written, including overwritten ones. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -29,14 +29,14 @@ export class WriteLayer {
 }
 
 /**
- * A map that can be walked in key order. Almost every write appends (revisions grow), and then it is two lists without a hash
- * table. The table is made at the first write elsewhere.
+ * A map that iterates in key order. Most writes append, because revisions ascend, so it starts as two arrays and builds
+ * a hash index only on the first out-of-order write.
  */
 export class SortedWrites {
-  /** Both in the order of the first write to each key. */
+  /** Parallel arrays, in insertion order. */
   readonly #keys: string[] = [];
   readonly #writes: Write[] = [];
-  /** Undefined while the keys ascend. */
+  /** The array index of each key. Undefined while all keys were inserted in order. */
   #places: Map<string, number> | undefined;
   #sorted: string[] = [];
 
@@ -55,7 +55,7 @@ export class SortedWrites {
     for (let at = 0; at < this.#keys.length; at++) visit(this.#keys[at] as string, this.#writes[at] as Write);
   }
 
-  /** Keys in order, and the position of the first one at or above `from`; the list is the layer's own. */
+  /** Returns the sorted keys (not a copy), and the index of the first key at or above `from`. */
   from(from: string): { readonly keys: readonly string[]; readonly start: number } {
     if (this.#places !== undefined && this.#sorted.length < this.#keys.length) {
       this.#sorted = this.#sorted.concat(this.#keys.slice(this.#sorted.length)).sort(compareLatin1);
