@@ -3,10 +3,10 @@ import type { LineSpans } from "../pipeline/framing/types.ts";
 import { LEDGER_RUN_BYTES } from "./line-overhead.ts";
 import type { Rejection, ShippedFile } from "./port.ts";
 
-/** Lines of one file that follow one another in a batch. */
+/** Consecutive lines of one file within a batch. */
 interface Run {
   readonly file: ShippedFile;
-  /** Offset in the file that the run's positions count from. */
+  /** File offset that the run's positions are relative to. */
   readonly base: number;
   readonly from: number;
   readonly to: number;
@@ -16,14 +16,14 @@ interface Run {
 
 const POSITIONS_MIN = 64;
 const NO_POSITIONS = new Uint32Array(0);
-/** Arrays of acknowledged ledgers serve the next ones, because dead arrays make V8 collect the whole heap. So many, and so long. */
+/** Position arrays of acknowledged ledgers are pooled, because garbage typed arrays trigger full V8 collections. */
 const SPARES_MAX = 16;
 const SPARE_POSITIONS_MAX = 32 * 1024;
 const spares: Uint32Array<ArrayBuffer>[] = [];
 
 /**
- * What a batch holds, line by line: which file's bytes [from, to) are settled when it is. It keeps four bytes a line, so that
- * a batch that turns out too large can be cut between any two lines.
+ * Maps the lines of a batch to the file ranges [from, to) that its acknowledgement settles. It stores four bytes per
+ * line, so an oversized batch can be split between any two lines.
  */
 export class BatchLedger {
   readonly #runs: Run[] = [];
@@ -37,22 +37,22 @@ export class BatchLedger {
     return this.#lines;
   }
 
-  /** Bytes of the files that the batch accounts for. */
+  /** File bytes that the batch covers. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Memory charged for the batch: bytes, plus the overhead of each line. */
+  /** Memory charged to the budget: `bytes` plus the per-line overhead. */
   get chargedBytes(): number {
     return this.#chargedBytes;
   }
 
-  /** Memory that the ledger itself takes. */
+  /** Memory used by the ledger itself. */
   get ownBytes(): number {
     return this.#positions.byteLength + this.#runs.length * LEDGER_RUN_BYTES;
   }
 
-  /** Enters the lines [first, end) of `spans`. */
+  /** Records the lines [first, end) of `spans`. */
   add(
     file: ShippedFile,
     spans: LineSpans,
@@ -73,7 +73,7 @@ export class BatchLedger {
     });
   }
 
-  /** Reports everything as durable: one call per contiguous range of a file. From now on the ledger knows no single lines. */
+  /** Acknowledges each contiguous range to its file. Per-line positions are released and can't be used afterwards. */
   acked(): void {
     const { length } = this.#positions;
     if (length > 0 && length <= SPARE_POSITIONS_MAX && spares.length < SPARES_MAX)
@@ -82,12 +82,12 @@ export class BatchLedger {
     for (const { file, from, to, lines } of this.ranges()) file.acked(from, to, lines);
   }
 
-  /** Reports everything as refused for good. */
+  /** Reports every range as permanently rejected. */
   rejected(error: Rejection): void {
     for (const { file, from, to, lines } of this.ranges()) file.rejected(from, to, lines, error);
   }
 
-  /** What it holds, each contiguous range of a file once. */
+  /** The file ranges, with adjacent runs coalesced. */
   *ranges(): Generator<Pick<Run, "file" | "from" | "to" | "lines">> {
     for (let i = 0; i < this.#runs.length; ) {
       const { file, from, to, lines } = this.#runs[i] as Run;
@@ -103,7 +103,7 @@ export class BatchLedger {
     }
   }
 
-  /** Each line by itself, in order. */
+  /** One run per line, in order. */
   *eachLine(): Generator<Run> {
     let line = 0;
     for (const run of this.#runs) {
@@ -117,7 +117,7 @@ export class BatchLedger {
     }
   }
 
-  /** A ledger with only these lines. The indexes ascend. */
+  /** A ledger of only these lines. The indexes must ascend. */
   select(lines: readonly number[]): BatchLedger {
     const all = [...this.eachLine()];
     const runs: Run[] = [];
@@ -139,7 +139,6 @@ export class BatchLedger {
     return selected;
   }
 
-  /** The indexes of the lines that pass a test. */
   linesWhere(test: (line: number, file: ShippedFile) => boolean): readonly number[] {
     return this.eachLine()
       .flatMap(({ file }, line) => (test(line, file) ? [line] : []))

@@ -10,32 +10,31 @@ import { sharesOf } from "./shares.ts";
 import { TopicQueues } from "./topic-queues.ts";
 import { TroubleLog } from "./trouble-log.ts";
 
-/** Of the bytes in flight, what may be kept in spare buffers besides. */
+/** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
 const SPARE_SHARE = 1 / 4;
-/** A batch that is not full waits this long at most for more lines. While others are on their way it waits for them as well. */
+/** Like `linger.ms`. While earlier batches of its partition are unacknowledged, a partial batch waits for those too. */
 const LINGER_MS = 10;
-/** After a silence this long, more lines are not to be expected. The batch then waits only for those that are being read. */
+/** After this much idle time, more lines are unlikely. The batch then lingers only for reads in progress. */
 const SILENCE_MS = 2_000;
 const LINGER_AFTER_SILENCE_MS = 1;
 
-/** Another sink that lives on the memory of this one. */
+/** Another sink that shares this sink's memory budget. */
 export interface Lodger {
   readonly inFlightBytes: () => number;
   readonly limitSpares: (bytes: number) => void;
 }
 
-/** What a lodger gets: the limit of bytes in flight. */
 export interface Lodging {
   readonly bytes: FairBytes;
   readonly leave: () => void;
 }
 
 /**
- * The sink of every driver: admits deliveries within the limit of bytes in flight, and hands their lines to the queue of the
- * partition they belong to. A destination makes it a Kafka sink, a file sink and so on.
+ * The at-least-once sink. It admits deliveries within the in-flight limit and routes their lines to partition queues.
+ * The {@link Destination} decides where batches go: Kafka, files or stdout.
  */
 export class BatchedSink implements Sink {
-  /** A lodger shares them, so that only one writer appends to the dead letters. */
+  /** Shared with sibling sinks, so the dead-letter files have a single writer. */
   readonly deps: QueueDeps;
   readonly #destination: Destination;
   readonly #bytes: FairBytes;
@@ -56,7 +55,7 @@ export class BatchedSink implements Sink {
   }) {
     this.#destination = options.destination;
     this.deps = options.deps;
-    // Each topic that waits is a listener.
+    // Every waiting topic adds a listener.
     setMaxListeners(0, this.#closing.signal);
     this.#troubleLog = new TroubleLog(options.deps);
     this.#bytes = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
@@ -66,24 +65,24 @@ export class BatchedSink implements Sink {
     return this.#lodgers.values().reduce((sum, lodger) => sum + lodger.inFlightBytes(), this.#inFlightBytes);
   }
 
-  /** What the limit is held against: memory charged for the lines, framing included. */
+  /** Memory charged against the limit, including record framing. */
   get heldBytes(): number {
     return this.#bytes.heldBytes;
   }
 
-  /** Of `heldBytes`; one delivery that is larger goes alone. */
+  /** The limit on `heldBytes`. A single larger delivery is admitted alone. */
   get limitBytes(): number {
     return this.#bytes.limitBytes;
   }
 
-  /** Admits no more than so many bytes in flight from now on, framing included; spare memory is given back. */
+  /** Changes the in-flight limit (record framing included), and empties the buffer pools. */
   limitInFlight(bytes: number): void {
     this.#bytes.resize(bytes);
     this.#spareBytes = bytes * SPARE_SHARE;
     this.#shareSpares();
   }
 
-  /** Shares the limits with another sink. The figures of this one then count the lines of both. */
+  /** Shares the memory budget with another sink. This sink's byte counts then cover both. */
   lodge(lodger: Lodger): Lodging {
     this.#lodgers.add(lodger);
     this.#shareSpares();
@@ -174,7 +173,7 @@ export class BatchedSink implements Sink {
     return topic;
   }
 
-  /** All partitions share one timer, so their batches share one request. */
+  /** All partitions share one linger timer, so their batches share a request. */
   #linger(): Promise<void> {
     const { clock } = this.deps;
     const wasSilent = clock.monotonicMs() - this.#lingeredAtMs >= SILENCE_MS;

@@ -1,7 +1,7 @@
-/** Below this a copy in JavaScript is cheaper than the call that copies. */
+/** Below this size a JavaScript loop is faster than a native copy. */
 const COPY_CALL_MIN_BYTES = 64;
 
-/** Puts `source[start .. end)` at `target[at]`, where there is room; returns the position behind it. Called for every line. */
+/** Copies `source[start, end)` to `target[at]`, which must have room. Returns the end position. Runs for every line. */
 export function copyBytes(
   target: Uint8Array,
   at: number,

@@ -6,14 +6,14 @@ import { DeliveryError } from "./destination.ts";
 import type { ShippedFile } from "./port.ts";
 import { topicFileName } from "./topic-file-name.ts";
 
-/** The code of the error when a file has reached its limit. */
+/** Error code for a dead-letter file that has reached its size limit. */
 export const DEAD_LETTERS_FULL = "DEAD_LETTERS_FULL";
 
-/** A line that the destination refused for good. */
+/** A line that the destination rejected permanently. */
 export interface DeadLetter {
   readonly topic: string;
   readonly file: ShippedFile;
-  /** The bytes [from, to) of the file. */
+  /** Byte range [from, to) in the source file. */
   readonly from: number;
   readonly to: number;
   /** Milliseconds since the Unix epoch. */
@@ -25,17 +25,17 @@ export interface DeadLetter {
 }
 
 /**
- * Keeps lines that are refused for good: `<folder>/<topic>.jsonl`, a JSON object for each, synced before it counts. A file never
- * grows beyond its limit: then its topic waits until somebody has taken the file away. A crash, or a sync that fails, may leave a
- * letter twice.
+ * Appends permanently rejected lines to `<folder>/<topic>.jsonl`, one JSON object each, and syncs before they count as
+ * settled. When a file is full, its topic blocks until an operator removes the file. A crash or a failed sync may
+ * duplicate a letter.
  */
 export class DeadLetters {
   readonly #folder: string;
   readonly #disk: Disk;
   readonly #bytesMax: number;
-  /** Files whose names are durable in the folder. */
+  /** Files whose directory entry has been synced. */
   readonly #linked = new Set<string>();
-  /** One at a time: they are rare. */
+  /** Writes are rare, so they are simply serialized. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(options: { readonly folder: string; readonly disk: Disk; readonly bytesMax: number }) {
@@ -45,8 +45,8 @@ export class DeadLetters {
   }
 
   /**
-   * Writes letters of one topic, as many as fit, and resolves with their number when they are durable.
-   * Rejects with DeliveryError if not even the first one fits, or the file can't be written.
+   * Writes as many letters of one topic as fit, and resolves with the count once they are durable. Rejects with
+   * DeliveryError if none fits or the write fails.
    */
   write(letters: readonly DeadLetter[]): Promise<number> {
     const written = this.#last.then(() => this.#write(letters));
@@ -90,7 +90,7 @@ export class DeadLetters {
     return lines.length;
   }
 
-  /** The file may have been taken away since the last letter. */
+  /** Opens the file for every write, because an operator may have removed it. */
   async #open(path: string): Promise<DiskFile> {
     try {
       return await this.#disk.open(path, { create: false });

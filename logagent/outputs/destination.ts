@@ -5,31 +5,28 @@ import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";
 
 /**
- * What differs between the drivers: how lines are encoded into a batch, and how a batch is made durable. Everything they
- * share (order, retries, limits, acknowledgements) is in BatchedSink.
+ * The driver-specific part of a sink: how lines are encoded into a batch, and how a batch is made durable. Ordering,
+ * retries, limits and acknowledgements are common to all drivers and live in BatchedSink.
  */
 export interface Destination {
-  /**
-   * Finds out whether a topic can be written to, and opens what it needs. Rejects with DeliveryError while it cannot;
-   * asked again after a back-off.
-   */
+  /** Fetches a topic's metadata and opens what writing needs. After a DeliveryError it is retried with backoff. */
   describe(topic: string, options: { readonly signal: AbortSignal }): Promise<TopicInfo>;
   newBatch(topic: TopicInfo, compression?: Delivery["compression"]): Batch;
-  /** Keeps no more than `bytes` of memory for later batches from now on. */
+  /** Caps the memory of pooled batch buffers. */
   limitSpares?(bytes: number): void;
-  /** Memory that a line of this delivery takes beyond value, key and ledger, for framing and headers; an upper bound. */
+  /** Upper bound on the memory that framing and headers add to each line of this delivery. */
   lineOverheadBytes(delivery: Delivery): number;
   /**
-   * Who sends: present where the destination drops repeats by their numbers (KIP-98). Then several batches of a partition
-   * are on their way at one time, handed over in order, each with a stamp. `isFresh`: an identity that nobody else has.
+   * Gets a producer id. Present only for an idempotent producer (KIP-98), which allows several in-flight batches per
+   * partition, each sent in order with its sequence. `isFresh` asks for an id that no other partition shares.
    */
   readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
   /**
-   * Resolves once the batch is durable. Without `identify`, called for one batch at a time of a partition, and never again for
-   * one that became durable. Rejects with DeliveryError when that is unknown or did not happen.
+   * Resolves once the batch is durable. Rejects with DeliveryError if it failed or the outcome is unknown. Without
+   * `initProducer`, each partition has one call in flight, and a durable batch is never sent again.
    */
   send(target: SendTarget, batch: Batch, stamp?: ProducerStamp): Promise<void>;
-  /** For the remedy `rewrite`: a prepared copy of the batch that the topic may take. Undefined: nothing is left to try. */
+  /** For the remedy `rewrite`: returns a prepared copy that the topic may accept, or undefined if no option is left. */
   rewrite?(topic: string, batch: Batch, error: DeliveryError): Promise<Batch | undefined>;
   close(): Promise<void>;
 }
@@ -44,48 +41,40 @@ export interface SendTarget {
 export interface TopicInfo {
   readonly name: string;
   readonly partitions: number;
-  /** A batch is closed before it grows beyond; a longer line gets one of its own. */
+  /** Like `batch.size`. A longer line gets a batch of its own. */
   readonly batchBytesMax: number;
   readonly warnings: readonly TopicWarning[];
 }
 
-/** Encoded lines of one partition, of any number of files. Whoever holds it owns its memory until `release()`. */
+/** Encoded lines for one partition, from any number of files. The holder owns its memory until `release()`. */
 export interface Batch {
   readonly ledger: BatchLedger;
-  /** The size of a prepared batch, where compression makes it smaller. Its buffer is twice as large at most, or 1 KiB. */
+  /** Size after `prepare()`, for batches that compress. The buffer is at most twice as large, or 1 KiB. */
   readonly recordsBytes?: number;
   /**
-   * Encodes lines of the delivery from line `first` on, as many as fit (at least one when the batch is empty), enters them
-   * in the ledger with what each is charged beyond its bytes in the file, and returns the index behind the last one. `first`
-   * itself means that the batch is full.
+   * Encodes as many lines from index `first` as fit (at least one if the batch is empty) and records them in the
+   * ledger. Returns the index after the last line taken, which is `first` if the batch is full.
    */
   append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number;
-  /** Called once, after the last append: compression happens here. */
+  /** Compresses the batch. Called once, after the last append. */
   prepare(): Promise<void>;
-  /** A prepared copy with only these lines. The indexes ascend, and there is at least one. */
+  /** A prepared copy with only these lines. The indexes must ascend and not be empty. */
   select(lines: readonly number[]): Promise<Batch>;
-  /** The lines of a prepared batch. They stay valid after `release()`. */
+  /** The values of a prepared batch. They stay valid after `release()`. */
   lines(): Promise<readonly Buffer[]>;
-  /** Gives the memory back. Idempotent. */
+  /** Frees the memory. Idempotent. */
   release(): void;
 }
 
 /**
- * What follows a failed attempt. There are four outcomes.
+ * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.abandon` does.
  *
- * Again, with something changed:
- * - `again`: with newer metadata or a new connection.
- * - `too-large`: in two halves. A single line is set aside.
- * - `rewrite`: with another time stamp or compression.
- * - `next-epoch`, `new-producer`: with sequence numbers that begin at 0.
- *
- * Set aside:
- * - `set-aside`: the lines that the error names go to the dead letters. If it names none, halving finds them.
- *
- * Wait, and name the cause:
- * - `wait`: a person has to do something, such as create the topic or grant a right.
- *
- * Let go: no error leads to it, only `Sink.letGo`.
+ * - `again`: retry with fresh metadata or a new connection.
+ * - `too-large`: split the batch in half and retry. A single line is dead-lettered.
+ * - `rewrite`: retry with another timestamp or compression.
+ * - `next-epoch`, `new-producer`: bump the epoch or get a new producer id, and retry from sequence 0.
+ * - `dead-letter`: dead-letter the lines that the error names. If it names none, bisect the batch to find them.
+ * - `wait`: an operator must act, for example create the topic or grant an ACL. Retry slowly until then.
  */
 export type DeliveryRemedy =
   | "again"
@@ -96,16 +85,16 @@ export type DeliveryRemedy =
   | "set-aside"
   | "wait";
 
-/** A failed attempt to deliver or to describe; the message is a sentence for people. */
+/** A failed send or metadata request. The message is shown to operators. */
 export class DeliveryError extends CodedError {
   readonly remedy: DeliveryRemedy;
-  /** What is known of the topic may be out of date: it is described again before the next attempt. */
+  /** The topic's metadata may be stale, and must be refreshed before the next attempt. */
   readonly isTopicStale: boolean;
-  /** False: this attempt has surely written nothing. */
+  /** False if this attempt certainly wrote nothing. */
   readonly mayBeWritten: boolean;
-  /** The reason for each line that will never be taken, by its index in the batch. */
+  /** Reasons for permanently rejected lines, by index in the batch. */
   readonly refusedLines: ReadonlyMap<number, string>;
-  /** Set where `code` alone does not tell which problem to report. A wrapping error inherits it from its cause. */
+  /** Set when `code` alone does not determine the problem to report. Inherited from `cause`. */
   readonly problemCode: SinkProblemCode | undefined;
 
   constructor(
@@ -133,7 +122,7 @@ export class DeliveryError extends CodedError {
       options.problemCode ?? (options.cause instanceof DeliveryError ? options.cause.problemCode : undefined);
   }
 
-  /** The batch itself has to change. Waiting would not help. */
+  /** Retrying the batch unchanged can't succeed. */
   get needsMending(): boolean {
     return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "set-aside";
   }

@@ -1,9 +1,9 @@
 import { invariant } from "../../base/invariant.ts";
 
-/** What one topic holds. Owned by {@link FairBytes}; others only read it. */
+/** One topic's usage. Only {@link MemoryBudget} changes it. */
 export interface ByteAccount {
   readonly heldBytes: number;
-  /** How many of them wait in partitions that take nothing. */
+  /** The part of `heldBytes` that is queued for failing partitions. */
   readonly stuckBytes: () => number;
 }
 
@@ -20,15 +20,14 @@ interface Waiter {
 }
 
 /**
- * A topic that holds something may hold at most this part of what is free. One busy topic then gets a fifth of the limit, and
- * topics that die one after another always leave room for the rest: each takes a smaller share.
+ * A topic that already holds memory may hold at most this fraction of the free memory. One busy topic thus gets a fifth
+ * of the limit. If topics stall one after another, each takes a smaller share, so room always remains.
  */
 const SHARE_OF_FREE = 1 / 4;
 
 /**
- * Bounds the bytes in flight of all topics together, and shares them: no topic waits because another is stuck. First
- * come, first served among those that are not held back by their own share. One request larger than the whole limit is let
- * through alone.
+ * A weighted semaphore that bounds the in-flight bytes of all topics, so that a stalled topic can't starve the others.
+ * Waiters within their share are served in FIFO order. A request larger than the whole limit is admitted alone.
  */
 export class FairBytes {
   #limitBytes: number;
@@ -44,7 +43,7 @@ export class FairBytes {
     return this.#limitBytes;
   }
 
-  /** What is held above a lower limit stays held until it is given back. */
+  /** Lowering the limit does not reclaim bytes that are already held. */
   resize(limitBytes: number): void {
     invariant(limitBytes > 0, `byte limit ${limitBytes} is above zero`);
     this.#limitBytes = limitBytes;
@@ -63,7 +62,7 @@ export class FairBytes {
     return { heldBytes: 0, stuckBytes };
   }
 
-  /** Takes `bytes` at once and returns true, or takes nothing and returns false. Never overtakes a waiter. */
+  /** Acquires `bytes` without waiting, or returns false. Never overtakes a waiter. */
   tryTake(account: ByteAccount, bytes: number, isPaused: () => boolean): boolean {
     if (this.#waiters.size > 0 || isPaused() || !this.#isWithinShare(account, bytes)) return false;
     if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#limitBytes) return false;
@@ -73,8 +72,8 @@ export class FairBytes {
   }
 
   /**
-   * Resolves once `bytes` are taken for the account; rejects with the signal's reason, having taken nothing. Waits for as
-   * long as `isPaused()`; call {@link wake} when that changes.
+   * Resolves once `bytes` are acquired. If the signal aborts, it rejects and acquires nothing. It keeps waiting while
+   * `isPaused()` is true; call {@link wake} when that changes.
    */
   take(
     account: ByteAccount,
@@ -104,7 +103,6 @@ export class FairBytes {
     });
   }
 
-  /** Gives back what was taken. */
   give(account: ByteAccount, bytes: number): void {
     (account as Account).heldBytes -= bytes;
     this.#heldBytes -= bytes;
@@ -112,7 +110,7 @@ export class FairBytes {
     this.wake();
   }
 
-  /** Lets those in that may go now. A waiter that waits for the whole limit, not for its share, holds back all behind it. */
+  /** Grants every waiter that can proceed. One that is blocked by the total limit, not its share, blocks those after it. */
   wake(): void {
     const full = new Set<Account>();
     for (const waiter of this.#waiters) {
@@ -130,7 +128,7 @@ export class FairBytes {
     }
   }
 
-  /** Ends every wait with `reason`. */
+  /** Rejects all waiters with `reason`. */
   fail(reason: unknown): void {
     for (const waiter of this.#waiters) waiter.fail(reason);
     this.#waiters.clear();
@@ -141,7 +139,7 @@ export class FairBytes {
     const shareBytes = (this.#limitBytes - this.#heldBytes) * SHARE_OF_FREE;
     const overBytes = account.heldBytes + bytes - shareBytes;
     if (overBytes <= 0) return true;
-    // Stuck partitions may have taken the whole share. The topic's other partitions then get up to one more, or one delivery at a time.
+    // Stuck partitions may hold the whole share. The others then get up to one extra share, or one delivery at a time.
     const stuckBytes = account.stuckBytes();
     return overBytes <= stuckBytes && (overBytes <= shareBytes || stuckBytes === account.heldBytes);
   }

@@ -15,21 +15,20 @@ import { LineBatch, lineTopic, newLineBatch, newlineBytes } from "./line-batch.t
 import type { SinkObserver } from "./options.ts";
 import { outputFileName } from "./topic-file-name.ts";
 
-/** What is written and synced at a time. */
+/** Bytes per write and sync. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 const CHANGED = "EREPLACED";
 
 interface OpenFile {
   readonly file: SharedFile;
-  /** Length that is synced; the next batch is written here, also when it is tried again. */
+  /** Synced length of the file. The next batch, or its retry, is written at this offset. */
   syncedBytes: number;
 }
 
 /**
- * One file for each topic in a folder: `<folder>/<topic>.log`, each line with a newline, synced before it is acknowledged. A
- * last line without a newline is what a crash left of a write that was never acknowledged: it is cut off when the file is
- * opened, and its lines are sent again. The file must have no other writer. One that is removed, renamed or truncated is
- * noticed before lines are acknowledged: they are written to a new file at the path, perhaps for the second time.
+ * Appends each topic's lines to `<folder>/<topic>.log`, and syncs before acknowledging. A torn last line from a crash
+ * was never acknowledged, so it is truncated on open and shipped again. The file must have no other writer. If it is
+ * removed, renamed or truncated, the unacknowledged lines go to a new file at the same path, possibly as duplicates.
  */
 export class FileDestination implements Destination {
   readonly newBatch = newLineBatch;
@@ -37,7 +36,7 @@ export class FileDestination implements Destination {
   readonly #folder: string;
   readonly #disk: SharedDisk;
   readonly #files = new Map<string, SharedPromise<OpenFile>>();
-  /** Lengths of files that had to be opened again. */
+  /** Synced lengths of files that were closed and must be reopened. */
   readonly #syncedBytes = new Map<string, number>();
   readonly #onOpen: SinkObserver["onOpenFile"];
   #isClosed = false;
@@ -67,10 +66,10 @@ export class FileDestination implements Destination {
       if (!(await open.file.isAtItsPath()) || (await open.file.size()) < endBytes) throw changed();
       open.syncedBytes = endBytes;
     } catch (error) {
-      // The batch may be let go before its next attempt, so no part of it stays. If this fails too, the next opening cuts it off.
+      // The batch may be abandoned before its retry, so remove the partial write. If that fails, the next open does it.
       if (errorCode(error) !== CHANGED) await cutTornLine(open.file, open.syncedBytes).catch(() => undefined);
-      // After a failed sync the state of the pages is unknown: the file is opened afresh, and the batch, which is still
-      // here, is written again at the same place.
+      // After a failed fsync the page cache can't be trusted. Reopen the file, and let the retry rewrite the batch at
+      // the same offset.
       await this.#letGo(target.topic, open);
       throw this.#failure("write", target.topic, error);
     }
@@ -79,13 +78,13 @@ export class FileDestination implements Destination {
   async close(): Promise<void> {
     this.#isClosed = true;
     const files = [...this.#files.values()].map((shared) => shared.take());
-    // One that cannot be opened has nothing to close.
+    // A file that failed to open needs no close.
     for (const opened of await Promise.allSettled(files)) {
       if (opened.status === "fulfilled") await opened.value?.file.close();
     }
   }
 
-  /** The file as it was left by the batch before; opened afresh when somebody else has changed it. */
+  /** Returns the open file, and reopens it first if another process has moved or truncated it. */
   async #intactFile(topic: string): Promise<OpenFile> {
     const open = await this.#file(topic);
     try {
@@ -97,18 +96,18 @@ export class FileDestination implements Destination {
     return await this.#file(topic);
   }
 
-  /** Whatever is at the path by then is opened next. */
+  /** The next use opens whatever file is at the path by then. */
   async #letGo(topic: string, open: OpenFile): Promise<void> {
     const isHere = await open.file.isAtItsPath().catch(() => true);
-    // In another file, the length that was synced in this one means nothing.
+    // The synced length does not apply to a different file.
     if (isHere) this.#syncedBytes.set(topic, open.syncedBytes);
     else this.#syncedBytes.delete(topic);
     await open.file.close().catch(() => undefined);
-    // Last: from here on it may be opened, by the length above.
+    // This must come last: it allows a reopen, which reads the length saved above.
     this.#files.delete(topic);
   }
 
-  /** The same for all who ask: two handles would overwrite what the other has written. */
+  /** All callers share one handle, because two handles would overwrite each other's writes. */
   #file(topic: string): Promise<OpenFile> {
     let shared = this.#files.get(topic);
     if (shared === undefined) {

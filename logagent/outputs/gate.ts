@@ -3,7 +3,7 @@ interface Waiter {
   readonly reject: (reason: unknown) => void;
 }
 
-/** Something that many wait for and that may become untrue again. Starts shut. */
+/** A manual-reset event: any number of callers can wait until it is open. Starts closed. */
 export class Gate {
   #isOpen = false;
   readonly #waiters = new Set<Waiter>();
@@ -22,7 +22,7 @@ export class Gate {
     this.#isOpen = false;
   }
 
-  /** Resolves when it is or becomes open; rejects with the signal's reason. Without a signal, only `fail()` ends the wait early. */
+  /** Resolves once the latch is open. Rejects when the signal aborts or `fail()` is called. */
   wait({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
     if (this.#isOpen) return Promise.resolve();
     if (signal === undefined) return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject }));
@@ -48,7 +48,7 @@ export class Gate {
     });
   }
 
-  /** Ends every wait with `reason`. */
+  /** Rejects all waiters with `reason`. */
   fail(reason: unknown): void {
     for (const waiter of this.#waiters) waiter.reject(reason);
     this.#waiters.clear();

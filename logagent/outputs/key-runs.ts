@@ -1,13 +1,13 @@
 import type { RuntimeStamps } from "../pipeline/framing/runtime-stamps.ts";
 import type { LineSpans, PartMark } from "../pipeline/framing/types.ts";
 
-/** Lines that follow one another, and have one key or none: they go to one partition. */
+/** Consecutive lines with the same key, or without a key. They go to the same partition. */
 export interface KeyRun {
   readonly spans: LineSpans;
   readonly key: Buffer | undefined;
 }
 
-/** Cuts lines where their key changes; together the runs account for the same bytes of the file. */
+/** Splits the spans wherever the key changes. Together the runs cover the same file range. */
 export function keyRuns(spans: LineSpans): readonly KeyRun[] {
   const { keys, count } = spans;
   if (keys === undefined) return [{ spans, key: undefined }];
@@ -31,7 +31,7 @@ function isSame(a: Buffer | undefined, b: Buffer | undefined): boolean {
   return a === b || (a !== undefined && b !== undefined && a.equals(b));
 }
 
-/** Lines [first, end), and the marks of those that are parts. */
+/** Lines [first, end) and their part marks. */
 interface Run {
   readonly first: number;
   readonly end: number;
@@ -58,7 +58,6 @@ function cut(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
   };
 }
 
-/** Those of the records from `first` on. */
 function stampsFrom(
   { bytes, streams, timeStarts, timeLengths }: RuntimeStamps,
   first: number,

@@ -6,13 +6,13 @@ import type { Delivery } from "./port.ts";
 const NEWLINE = 10;
 const CAPACITY_MIN = 16 * 1024;
 
-/** Lines one after another, each with a newline behind it: what the file and stdout sinks write. */
+/** A batch of newline-terminated lines, for the file and stdout outputs. */
 export class LineBatch implements Batch {
   readonly #bytesMax: number;
   readonly #ledger: BatchLedger;
   #buffer: Buffer;
   #length = 0;
-  /** Where each line ends, behind its newline. A record of several lines has newlines inside. */
+  /** End offset of each line, after its newline. A multiline record contains further newlines. */
   readonly #ends: number[] = [];
 
   constructor(bytesMax: number, ledger: BatchLedger = new BatchLedger()) {
@@ -25,7 +25,7 @@ export class LineBatch implements Batch {
     return this.#ledger;
   }
 
-  /** Belongs to the batch. */
+  /** A view of the batch's buffer, valid until `release()`. */
   get bytes(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
@@ -52,7 +52,7 @@ export class LineBatch implements Batch {
   }
 
   async prepare(): Promise<void> {
-    // Lines are written as they are.
+    // Lines are not compressed.
   }
 
   async select(lines: readonly number[]): Promise<Batch> {
@@ -86,7 +86,7 @@ export class LineBatch implements Batch {
   }
 }
 
-/** What destinations that write lines one after another have in common; `batchBytesMax`: what is written at a time. */
+/** The topic metadata of a line-oriented destination: always one partition. */
 export function lineTopic(name: string, batchBytesMax: number): TopicInfo {
   return { name, partitions: 1, batchBytesMax, warnings: [] };
 }
@@ -95,7 +95,6 @@ export function newLineBatch({ batchBytesMax }: TopicInfo): LineBatch {
   return new LineBatch(batchBytesMax);
 }
 
-/** The newline. */
 export function newlineBytes(): number {
   return 1;
 }

@@ -1,19 +1,19 @@
 import type { LineSpans } from "../pipeline/framing/types.ts";
 
-/** Bytes that the ledger keeps for a line. */
+/** Ledger memory per line. */
 const LEDGER_BYTES = 4;
-/** Bytes that it keeps for lines which follow one another: of lines with keys it may be each. */
+/** Ledger memory per run. With per-record keys, every line can be its own run. */
 export const LEDGER_RUN_BYTES = 96;
 
 /**
- * What every driver keeps for a line beyond its bytes of the file, on average, rounded up: its place in the ledger, its key,
- * and what rules have made its value longer.
+ * Average memory per line, beyond its file bytes, that every driver needs: the ledger entry, the key, and any growth of
+ * the value through rules. Rounded up.
  */
 export function keptBytesPerLine(spans: LineSpans): number {
   const { keys, positions, starts, ends, count, from, to } = spans;
   if (count === 0) return LEDGER_BYTES;
   const runBytes = keys === undefined ? 0 : LEDGER_RUN_BYTES;
-  // Lines that no rule has touched stand in the chunk as in the file.
+  // Without `positions`, the values are the file's own bytes and have not grown.
   const valueBytes = positions === undefined ? 0 : ends[count - 1]! - starts[0]! - (to - from);
   return LEDGER_BYTES + Math.ceil((runBytes + keyBytes(spans) + Math.max(0, valueBytes)) / count);
 }

@@ -5,11 +5,11 @@ import type { Batch, Destination } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
 import type { QueueDeps } from "./options.ts";
 
-/** What takes the place of a batch that the destination has refused. */
+/** The replacement for a rejected batch. */
 export interface Mended {
-  /** To be sent, in order. They are prepared. */
+  /** Prepared batches, to be sent in order. */
   readonly parts: readonly Batch[];
-  /** The lines that are among the dead letters now. */
+  /** Lines that were written to the dead-letter file. */
   readonly setAside?: BatchLedger;
 }
 
@@ -19,10 +19,10 @@ interface MendParts {
   readonly deps: QueueDeps;
 }
 
-/** Lines that were refused once without being named. */
+/** Single-line batches that were rejected once without a per-record error. */
 const suspects = new WeakSet<Batch>();
 
-/** Changes a batch so that the next attempt can end differently. The caller releases the old one. Rejects with DeliveryError. */
+/** Splits, rewrites or dead-letters a rejected batch. The caller releases the original. Rejects with DeliveryError. */
 export async function mend(batch: Batch, error: DeliveryError, parts: MendParts): Promise<Mended> {
   const { ledger } = batch;
   if (error.remedy === "rewrite") {
@@ -36,20 +36,20 @@ export async function mend(batch: Batch, error: DeliveryError, parts: MendParts)
   if (ledger.lines > 1) return { parts: await halvesOf(batch) };
   if (error.remedy === "too-large" || suspects.has(batch))
     return await setAside(batch, [0], { error, ...parts });
-  // It may have been damaged on its way, so it gets a second chance.
+  // The record may have been corrupted in transit, so retry it once.
   const again = await batch.select([0]);
   suspects.add(again);
   return { parts: [again] };
 }
 
-/** Needs two lines or more. */
+/** Requires at least two lines. */
 export function halvesOf(batch: Batch): Promise<readonly [Batch, Batch]> {
   const lines = Array.from({ length: batch.ledger.lines }, (_, line) => line);
   const half = lines.length >>> 1;
   return Promise.all([batch.select(lines.slice(0, half)), batch.select(lines.slice(half))]);
 }
 
-/** Lines for which the dead letters have no room stay in the batch. */
+/** Lines that don't fit into the dead-letter file stay in the batch. */
 async function setAside(
   batch: Batch,
   refused: readonly number[],

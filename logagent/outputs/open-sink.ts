@@ -10,8 +10,8 @@ import { refuseClosedStandardOutput } from "./standard-output.ts";
 import { StreamDestination } from "./stream-destination.ts";
 
 /**
- * The sink that the options name. Returns at once and connects to nothing: trouble with the destination shows in the status of
- * each topic, and is retried. Throws CodedError "ENOSTDOUT" for a standard output that leads nowhere.
+ * Creates the configured sink without connecting. Destination errors appear in each topic's status and are retried.
+ * Throws CodedError "ENOSTDOUT" if the sink is stdout and standard output is closed.
  */
 export function openSink(options: SinkOptions, deps: SinkDeps): BatchedSink {
   return new BatchedSink({

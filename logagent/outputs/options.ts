@@ -8,44 +8,42 @@ import type { DeadLetters } from "./dead-letters.ts";
 
 type SinkConfig = AgentConfig["sink"];
 
-/** What a sink is opened with: the section `sink` of the agent's config, and what the agent adds. */
+/** The `sink` section of the agent's config, plus settings that the agent derives. */
 export interface SinkOptions extends Readonly<Omit<SinkConfig, "brokers">> {
   readonly brokers: readonly string[];
-  /** Memory for lines that are accepted and not acknowledged, framing of the records included. */
+  /** Memory limit for accepted but unacknowledged lines, including record framing. */
   readonly maxInFlightBytes?: number | undefined;
-  /** Where lines are kept that the destination refuses for good; absent: nowhere, the log alone tells of them. */
+  /** Folder for permanently rejected lines. If absent, rejections are only logged. */
   readonly deadLetterFolder?: string | undefined;
-  /** The file that remembers the id of our Kafka cluster. Absent: only this process does. */
+  /** File that pins the Kafka cluster id. If absent, the id is pinned in memory only. */
   readonly clusterFile?: string | undefined;
-  /** A Kafka broker that does not answer a request for this long is disconnected. */
+  /** Like `request.timeout.ms`. The connection is closed when it expires. */
   readonly requestTimeoutMs?: number | undefined;
 }
 
-/** The ports a sink is given. */
 export interface SinkDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly observer?: SinkObserver | undefined;
-  /** For `sink.clientId`. A function, because `ip: auto` is found after the sink is opened, and can change. */
+  /** Variables for `sink.clientId`. A function, because `ip: auto` is resolved after the sink opens and can change. */
   readonly variables?: (() => Variables) | undefined;
 }
 
-/** What the queues of a sink are given besides. */
 export interface QueueDeps extends SinkDeps {
   readonly deadLetters?: DeadLetters | undefined;
 }
 
-/** Told of what happens, for metrics and for the end of the agent; nobody waits for it. */
+/** Synchronous hooks for metrics and for shutting the agent down. */
 export interface SinkObserver {
   /** A failed attempt. `code` is stable and short: a Kafka error name, or an errno such as "ECONNREFUSED". */
   onError(event: { readonly topic: string; readonly code: string }): void;
-  /** The destination takes nothing more from this process, ever: its standard output has no reader any more. */
+  /** The destination has failed permanently: standard output has lost its reader. */
   onGone?(error: CodedError): void;
-  /** The file sink is about to open the file of a topic. */
+  /** Called before the file output opens a topic's file. */
   readonly onOpenFile?: (topic: string) => void;
-  /** A broker has throttled the agent for this many milliseconds, because a quota is exceeded. */
+  /** A response had a nonzero `throttle_time_ms`, because the agent exceeds a quota. */
   onThrottle?(throttleTimeMs: number): void;
-  /** A request with `batches` record batches, about `bytes` long, is being written to a broker. */
+  /** A Produce request is being sent. `bytes` is approximate. */
   onRequest?(event: { readonly bytes: number; readonly batches: number }): void;
 }

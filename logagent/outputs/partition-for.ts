@@ -1,8 +1,8 @@
 import type { ShippedFile } from "./port.ts";
 
 /**
- * The partition for lines of a file, 0 to `partitions` - 1: the one that a Java producer would choose for their key. Lines without
- * one go by `ip` and `path`, as if that were their key, so that a path's lines keep their order across rotations.
+ * The partition that the Java producer's default partitioner would choose for the key. Lines without a key are hashed
+ * by `ip` and `path`, so the lines of a path stay in order across rotations.
  */
 export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
   return partitionOf(partitionHash(file, key), partitions);
@@ -12,12 +12,12 @@ export function partitionOf(hash: number, partitions: number): number {
   return hash % partitions;
 }
 
-/** The part of that choice that does not depend on the number of partitions. */
+/** The step of {@link partitionFor} that does not depend on the partition count. */
 export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
   return murmur2(key ?? Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
 }
 
-/** MurmurHash2, 32 bits, with the seed of Kafka's default partitioner. */
+/** 32-bit MurmurHash2, with the seed of Kafka's default partitioner. */
 function murmur2(bytes: Uint8Array): number {
   const m = 0x5bd1e995;
   let h = 0x9747b28c ^ bytes.length;

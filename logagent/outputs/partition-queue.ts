@@ -9,25 +9,25 @@ import type { QueueHost, QueueParts } from "./queue-host.ts";
 import type { Now, Step } from "./send-window.ts";
 import { SendWindow } from "./send-window.ts";
 
-/** This keeps five batches on their way. More would only take memory: the file holds the lines as well. */
+/** Enough to keep five batches in flight. Queueing more would waste memory, since the lines are still in the file. */
 const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
-/** Of these, what may wait for the codec. Only there lines take all the memory that they are charged for. */
+/** Limit on queued bytes that await compression. Only these use all the memory that they are charged for. */
 export const UNPREPARED_BYTES_MAX = 2 * 1024 * 1024;
 
 interface Closed {
   readonly batch: Batch;
   readonly prepared: Promise<void>;
-  /** Counts the batches of the queue. The parts of a batch keep its number. */
+  /** Ordinal within the queue. Batches that result from a split inherit it. */
   readonly number: number;
 }
 
-/** The batches of one partition, in order. One gathers lines. The others are in a window that says which is sent when. */
+/** The ordered batches of one partition. One accumulates lines; a {@link RetryWindow} decides when the others are sent. */
 export class PartitionQueue {
   readonly index: number;
   readonly #host: QueueHost;
   readonly #parts: QueueParts;
   readonly #window: SendWindow<Closed>;
-  /** It is opened by whatever may change the next step. */
+  /** Opened by any event that may change the next step. */
   readonly #changed = new Gate();
   readonly #drainWaiters: { readonly number: number; readonly resolve: () => void }[] = [];
   #open: Batch | undefined;
@@ -38,7 +38,7 @@ export class PartitionQueue {
   #isRunning = false;
   #isStuck = false;
   #hasUnwanted = false;
-  /** Nothing is sent while the topic has this count of descriptions. */
+  /** The metadata version that an error showed to be stale. Nothing is sent until the topic has a newer one. */
   #staleDescription = -1;
 
   constructor(host: QueueHost, index: number, parts: QueueParts) {
@@ -48,7 +48,7 @@ export class PartitionQueue {
     this.#window = new SendWindow({ isNumbered: parts.destination.identify !== undefined });
   }
 
-  /** True while the last attempt has failed: nothing more should be accepted. */
+  /** True if the last attempt failed. The partition then accepts no more lines. */
   get isStuck(): boolean {
     return this.#isStuck;
   }
@@ -57,14 +57,13 @@ export class PartitionQueue {
     return this.#queuedBytes >= QUEUED_BYTES_MAX || this.#unpreparedBytes >= UNPREPARED_BYTES_MAX;
   }
 
-  /** Of all its batches. */
   get ledgers(): readonly BatchLedger[] {
     return [...this.#window.batches().map(({ batch }) => batch), this.#open].flatMap(
       (batch) => batch?.ledger ?? [],
     );
   }
 
-  /** Takes every line, at once, each charged with so much beyond its bytes in the file. */
+  /** Appends all lines synchronously. Each is charged `lineOverheadBytes` on top of its file bytes. */
   append(delivery: Delivery, lineOverheadBytes: number): void {
     if (delivery.compression !== this.#openCompression) this.#closeOpen();
     this.#openCompression = delivery.compression;
@@ -75,11 +74,11 @@ export class PartitionQueue {
       first = this.#open.append(delivery, { first, lineOverheadBytes });
       if (first < delivery.spans.count) this.#closeOpen();
     }
-    // A rejection here is a bug of ours, and ends the process as one.
+    // `#run` rejects only on a bug, which should crash the process.
     if (!this.#isRunning) void this.#run();
   }
 
-  /** Sends what is there without lingering. Resolves when every line accepted so far has left the queue. */
+  /** Sends without lingering, and resolves when every line accepted so far has left the queue. */
   drain(): Promise<void> {
     this.#closeOpen();
     if (this.#window.size === 0) return Promise.resolve();
@@ -90,14 +89,14 @@ export class PartitionQueue {
     this.#changed.open();
   }
 
-  /** The host no longer wants some files. Their lines are dropped as soon as no batch is on its way. */
+  /** Some files were abandoned. Their lines are dropped as soon as no batch is in flight. */
   letGo(): void {
     this.#hasUnwanted = true;
     this.#closeOpen();
     this.wake();
   }
 
-  /** Gives the memory of all batches back; they stay unacknowledged. The signal has been aborted, and no task reads any more. */
+  /** Releases all batches without acknowledging them. Call only after the signal has aborted. */
   discard(): void {
     this.#open?.release();
     this.#open = undefined;
@@ -111,7 +110,7 @@ export class PartitionQueue {
     if (batch === undefined) return;
     this.#open = undefined;
     const prepared = this.#prepare(batch);
-    // Looked at when its turn comes; a failure until then is not unhandled.
+    // It is awaited before the send. Until then a failure must not count as an unhandled rejection.
     prepared.catch(() => undefined);
     this.#window.add({ batch, prepared, number: ++this.#closedBatches }, batch.ledger.lines);
     this.wake();
@@ -151,7 +150,7 @@ export class PartitionQueue {
     const { nowMs } = this.#now();
     if (this.#hasUnwanted) return await (this.#window.isQuiet ? this.#dropUnwanted() : this.#wait(undefined));
     if (this.#staleDescription === this.#host.descriptions) {
-      // After the back-off the brokers may agree.
+      // Back off before the refresh, so the brokers' metadata has time to converge.
       if (nowMs < this.#window.notBeforeMs) return await this.#wait(this.#window.notBeforeMs);
       this.#host.refresh();
       return await this.#wait(undefined);
@@ -159,7 +158,7 @@ export class PartitionQueue {
     const step = this.#window.next({ nowMs, partition: this.index % this.#host.info.partitions });
     switch (step.kind) {
       case "send":
-        // In order: the second may be compressed before the first.
+        // Compression can finish out of order, so wait here to keep the send order.
         await step.batch.prepared;
         this.#parts.signal.throwIfAborted();
         return void this.#send(step);
@@ -177,7 +176,7 @@ export class PartitionQueue {
     }
   }
 
-  /** Until something changes, or until this moment. */
+  /** Waits for a state change, or until `untilMs`. */
   async #wait(untilMs: number | undefined): Promise<void> {
     const { signal, deps } = this.#parts;
     signal.throwIfAborted();
@@ -190,7 +189,7 @@ export class PartitionQueue {
     await this.#changed.wait().finally(() => timer.abort(null));
   }
 
-  /** Rejects for bugs only, which end the process. */
+  /** Rejects only on a bug, which should crash the process. */
   async #send({ batch, partition, attempt, stamp }: Extract<Step<Closed>, { kind: "send" }>): Promise<void> {
     const { destination, signal } = this.#parts;
     let error: DeliveryError | undefined;
@@ -246,7 +245,7 @@ export class PartitionQueue {
     old.batch.release();
   }
 
-  /** What the window asked for could not be done. */
+  /** Handles the failure of an "init-producer" or "fix" step. */
   #hold(error: unknown): void {
     this.#parts.signal.throwIfAborted();
     if (!(error instanceof DeliveryError)) throw error;

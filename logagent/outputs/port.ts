@@ -3,32 +3,31 @@ import type { Problem, SinkProblemCode } from "../../conf/diagnostics/problems.t
 import type { LineSpans } from "../pipeline/framing/types.ts";
 
 /**
- * Where lines go. One contract test-suite runs for every driver. A driver accepts spans, gathers them into batches by
- * partition (spans of many files in one batch, with a ledger of (file, from, to)), delivers, retries in order for as long as
- * it takes, and reports bytes as acknowledged only when they are durable at the destination (Kafka: acks=all; file:
- * fdatasync).
+ * An output. It batches lines by partition, sends them, and retries in order without limit. It acknowledges bytes only
+ * once they are durable (Kafka: acks=all; file: fdatasync). To add a driver, implement `Destination` in
+ * batching/destination.ts. One contract test suite runs against all drivers.
  */
 export interface Sink extends AsyncDisposable {
   /**
-   * Takes every line of `spans`. Resolves when the driver no longer needs `spans.bytes` and has room for more (this is
-   * the backpressure): not when the lines are acknowledged. Waits, without bound, while the destination is away or the
-   * topic does not exist; rejects only with the signal's reason, having then taken nothing of `spans`.
+   * Accepts all lines of `spans`. Resolves when `spans.bytes` can be reused and there is room for more, which is the
+   * backpressure; it does not wait for the acknowledgement. It blocks while the destination is unavailable or the topic
+   * is missing. If the signal aborts, it rejects and has accepted none of the lines.
    */
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void>;
-  /** Sends what is gathered now and resolves when everything accepted so far is settled; rejects with the signal's reason. */
+  /** Sends pending batches now. Resolves when everything accepted so far is settled, or rejects when the signal aborts. */
   flush(options: { readonly signal: AbortSignal }): Promise<void>;
-  /** What the driver knows of a topic; "unknown" before the first delivery to it. */
+  /** The status is "unknown" until the first delivery to the topic. */
   topic(name: string): TopicStatus;
-  /** For a topic that waits: does the partition of this file's lines take lines all the same? */
+  /** For a topic whose status is "waiting": does the partition for this file and key still accept lines? */
   flows?(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean;
   /**
-   * A task has ended. The lines of these files are dropped without an acknowledgement, unless they are on their way already.
-   * Its topics are no longer asked about, unless other lines wait for them.
+   * Called when a task ends. Drops the lines of its files without acknowledging them, unless they are already in
+   * flight. Stops refreshing the metadata of its topics, unless other lines are waiting for them.
    */
   letGo?(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
-  /** Bytes of lines accepted and not yet acknowledged. */
+  /** File bytes that are accepted but not yet acknowledged. */
   readonly inFlightBytes: number;
-  /** Stops at once; what is not acknowledged stays unacknowledged. Idempotent. */
+  /** Stops immediately, without waiting for acknowledgements. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -36,29 +35,29 @@ export interface Delivery {
   readonly topic: string;
   readonly file: ShippedFile;
   readonly spans: LineSpans;
-  /** When the chunk was read, milliseconds since the Unix epoch: the records' timestamp. */
+  /** When the chunk was read, in milliseconds since the Unix epoch. Becomes the record timestamp. */
   readonly readAtMs: number;
-  /** Headers `ip`, `path`, `pos` on each record. */
+  /** Whether records get the headers `ip`, `path` and `pos`. */
   readonly headers: boolean;
-  /** Absent: that of the sink. */
+  /** Defaults to `sink.compression`. */
   readonly compression?: Entry["compression"];
 }
 
-/** A file as a sink sees it. Ranges are reported for each delivery whole or in parts, in any order across partitions. */
+/** The sink's view of a source file. A delivery may be settled in pieces, and in any order across partitions. */
 export interface ShippedFile {
-  /** Minted once, unique in the fleet, ASCII: the part of header `pos` before the colon. */
+  /** Fleet-wide unique ASCII id: the part of the `pos` header before the colon. */
   readonly id: string;
-  /** The identity of this agent: header `ip`. */
+  /** The agent's identity, for the `ip` header. */
   readonly ip: string;
-  /** Stands in for `ip` in the choice of the partition. It stays the same when the machine gets another address. */
+  /** Replaces `ip` in the partition hash, so that the partition survives a change of address. */
   readonly partitionBy?: string | undefined;
-  /** The path it was found at: header `path`, and with `ip` the choice of the partition. */
+  /** The path where the file was found. Used for the `path` header and the partition hash. */
   readonly path: string;
-  /** The path of the entry that ships it: it stands in a dead letter. */
+  /** The path of the entry that ships the file. Written to dead letters. */
   readonly entry?: string;
-  /** The bytes [from, to) are durable at the destination, `lines` records of them. */
+  /** The bytes [from, to), which made `lines` records, are durable at the destination. */
   acked(from: number, to: number, lines: number): void;
-  /** The destination refused these bytes permanently; they count as settled. The error goes to the status and the log. */
+  /** The destination rejected these bytes permanently. They count as settled; the error goes to the status and the log. */
   rejected(from: number, to: number, lines: number, error: Rejection): void;
 }
 
@@ -71,8 +70,8 @@ export interface Rejection {
 export type TopicStatus =
   | { readonly kind: "unknown" }
   | { readonly kind: "ready"; readonly warnings: readonly TopicWarning[] }
-  /** Deliveries to it wait; `sinceMs` (wall clock) is the start of the trouble. */
+  /** Deliveries are blocked. `sinceMs` is the wall-clock time of the first failure. */
   | { readonly kind: "waiting"; readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number };
 
-/** What makes an acknowledgement weaker than ops may think. */
+/** Topic settings that make acks=all weaker than an operator may expect. */
 export type TopicWarning = "one replica" | "min.insync.replicas 1";

@@ -3,29 +3,29 @@ import type { DeliveryError, Destination, TopicInfo } from "./destination.ts";
 import type { QueueDeps } from "./options.ts";
 import type { ShippedFile } from "./port.ts";
 
-/** What a queue asks of its topic. */
+/** What a partition queue needs from its topic. */
 export interface QueueHost {
   readonly name: string;
   readonly info: TopicInfo;
-  /** How often the topic was described so far. */
+  /** Incremented by each metadata refresh. */
   readonly descriptions: number;
-  /** Has the topic described again. Then the host calls `wake()`. */
+  /** Requests a metadata refresh. The host calls `wake()` when it is done. */
   refresh(): void;
-  /** The queue is no longer full, though no line has left it. */
+  /** The queue is no longer full, because compression has caught up. */
   hasRoomAgain(): void;
   isWanted(file: ShippedFile): boolean;
-  /** Trouble of this partition, or undefined when it is over. */
+  /** Sets the partition's current error. Undefined clears it. */
   trouble(partition: number, error: DeliveryError | undefined): void;
-  /** The topic refused these lines for good. They are among the dead letters. */
+  /** These lines were rejected permanently and dead-lettered. */
   refused(lines: BatchLedger, error: DeliveryError): void;
-  /** These lines have left the queue, and their bytes are free again. */
+  /** These lines have left the queue, so their memory can be released. */
   freed(lines: BatchLedger): void;
 }
 
 export interface QueueParts {
   readonly destination: Destination;
   readonly deps: QueueDeps;
-  /** Resolves when batches that are not full have waited long enough. */
+  /** Resolves when the linger time is over. */
   readonly linger: () => Promise<void>;
   /** Aborted when the sink closes. */
   readonly signal: AbortSignal;

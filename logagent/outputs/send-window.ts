@@ -4,20 +4,19 @@ import type { Random } from "../../base/random.ts";
 import type { DeliveryError, ProducerIdentity, ProducerStamp } from "./destination.ts";
 
 /**
- * Batches of a numbered partition on their way at one time. Kafka remembers the last five of a producer (KIP-98): one that is
- * sent again is known there as long as no more than five were sent and not settled.
+ * Like `max.in.flight.requests.per.connection`, but per partition. A broker remembers a producer's last five batches,
+ * so it can deduplicate a retry only if at most five are unacknowledged.
  */
 export const SENT_MAX = 5;
 
 const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
 const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 const EPOCH_MAX = 0x7fff;
-/** Sequence numbers begin again at 0 behind the largest 32-bit integer. */
+/** Sequence numbers wrap to 0 after the largest int32. */
 const SEQUENCES = 2 ** 31;
 
-/** What to do next. */
 export type Step<B> =
-  /** Hand this batch over; {@link SendWindow.answered} is told how it went. */
+  /** Send this batch, and report the result to {@link RetryWindow.completed}. */
   | {
       readonly kind: "send";
       readonly batch: B;
@@ -25,14 +24,14 @@ export type Step<B> =
       readonly partition: number;
       readonly stamp: ProducerStamp | undefined;
     }
-  /** Find out who sends: the identity of this process, or `isFresh`, one that nobody has sent with yet. */
+  /** Get a producer id: the shared one, or with `isFresh` an unused one. */
   | { readonly kind: "identify"; readonly isFresh: boolean }
-  /** The destination does not take the batch as it is: `replace` it. Nothing is on its way. */
+  /** The batch was rejected as it is, so `replace` it. Nothing is in flight. */
   | { readonly kind: "mend"; readonly batch: B; readonly error: DeliveryError }
-  /** Until something is answered or added, or until this moment. */
+  /** Wait until an attempt completes or a batch is added, or until `untilMs`. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
-/** The moment, and chance: nothing here has its own. */
+/** Time and randomness are passed in, so that this module stays pure. */
 export interface Now {
   readonly nowMs: number;
   readonly random: Random;
@@ -41,34 +40,34 @@ export interface Now {
 interface Slot<B> {
   readonly batch: B;
   readonly lines: number;
-  /** Base sequence, once it was sent; it keeps it until the producer or its epoch changes. */
+  /** Base sequence, assigned on the first send. Retries keep it until the producer id or epoch changes. */
   sequence: number | undefined;
-  /** Of the attempt that is on its way. */
+  /** Id of the in-flight attempt. */
   attempt: number | undefined;
   outcome: "durable" | DeliveryError | undefined;
-  /** An attempt has ended without telling whether the destination has it. */
+  /** Some attempt succeeded or had an unknown outcome, so the destination may have the batch. */
   mayBeWritten?: boolean;
 }
 
 /**
- * Which batch of a partition is sent when, and as what: the rules by which order holds and nothing is appended twice,
- * whatever fails. Pure.
+ * The idempotent producer's state machine for one partition. It decides when each batch is sent or retried, and with
+ * which sequence, so that failures neither reorder nor duplicate lines. Pure.
  *
- * - Batches are settled in their order only.
- * - After a failure nothing new is sent until everything on its way is answered; then all that is not settled is sent again from
- *   the first on, with the same sequence numbers. The broker tells which it has.
- * - The first batch of a round goes alone until it is answered. A broker that knows nothing of a producer takes any sequence
- *   number (KIP-360): if two were on their way, it could refuse the first and take the second.
- * - A sequence that the broker cannot continue, and a gap where a line was given up, end the epoch: the next one begins at 0,
- *   and what is on its way under the old one is refused.
+ * - Batches are settled strictly in order.
+ * - After a failure, nothing is sent until all in-flight attempts have completed. A new round then retries every
+ *   unsettled batch with its original sequence, and the broker drops duplicates.
+ * - The first batch of a round is sent alone. A broker with no state for a producer accepts any sequence (KIP-360), so
+ *   with two in flight it could reject the first and append the second.
+ * - An out-of-order sequence, or a gap left by a dropped line, bumps the epoch. Sequences restart at 0, and the broker
+ *   rejects late requests from the old epoch.
  */
 export class SendWindow<B> {
   readonly #sentMax: number;
   readonly #slots: Slot<B>[] = [];
-  /** Slots from the first on that were sent in this round. */
+  /** Number of leading slots that were sent in this round. */
   #sent = 0;
   #onTheirWay = 0;
-  /** The first batch of this round was taken: others may be sent beside it. */
+  /** The first batch of this round succeeded, so the rest can be pipelined. */
   #isProven = false;
   #isBroken = false;
   #refusal: DeliveryError | undefined;
@@ -81,33 +80,33 @@ export class SendWindow<B> {
   #needsFresh = false;
   #nextSequence = 0;
 
-  /** Without numbers a batch goes alone, and one whose fate is unknown may be appended twice. */
+  /** Without idempotence only one batch is in flight, and a retry after an unknown outcome may duplicate it. */
   constructor(options: { readonly isNumbered: boolean }) {
     this.#isNumbered = options.isNumbered;
     this.#sentMax = options.isNumbered ? SENT_MAX : 1;
   }
 
-  /** Batches that are not settled. */
+  /** Number of unsettled batches. */
   get size(): number {
     return this.#slots.length;
   }
 
-  /** Is no batch on its way? Only then may one be replaced. */
+  /** No batch is in flight. Batches can be replaced only in this state. */
   get isQuiet(): boolean {
     return this.#onTheirWay === 0;
   }
 
-  /** Nothing is sent before this moment: a back-off. */
+  /** End of the current backoff. */
   get notBeforeMs(): number {
     return this.#notBeforeMs;
   }
 
-  /** In order; whoever empties the window owns them. */
+  /** In order. The caller of `clear()` must release them. */
   *batches(): Generator<B> {
     for (const { batch } of this.#slots) yield batch;
   }
 
-  /** The batches that can change without making a wanted one come twice. One that may be written has to keep its numbers. */
+  /** Batches that can be replaced safely. If a wanted batch may be written, a new sequence would duplicate it. */
   changeable(isWanted: (batch: B) => boolean): readonly B[] {
     const mustKeepNumbers = this.#slots.some(
       ({ batch, mayBeWritten }) => mayBeWritten === true && isWanted(batch),
@@ -117,12 +116,11 @@ export class SendWindow<B> {
       .map(({ batch }) => batch);
   }
 
-  /** Puts a batch behind the last one. */
   add(batch: B, lines: number): void {
     this.#slots.push({ batch, lines, sequence: undefined, attempt: undefined, outcome: undefined });
   }
 
-  /** `partition`: where the batches go by what is known now. It holds for a whole round. */
+  /** `partition` is the target according to current metadata. A change takes effect only between rounds. */
   next(now: { readonly nowMs: number; readonly partition: number }): Step<B> {
     const slot = this.#slots[this.#sent];
     const limit = this.#isProven ? this.#sentMax : 1;
@@ -140,22 +138,22 @@ export class SendWindow<B> {
     return { kind: "send", batch: slot.batch, attempt: slot.attempt, partition, stamp: this.#stamp(slot) };
   }
 
-  /** The answer to "identify". */
+  /** Completes an "init-producer" step. */
   identified(identity: ProducerIdentity): void {
     invariant(this.#identity === undefined, "an identity is taken when there is none");
     this.#identity = identity;
     this.#needsFresh = false;
   }
 
-  /** "identify" or "mend" could not be done. After a back-off the destination is asked again: it may take the batch by then. */
+  /** An "init-producer" or "fix" step failed. After a backoff the batch is retried unchanged, since it may pass by then. */
   held(error: DeliveryError, now: Now): void {
     this.#refusal = undefined;
     this.#backOff(error, now);
   }
 
   /**
-   * An attempt has ended, with `error` or durable. Returns the batches that are settled by it, in order; and, when a round
-   * has failed and is over, why.
+   * Records the result of an attempt; no `error` means durable. Returns the batches that it settles, in order. If it
+   * ends a failed round, also returns that round's error.
    */
   answered(
     attempt: number,
@@ -180,7 +178,7 @@ export class SendWindow<B> {
     return { settled, failure };
   }
 
-  /** The parts take the place of a batch, and its sequence numbers. If lines are missing, the numbers have a gap, so a new epoch begins. */
+  /** Replaces a batch with `parts`, which take over its sequence range. Missing lines leave a gap, which bumps the epoch. */
   replace(old: B, parts: readonly { readonly batch: B; readonly lines: number }[]): void {
     const at = this.#slots.findIndex(({ batch }) => batch === old);
     const before = this.#slots[at];
@@ -201,14 +199,13 @@ export class SendWindow<B> {
     this.#notBeforeMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Forgets all batches. */
   clear(): void {
     this.#slots.length = 0;
   }
 
   #aim(partition: number): number {
     if (this.#sent > 0 && this.#partition !== undefined) return this.#partition;
-    // Another queue may send there under the same identity: two that count by themselves must not.
+    // Another queue may produce to the new partition with the shared producer id, and their sequences would collide.
     if (this.#partition !== undefined && this.#partition !== partition) this.#newProducer();
     this.#partition = partition;
     return partition;
@@ -223,7 +220,7 @@ export class SendWindow<B> {
     return { ...this.#identity, baseSequence: slot.sequence };
   }
 
-  /** Everything is answered, and the first batch has failed. */
+  /** Called when all attempts have completed and the oldest batch has failed. */
   #endRound(now: Now): DeliveryError {
     const error = this.#slots[0]?.outcome;
     invariant(error !== undefined && error !== "durable", "the first batch of a failed round has failed");

@@ -5,7 +5,7 @@ import { partitionHash } from "./partition-for.ts";
 import type { Delivery } from "./port.ts";
 import type { Share } from "./topic-queues.ts";
 
-/** Cuts a delivery by partition, and says how much memory each part takes. */
+/** Splits a delivery by key, and computes each slice's partition hash and memory charge. */
 export function sharesOf(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,

@@ -1,10 +1,8 @@
-/** Maps the errors of a sink to problem codes. */
-
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { type Problem, problem, type SinkProblemCode } from "../../conf/diagnostics/problems.ts";
 import { DeliveryError } from "./destination.ts";
 
-/** Kafka error names, errnos and the sinks' own error codes, by the problem that they cause. */
+/** Kafka error names, errnos and the sinks' own error codes, grouped by the problem that they are reported as. */
 const ERROR_CODES = {
   "kafka-unreachable": [
     "ECONNABORTED",
@@ -62,7 +60,7 @@ const BY_ERROR_CODE = new Map(
   ),
 );
 
-/** Why deliveries wait after `error`. `topic` is absent if the error holds up all topics. */
+/** The problem to report while `error` blocks deliveries. `topic` is absent if all topics are blocked. */
 export function sinkProblem(error: unknown, topic?: string): Problem<SinkProblemCode> {
   const code = errorCode(error);
   const named = error instanceof DeliveryError ? error.problemCode : undefined;

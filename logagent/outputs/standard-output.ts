@@ -6,9 +6,9 @@ const ACCESS_MODE = 0o3;
 const READ_WRITE = 0o2;
 
 /**
- * Refuses a process that was started with standard output closed: Node has put /dev/null in its place by then, for reading
- * and writing (as supervisors do that want no output), and every line would count as delivered. A shell's `> /dev/null`,
- * which is for writing alone, is taken at its word. Throws CodedError "ENOSTDOUT". Knows nothing where there is no /proc.
+ * Throws CodedError "ENOSTDOUT" if the process was started with stdout closed. Node then opens /dev/null read-write in
+ * its place (as do supervisors that discard output), and every line would count as delivered. A shell's `> /dev/null`
+ * is write-only and is accepted as intentional. Without /proc nothing is detected.
  */
 export function refuseClosedStandardOutput(): void {
   if (!isNowhere()) return;
@@ -25,7 +25,7 @@ function isNowhere(): boolean {
     if (readlinkSync("/proc/self/fd/1") !== "/dev/null") return false;
     flags = /^flags:\s*([0-7]+)$/m.exec(readFileSync("/proc/self/fdinfo/1", "utf8"))?.[1];
   } catch {
-    return false; // no /proc: it cannot be told
+    return false; // no /proc
   }
   return flags !== undefined && (Number.parseInt(flags, 8) & ACCESS_MODE) === READ_WRITE;
 }

@@ -10,12 +10,12 @@ import {
 } from "./destination.ts";
 import { LineBatch, lineTopic, newLineBatch, newlineBytes } from "./line-batch.ts";
 
-/** Small, so that a reader that stops holds little. */
+/** Small, so that a stalled reader holds little memory. */
 const BATCH_BYTES_MAX = 64 * 1024;
 
 /**
- * The lines of all topics on one stream, whole and each with a newline. They count as acknowledged when the system has taken them
- * from this process, which is all that a pipe can promise; a reader that does not read makes deliveries wait.
+ * Writes the lines of all topics to one stream. A line is acknowledged once the kernel has accepted it, which is all
+ * that a pipe can guarantee. A slow reader causes backpressure.
  */
 export class StreamDestination implements Destination {
   readonly newBatch = newLineBatch;
@@ -24,12 +24,11 @@ export class StreamDestination implements Destination {
   #failed: Error | undefined;
   #onGone: ((error: DeliveryError) => void) | undefined;
 
-  /** The stream is not closed by the sink. `onGone` is told once that it takes nothing more, ever. */
+  /** The sink never closes the stream. `onGone` is called once, when the stream fails permanently. */
   constructor(stream: Writable, onGone?: (error: DeliveryError) => void) {
     this.#stream = stream;
     this.#onGone = onGone;
-    // For good: a write that is pending when the sink is closed may fail later, and an error that nobody listens to would end
-    // the process.
+    // Never removed: a pending write can fail after `close()`, and an unhandled "error" event would crash the process.
     stream.on("error", (error) => {
       if (this.#failed !== undefined) return;
       this.#failed = error;

@@ -13,7 +13,7 @@ import type { QueueHost, QueueParts } from "./queue-host.ts";
 import { sinkProblem } from "./sink-problem.ts";
 import type { TroubleLog } from "./trouble-log.ts";
 
-/** A topic is asked about again after this time at most: its partitions may have grown. */
+/** Like `metadata.max.age.ms`. The refresh detects added partitions. */
 export const DESCRIBE_AGAIN_MS = 5 * 60_000;
 export const DESCRIBE_BACKOFF = { baseMs: 250, maxMs: 5_000 };
 
@@ -22,10 +22,10 @@ interface Trouble {
   readonly sinceMs: number;
 }
 
-/** Lines that were in a queue when the number of partitions changed. Later lines of their paths must not overtake them. */
+/** Lines that were queued when the partition count changed. Later lines of the same paths must not overtake them. */
 interface Leftover {
   readonly index: number;
-  /** The number before the change. */
+  /** The partition count before the change. */
   readonly partitions: number;
   readonly paths: ReadonlySet<string>;
 }
@@ -36,27 +36,26 @@ interface TopicParts extends QueueParts {
   readonly onFreed: (lines: BatchLedger) => void;
 }
 
-/** One topic: what is known of it, and the queues of its partitions. Trouble of one partition holds up no other. */
+/** One topic's metadata and partition queues. A failing partition does not block the others. */
 export class TopicQueues implements QueueHost {
   readonly name: string;
   readonly #parts: TopicParts;
   readonly #account: ByteAccount;
-  /** A queue is never dropped. A new one would use the same sequence numbers again. */
+  /** Queues are never removed, because a new one would reuse sequence numbers. */
   readonly #queues = new Map<number, PartitionQueue>();
   readonly #leftovers = new Set<Leftover>();
   readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #troubles = new Map<number | "topic", Trouble>();
   readonly #warned = new Set<string>();
-  /** It is shut until the first description, and while the topic as a whole is in trouble. */
+  /** Closed until the first metadata arrives, and while a required refresh keeps failing. */
   readonly #admission = new Gate();
   #info: TopicInfo | undefined;
   #descriptions = 0;
   #describedAtMs = 0;
   #isDescribing = false;
-  /** Lines wait for the next description. */
   #isStale = true;
   #waitingDeliveries = 0;
-  /** A task has let go of the topic, and no delivery has come since. */
+  /** A task has abandoned the topic, and nothing has been delivered since. */
   #isLetGo = false;
 
   constructor(name: string, parts: TopicParts) {
@@ -82,7 +81,7 @@ export class TopicQueues implements QueueHost {
     return this.#descriptions;
   }
 
-  /** Waits until the partitions of a delivery take lines and have room, and then appends the lines. */
+  /** Waits until the target partitions accept lines and memory is available, then appends the lines. */
   async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { bytes, deps } = this.#parts;
     const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
@@ -95,7 +94,7 @@ export class TopicQueues implements QueueHost {
       if (!this.#admission.isOpen) await this.#admission.wait({ signal });
       while (!bytes.tryTake(this.#account, chargedBytes, isPaused)) {
         await bytes.take(this.#account, chargedBytes, { signal, isPaused });
-        // The partitions may have changed since the bytes were granted.
+        // A partition may have filled up or failed since the memory was granted.
         if (!isPaused()) break;
         bytes.give(this.#account, chargedBytes);
       }
@@ -107,7 +106,7 @@ export class TopicQueues implements QueueHost {
       this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
 
-  /** May lines of a file go to their partition now? */
+  /** Whether the partition for this file and key accepts lines now. */
   takes(file: ShippedFile, key: Uint8Array | undefined): boolean {
     if (!this.#admission.isOpen) return false;
     if (this.#troubles.size + this.#leftovers.size === 0) return true;
@@ -117,7 +116,7 @@ export class TopicQueues implements QueueHost {
     return this.#queues.get(target)?.isStuck !== true && !this.#leftovers.values().some(isOvertaken);
   }
 
-  /** Resolves when every line accepted so far has left. */
+  /** Resolves when every line accepted so far has left its queue. */
   async drain(): Promise<void> {
     await Promise.all(this.#queues.values().map((queue) => queue.drain()));
   }
@@ -129,7 +128,7 @@ export class TopicQueues implements QueueHost {
     this.#forgetTroubleIfUnused();
   }
 
-  /** Ends every wait for the topic; the sink is closing. */
+  /** Rejects all waiters and discards the queues. Called when the sink closes. */
   fail(reason: unknown): void {
     this.#admission.fail(reason);
     for (const queue of this.#queues.values()) queue.discard();
@@ -181,7 +180,7 @@ export class TopicQueues implements QueueHost {
 
   #hasRoomFor(shares: readonly Share[]): boolean {
     if (!this.#admission.isOpen) return false;
-    // Mostly no partition holds anything up, and the lines need no look.
+    // Fast path: no partition can be blocked or full, so skip the per-slice checks.
     if (this.#troubles.size + this.#leftovers.size === 0 && this.#account.heldBytes < UNPREPARED_BYTES_MAX)
       return true;
     return shares.every(
@@ -263,13 +262,13 @@ export class TopicQueues implements QueueHost {
   }
 }
 
-/** The lines of a delivery that go to one partition. */
+/** Consecutive lines of a delivery that go to one partition. */
 export interface Share {
   readonly delivery: Delivery;
   readonly key: Buffer | undefined;
-  /** It chooses the partition. */
+  /** The partition is `hash % partitions`. */
   readonly hash: number;
-  /** What each line is charged beyond its bytes in the file. */
+  /** Memory charged per line on top of its file bytes. */
   readonly lineOverheadBytes: number;
   readonly chargedBytes: number;
 }

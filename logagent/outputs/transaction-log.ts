@@ -3,19 +3,19 @@ import { CodedError } from "../../base/errors.ts";
 import type { Batch, Destination, SendTarget } from "./destination.ts";
 import type { Position, PositionWrite } from "./transactional-port.ts";
 
-/** A destination that writes lines and positions in one transaction. It keeps producer ids, epochs and sequences to itself. */
+/** A destination that writes lines and positions atomically. It manages producer ids, epochs and sequences itself. */
 export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
   /**
-   * Makes sure of the positions topic, fences every former producer of this id, and ends its open transaction.
-   * Rejects with DeliveryError while it cannot: ask again after a back-off.
+   * Ensures that the positions topic exists, fences earlier producers with this transactional id, and ends their open
+   * transaction. After a DeliveryError, retry with backoff.
    */
   fence(options: Abortable): Promise<Producer>;
   /**
-   * The last committed value of each key that begins with `prefix`, up to the end that the log has at the call. Deleted keys
-   * are left out. It fences nobody, and waits for transactions that are open before that end. Rejects with DeliveryError.
+   * Returns the last committed value of each live key with this prefix, up to the log end offset at the time of the
+   * call. It fences no producer, and waits for open transactions below that offset. Rejects with DeliveryError.
    */
   read(prefix: Uint8Array, options: Abortable): Promise<readonly Position[]>;
-  /** Ends the last producer, and aborts its open transaction if that can be done. It rejects only with the signal's reason. */
+  /** Closes the current producer and tries to abort its open transaction. Rejects only if the signal aborts. */
   retire(options: Abortable): Promise<void>;
 }
 
@@ -23,42 +23,42 @@ export interface TransactionLogOptions {
   /** The transactional id. */
   readonly id: string;
   readonly positionsTopic: string;
-  /** The destination aborts a transaction that is open for longer, and fences its producer. */
+  /** `transaction.timeout.ms`. The coordinator aborts a transaction that stays open longer, and fences its producer. */
   readonly timeoutMs: number;
 }
 
 /**
- * One producer. It has one transaction at a time, which the first `send` or `put` begins.
+ * A transactional producer. It has one transaction at a time, which the first `send` or `put` begins.
  *
- * A method that rejects with {@link ProducerLost} or with the signal's reason ends the producer. Only `fence` goes on from there.
+ * After a method rejects with {@link ProducerLost} or the signal's reason, the producer is unusable: call `fence`.
  */
 export interface Producer {
   /**
-   * Resolves once the prepared batch is in the transaction. Call it for all batches without waiting: those of a partition keep
-   * the order of the calls. Passing trouble is retried for a short time. After a DeliveryError only `abort` is left, and the
-   * later batches of that partition reject with the code {@link SKIPPED}. The batch stays the caller's, and may be sent again.
-   * Its memory is in use until the call has settled.
+   * Resolves once the prepared batch is written in the transaction. Call it for all batches without awaiting; each
+   * partition keeps the call order. Retriable errors are retried briefly. After a DeliveryError the transaction must be
+   * aborted, and later batches of that partition reject with {@link SKIPPED}. The caller still owns the batch and may
+   * send it again, but must not release it before the call settles.
    */
   send(target: SendTarget, batch: Batch): Promise<void>;
-  /** Like `send`, for the positions topic. It takes any number of records. */
+  /** Like `send`, for any number of records to the positions topic. */
   put(records: readonly PositionWrite[]): Promise<void>;
   /**
-   * Call it when every `send` and `put` has resolved. Resolves once the transaction is committed. Without an answer it asks again.
-   * After ProducerLost the outcome is unknown. It never rejects with DeliveryError.
+   * Call it after every `send` and `put` has resolved. Resolves once the transaction is committed, and retries if there
+   * is no response. After ProducerLost the outcome is unknown. It never rejects with DeliveryError.
    */
   commit(options: Abortable): Promise<void>;
   /**
-   * Waits for the sends that are on their way, and resolves once nothing of this transaction can be committed, not even by a
-   * request that arrives late. Then the next one may begin. It never rejects with DeliveryError.
+   * Waits for in-flight sends, and resolves once nothing of this transaction can be committed, even by a delayed
+   * request. The next transaction may then begin. It never rejects with DeliveryError.
    */
   abort(options: Abortable): Promise<void>;
 }
 
-/** The code of a DeliveryError for a batch that is not to blame: another one has failed before it. */
+/** DeliveryError code for a batch that was not sent because an earlier one failed. */
 export const SKIPPED = "TRANSACTION_SKIPPED";
 
 /**
- * The producer is gone: it was fenced, timed out, has expired, or has lost touch with the destination. A successor may be the
- * cause in each case, so `read` comes before the next `fence`. The message is a sentence for people.
+ * The producer was fenced, timed out, expired or lost contact with the brokers. The cause may always be a successor
+ * with the same transactional id, so call `read` before the next `fence`. The message is shown to operators.
  */
 export class ProducerLost extends CodedError {}

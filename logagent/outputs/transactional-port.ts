@@ -2,27 +2,27 @@ import type { Problem, SinkProblemCode } from "../../conf/diagnostics/problems.t
 import type { Delivery, ShippedFile, Sink } from "./port.ts";
 
 /**
- * A sink that commits lines together with the positions of their files. It takes lines within a session, which lasts from `open()` until
- * it is lost. Beyond what {@link Sink} says:
+ * An exactly-once output: it commits lines and their files' positions in one transaction. It accepts lines during a
+ * session, which lasts from `open()` until it is lost. In addition to the contract of {@link Sink}:
  *
- * - The file of each delivery is a {@link PositionedFile}, and its deliveries come in order, without a gap.
- * - A delivery is settled whole, and only after its commit. That holds for a delivery without lines too.
- * - Outside a session `deliver()` waits for its signal and takes nothing. So does a delivery of a file from an earlier session.
- * - After `letGo()` no line of these files is committed. If the commit of some was asked for already, the session is lost instead.
+ * - Each delivery's file is a {@link PositionedFile}, and its deliveries arrive in order, without gaps.
+ * - A delivery is settled as a whole, after its commit, even if it has no lines.
+ * - Outside a session, or for a file from an earlier session, `deliver()` accepts nothing and waits for its signal.
+ * - After `abandon()` no line of those files is committed. If their commit was already requested, the session is lost.
  */
 export interface TransactionalSink extends Sink {
   /**
-   * Fences every former producer of this identity, and resolves with the committed positions of the identity. It tries until it succeeds,
-   * and `state` says why it waits. It rejects with the signal's reason, or when the sink is closed. A session that still lasts ends without
-   * a notice. If a successor has come since the last session, it fences nobody, and the new session is `superseded` at once. The call
-   * after a `superseded` session always fences.
+   * Fences all earlier producers of this identity, and resolves with its committed positions. It retries until it
+   * succeeds, with the current error in `state`, and rejects if the signal aborts or the sink closes. A running session
+   * ends silently. If a successor has taken over since the last session, nothing is fenced and the new session is
+   * `superseded` immediately. The call after a `superseded` session always fences.
    */
   open(options: { readonly signal: AbortSignal }): Promise<Session>;
   deliver(
     delivery: Delivery & { readonly file: PositionedFile },
     options: { readonly signal: AbortSignal },
   ): Promise<void>;
-  /** Has the changes written by the next transaction. Staging the same object again before that adds nothing. `flush()` waits for it. */
+  /** Adds the changes to the next transaction. Staging the same object twice is a no-op. `flush()` waits for them. */
   stage(changes: StagedChanges): void;
   letGo(task: { readonly topics: readonly string[]; readonly files: readonly ShippedFile[] }): void;
   readonly state: SessionState;
@@ -30,9 +30,9 @@ export interface TransactionalSink extends Sink {
 }
 
 export interface Session {
-  /** The last value of each key that begins with {@link keyPrefixOf} the identity. Deleted keys are left out. */
+  /** The last value of each live key with the identity's prefix ({@link keyPrefixOf}). */
   readonly positions: readonly Position[];
-  /** Resolves when the session is lost. Nothing of it is acknowledged after that, and its lines and staged changes are dropped. */
+  /** Resolves when the session is lost. Its pending lines and staged changes are then dropped without acknowledgement. */
   readonly lost: Promise<SessionLoss>;
 }
 
@@ -41,7 +41,7 @@ export interface Position {
   readonly value: Buffer;
 }
 
-/** A put, or without a value a delete. Of two writes of a key in one transaction the later one counts. */
+/** A put, or a tombstone if `value` is undefined. Within a transaction the last write of a key wins. */
 export interface PositionWrite {
   readonly key: Buffer;
   readonly value: Buffer | undefined;
@@ -49,30 +49,31 @@ export interface PositionWrite {
 
 export interface PositionedFile extends ShippedFile {
   /**
-   * The writes that say that all before `to` is shipped: a put, and a delete if the key has changed. `to` is the end of a delivery that is
-   * not settled. It is asked anew for each attempt, after all earlier transactions are acknowledged. The attempt may be aborted.
+   * The writes that record everything before `to` as shipped: a put, plus a tombstone if the key has changed. `to` is
+   * the end of an unsettled delivery. Called for each attempt, after all earlier transactions are acknowledged. The
+   * attempt may still abort.
    */
   positionAt(to: number): readonly PositionWrite[];
 }
 
-/** Changes of positions that come without a line. */
+/** Position changes that are not tied to a line. */
 export interface StagedChanges {
   /**
-   * It is asked as late as `positionAt()`, and anew for each attempt, so an offset in it is never behind a committed one. In the
-   * transaction these writes stand before those of `positionAt()`.
+   * Called for each attempt, at the same time as `positionAt()`, so its offsets never lag the committed ones. In the
+   * transaction these writes precede those of `positionAt()`.
    */
   writes(): readonly PositionWrite[];
-  /** What `writes()` returned last is committed. The lines of that transaction are acknowledged right after this call. */
+  /** The last result of `writes()` is committed. That transaction's lines are acknowledged right after this call. */
   committed(): void;
 }
 
 export interface SessionLoss {
   /**
-   * - `superseded`: another run has taken the transactional id. To open again would fence that run.
-   * - `in-doubt`: only the topic knows what is committed. Open again at once.
+   * - `superseded`: another run has taken the transactional id. Opening again would fence that run.
+   * - `in-doubt`: only the positions topic shows what is committed. Open again immediately.
    */
   readonly kind: "superseded" | "in-doubt";
-  /** A sentence for people. */
+  /** Shown to operators. */
   readonly reason: string;
 }
 
@@ -81,24 +82,24 @@ export type SessionState =
   | { readonly kind: "closed"; readonly loss: SessionLoss | undefined }
   | { readonly kind: "opening" | "open"; readonly trouble: SessionTrouble | undefined };
 
-/** What holds up all transactions. `topic()` reports it for each topic too. */
+/** An error that blocks all transactions. `topic()` also reports it for every topic. */
 export interface SessionTrouble {
   readonly problem: Problem<SinkProblemCode>;
   /** Milliseconds since the Unix epoch. */
   readonly sinceMs: number;
 }
 
-/** Since the sink was made. */
+/** Totals since the sink was created. */
 export interface TransactionCounts {
   readonly committed: number;
   readonly aborted: number;
-  /** How often the producer was lost: to a timeout, to a successor, or with the connection. */
+  /** Producers lost to a timeout, a successor or a connection failure. */
   readonly fenced: number;
-  /** From the first request of each committed transaction to its commit, summed up. */
+  /** Total duration of committed transactions, from the first request to the commit. */
   readonly commitSeconds: number;
 }
 
-/** Every key of an identity begins with this. No identity has a slash. The sink keeps the key `<prefix>run` for itself. */
+/** The prefix of all keys of an identity. Identities contain no slash. The sink reserves the key `<prefix>run`. */
 export function keyPrefixOf(identity: string): string {
   return `${identity}/`;
 }

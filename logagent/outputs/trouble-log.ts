@@ -2,27 +2,27 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { DeliveryError } from "./destination.ts";
 
-/** While topics are held up, a line says so this often, with counts. */
+/** Interval of the summary that is logged while topics are blocked. */
 export const REMIND_MS = 60_000;
-/** Lines about single topics in REMIND_MS; of more, as when the brokers of thousands are away, the reminder gives the number. */
+/** Limit on per-topic log lines per REMIND_MS. If thousands of topics fail at once, the summary has the count. */
 export const TOPIC_LINES_MAX = 20;
 
 interface HeldUp {
   readonly sinceMs: number;
   attempts: number;
-  /** Logged already. */
+  /** Error codes that were already logged. */
   readonly codes: Set<string>;
 }
 
 interface Refusals {
-  /** Since the log told of some. */
+  /** Rejected since the last log line. */
   lines: number;
   toldAtMs: number;
 }
 
 /**
- * What the log says of topics that are held up: that one is, for each reason once; every minute that some still are; and
- * that it is over; and of lines that a topic refuses for good. Never a line for each attempt, or for each line.
+ * Rate-limited logging of delivery failures. For a blocked topic it logs each error code once, a summary every minute,
+ * and the recovery. It also logs permanently rejected lines. It never logs once per attempt or per line.
  */
 export class TroubleLog {
   readonly #logger: Logger;
@@ -31,7 +31,7 @@ export class TroubleLog {
   readonly #refusals = new Map<string, Refusals>();
   #remindedAtMs = 0;
   #attempts = 0;
-  /** In this REMIND_MS. */
+  /** Per-topic log lines in the current window. */
   #topicLines = 0;
   #windowEndsMs = 0;
 
@@ -40,7 +40,6 @@ export class TroubleLog {
     this.#clock = options.clock;
   }
 
-  /** An attempt failed. */
   failed(topic: string, error: DeliveryError): void {
     const nowMs = this.#clock.monotonicMs();
     if (this.#topics.size === 0) this.#remindedAtMs = nowMs;
@@ -57,7 +56,7 @@ export class TroubleLog {
     if (nowMs - this.#remindedAtMs >= REMIND_MS) this.#remind(topic, error, nowMs);
   }
 
-  /** Delivery to the topic goes on. Does nothing when it was not held up. */
+  /** Does nothing if the topic was not blocked. */
   over(topic: string): void {
     const heldUp = this.#topics.get(topic);
     if (!this.#topics.delete(topic) || heldUp === undefined) return;
@@ -70,13 +69,13 @@ export class TroubleLog {
     );
   }
 
-  /** No entry waits for the topic any more. */
+  /** Called when no entry uses the topic any more. */
   letGo(topic: string): void {
     if (this.#topics.delete(topic) && this.#mayTell(this.#clock.monotonicMs()))
       this.#logger.info({ topic }, "A topic is no longer waited for");
   }
 
-  /** Lines were refused for good: told at once, and those that follow in REMIND_MS with the next one behind it. */
+  /** Logs a rejection immediately. Further ones within REMIND_MS are only counted, and included in the next log line. */
   refused(
     topic: string,
     {
