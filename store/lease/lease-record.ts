@@ -2,11 +2,11 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { BinaryReader } from "../proto/binary-reader.ts";
 import { BinaryWriter } from "../proto/binary-writer.ts";
 
-/** A lease as the backend keeps it. */
+/** A lease as stored in the backend. */
 export interface LeaseRecord {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** From the last checkpoint; 0: the full TTL. */
+  /** The remaining TTL at the last checkpoint. 0 means the full TTL. */
   readonly remainingSeconds: number;
 }
 
@@ -14,7 +14,7 @@ const ID_TAG = 0x08;
 const TTL_TAG = 0x10;
 const REMAINING_TAG = 0x18;
 
-/** The backend key of a lease: its id in 8 bytes, big-endian, two's complement. */
+/** The backend key of a lease: its id as a big-endian int64. */
 export function encodeLeaseKey(id: bigint): Buffer {
   const key = Buffer.alloc(8);
   key.writeBigInt64BE(id);

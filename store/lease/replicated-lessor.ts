@@ -69,9 +69,9 @@ export class DeadlineHeap {
 
 /** etcd lessor.go MaxLeaseTTL, in seconds. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** An expired lease whose revocation did not come about is told again after this (etcd lessor.go, 3 s). */
+/** An expired lease that hasn't been revoked is reported again after this interval (as in etcd lessor.go). */
 export const EXPIRED_RETRY_MS = 3000;
-/** The heap is built anew when renewals have left it this many times as long as there are leases. */
+/** Rebuild the heap when stale items make it this many times larger than the number of leases. */
 const STALE_DEADLINES_FACTOR = 8;
 const STALE_DEADLINES_MIN = 1024;
 
@@ -81,11 +81,11 @@ class LeaseState implements Lease {
   readonly id: bigint;
   readonly grantedTtlSeconds: number;
   readonly keys = new Set<string>();
-  /** From the last checkpoint; 0: the full TTL. */
+  /** The remaining TTL at the last checkpoint. 0 means the full TTL. */
   remainingSeconds: number;
-  /** On the leader's monotonic clock; undefined while this member does not lead. */
+  /** On the monotonic clock. Undefined unless this member is the leader. */
   deadlineMs: number | undefined;
-  /** The deadline that the heap holds for it; another one there is stale. */
+  /** The time of this lease's current heap item. Items with any other time are stale. */
   queuedMs: number | undefined;
 
   constructor(id: bigint, grantedTtlSeconds: number, remainingSeconds: number) {
@@ -96,8 +96,8 @@ class LeaseState implements Lease {
 }
 
 /**
- * The leases of one member (etcd lease/lessor.go). `grant`, `beginRevoke`, `endRevoke`, `checkpoint`, `attach` and `detach`
- * are called by apply, in the order of the log; the rest, which looks at the clock, is the leader's own.
+ * Manages the leases of one member (etcd lease/lessor.go). The state machine calls `grant`, `beginRevoke`, `endRevoke`,
+ * `checkpoint`, `attach` and `detach` in log order. The methods that take a time are for the leader only.
  */
 export class ReplicatedLessor implements Lessor, LeaseBindings {
   readonly #backend: Backend;
@@ -105,11 +105,11 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   #leases = new Map<bigint, LeaseState>();
   #leaseOfKey = new Map<string, bigint>();
   readonly #deadlines = new DeadlineHeap();
-  /** Granted since the clock was last told: their deadlines begin with the next call that tells it. */
+  /** Newly granted leases. Their deadlines start at the next call that passes the current time. */
   readonly #undated = new Set<LeaseState>();
   #isPrimary = false;
 
-  /** Reads the leases back from the backend; keys are attached by who knows them (MVCC). */
+  /** Loads the leases from the backend. MVCC attaches their keys afterwards. */
   constructor(backend: Backend, options: { readonly minTtlSeconds: number }) {
     this.#backend = backend;
     this.#minTtlSeconds = options.minTtlSeconds;
@@ -120,10 +120,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     return this.#leases.size;
   }
 
-  /**
-   * Reads the leases anew from a backend whose content was replaced, in steps. This member does not lead then: there is no
-   * deadline, and keys are attached after it, as at the start.
-   */
+  /** Demotes the lessor and reloads the leases after a snapshot install. MVCC attaches their keys afterwards. */
   *reload(): Generator<undefined, void> {
     this.demote();
     const leases = new Map<bigint, LeaseState>();
@@ -135,7 +132,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     this.#leaseOfKey = new Map();
   }
 
-  /** Adds a lease, its TTL raised to the lowest one; throws LeaseNotFound for id 0, LeaseExist, LeaseTTLTooLarge. */
+  /** Adds a lease with at least the minimum TTL. Throws LeaseNotFound (for id 0), LeaseExist, LeaseTTLTooLarge. */
   grant(id: bigint, ttlSeconds: number): Lease {
     if (id === NO_LEASE) throw new StoreError("LeaseNotFound");
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw new StoreError("LeaseTTLTooLarge");
@@ -147,15 +144,12 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     return lease;
   }
 
-  /**
-   * The keys that the revocation of a lease deletes, in key order, in steps; throws LeaseNotFound. They stay attached:
-   * deleting a key detaches it.
-   */
+  /** Returns the lease's keys in key order. The caller deletes them, which detaches them. Throws LeaseNotFound. */
   beginRevoke(id: bigint): Generator<undefined, readonly string[]> {
     return sortInSteps([...this.#find(id).keys], compareLatin1);
   }
 
-  /** Takes the lease away, after its keys are deleted. */
+  /** Removes the lease. Its keys must already be deleted. */
   endRevoke(id: bigint): void {
     const lease = this.#find(id);
     invariant(lease.keys.size === 0, "a revoked lease has no key left");
@@ -164,7 +158,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     this.#backend.delete("lease", encodeLeaseKey(id));
   }
 
-  /** Notes what remained of a TTL, for the next leader (etcd LeaseCheckpoint); an unknown id is passed over. */
+  /** Persists the remaining TTL for the next leader (etcd LeaseCheckpoint). Ignores an unknown id. */
   checkpoint(id: bigint, remainingSeconds: number): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
@@ -256,7 +250,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     return lease;
   }
 
-  /** An expired lease may be on its way through the log to be revoked: it counts as gone. */
+  /** Treats an expired lease as not found, because its revocation may already be proposed. */
   #findAsPrimary(id: bigint, nowMs: number): LeaseState {
     if (!this.#isPrimary) throw new StoreError("NotLeader");
     this.#dateGranted(nowMs);
@@ -265,7 +259,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     return lease;
   }
 
-  /** Apply knows no clock: a lease that it granted lives from the first moment after that the leader tells the time. */
+  /** Starts the deadlines of new leases. `grant` can't, because the state machine has no clock. */
   #dateGranted(nowMs: number): void {
     if (this.#undated.size === 0) return;
     for (const lease of this.#undated) this.#setDeadline(lease, nowMs + lease.grantedTtlSeconds * 1000);
@@ -295,7 +289,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   }
 }
 
-/** Orders leases by what is left of them; those without a deadline have most. */
+/** Sort key: leases without a deadline come last. */
 function deadlineOf(lease: LeaseState): number {
   return lease.deadlineMs ?? Number.MAX_VALUE;
 }

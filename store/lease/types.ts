@@ -1,31 +1,30 @@
 /**
- * Leases of one member. Grants and revocations are replicated; deadlines are the leader's alone, on monotonic time
- * given as an argument, and renewals do not go through Raft. Ids are 64-bit, ttl in seconds.
+ * Grants and revocations are replicated through Raft. Deadlines exist only on the leader, on a monotonic clock that the
+ * caller passes in, so renewals bypass Raft.
  */
 export interface Lease {
   readonly id: bigint;
   readonly grantedTtlSeconds: number;
-  /** Keys attached to it, as latin1 strings, in the order in which they were. */
+  /** The attached keys as latin1 strings, in attachment order. */
   readonly keys: ReadonlySet<string>;
 }
 
 export interface Lessor {
-  /** The number of leases. */
   readonly size: number;
-  /** Leader only: starts deadlines for every lease, extended by its full TTL from now (a new leader extends all). */
+  /** Call on becoming leader. Restarts every deadline from now, with the checkpointed or else the full TTL. */
   promote(nowMs: number): void;
   demote(): void;
-  /** Renews and returns the TTL in seconds; throws StoreError LeaseNotFound (also when it has expired), NotLeader. */
+  /** Returns the TTL in seconds. Throws StoreError NotLeader, or LeaseNotFound if the lease is unknown or expired. */
   renew(id: bigint, nowMs: number): number;
-  /** Seconds left, rounded as etcd does; throws StoreError LeaseNotFound. */
+  /** Rounded down, as in etcd. Throws like `renew`. */
   remainingSeconds(id: bigint, nowMs: number): number;
   lookup(id: bigint): Lease | undefined;
   all(): Iterable<Lease>;
-  /** Leader only: leases whose deadline has passed, at most `limit`, for the server to propose their revocation. */
+  /** Leader only. Returns up to `limit` expired leases, whose revocation the caller should propose. */
   expired(nowMs: number, limit: number): readonly bigint[];
   /**
-   * When to ask {@link expired} next; undefined when there is no deadline, 0 when there is a lease whose deadline begins
-   * only with the next call that tells the time (it was granted by apply, which knows no clock).
+   * When to call {@link expired} next: undefined if there are no deadlines, and 0 if a new lease's deadline hasn't
+   * started yet.
    */
   nextDeadlineMs(): number | undefined;
 }

@@ -2,18 +2,17 @@ import { crc32c } from "@node-rs/crc32";
 import type { BackendPair } from "../backend/port.ts";
 import type { decodeRevisionKey } from "./revision.ts";
 
-/** What the records up to a revision hashed to, when a compaction at that revision walked over them. */
+/** The hash of all records up to a revision, computed during the compaction at that revision. */
 export interface CompactionHash {
   readonly hash: number;
-  /** Of the compaction. */
   readonly revision: number;
-  /** Of the one before it; -1: there was none. Hashes are comparable only where this is equal. */
+  /** The previous compaction's revision, or -1. Two hashes are comparable only if this is equal. */
   readonly compactRevision: number;
 }
 
 /**
- * Hashes the records that a compaction walks over, those that it drops too: the same CRC-32C as that of a hash of the store
- * at the compaction's revision, before it (etcd mvcc/kvstore_compaction.go). It costs no walk of its own.
+ * Hashes the records that a compaction scans, including those that it deletes. The result equals HashKV at that
+ * revision before the compaction, without an extra scan (etcd mvcc/kvstore_compaction.go).
  */
 export class CompactionHasher {
   readonly #compactRevision: number;
@@ -25,20 +24,20 @@ export class CompactionHasher {
     this.#compactRevision = compactRevision;
   }
 
-  /** To be told before the records are: the compaction keeps a change of some key. */
+  /** Call this before any `add` if the compaction retains a revision of some key. */
   noteKept(): void {
     this.#isAnythingKept = true;
   }
 
-  /** The next record, in the order of revisions, and whether the compaction keeps it. */
+  /** Adds the next record in revision order. `isKept` is whether the compaction retains it. */
   add({ key, value }: BackendPair, at: ReturnType<typeof decodeRevisionKey>, isKept: boolean): void {
-    // What the compaction before has dropped, or not yet, does not count; unless nothing is kept at all, then all of it.
+    // As in etcd, skip dropped records at or below the previous compaction, unless nothing is retained at all.
     if (at.main <= this.#compactRevision && this.#isAnythingKept && !isKept) return;
     if (at.main === this.#compactRevision && at.tombstone) return;
     this.#unhashed.push(key, value);
   }
 
-  /** Hashes what was added, in one native call. To be called after each page of records. */
+  /** Hashes the added records in one native call. Call it after each page. */
   endPage(): void {
     if (this.#unhashed.length > 0) this.#hash = crc32c(Buffer.concat(this.#unhashed), this.#hash);
     this.#unhashed = [];

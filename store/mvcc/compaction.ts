@@ -7,10 +7,10 @@ import { readPage } from "./record-page.ts";
 import { decodeRevisionKey, encodeMainRevision, encodeRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-/** About a millisecond each. All members compact at once, and a put waits for a step at each of its hops. */
+/** About a millisecond each. All members compact at once, so a put can wait for one step at every hop. */
 const KEYS_A_STEP = 1000;
 const RECORDS_A_STEP = 125;
-/** Hashes of finished compactions that are kept, the newest ones (etcd mvcc/hash.go). */
+/** How many recent compaction hashes to keep (etcd mvcc/hash.go). */
 const HASHES_MAX = 10;
 
 const SCHEDULED_KEY = Buffer.from("scheduledCompactRev");
@@ -31,9 +31,9 @@ type RecordsPhase = {
 type Phase = IndexPhase | RecordsPhase;
 
 /**
- * Forgets old revisions in small steps: first in the index, then, record by record, in the backend whatever the index no
- * longer has. A decision is recorded when it is made, and recorded as finished after its last record went; a restart
- * between the two begins again. A decision that comes while one is carried out waits for it.
+ * Incremental compaction: first trims the index, then deletes the backend records that the index no longer references.
+ * The scheduled and finished revisions are persisted, so an interrupted compaction reruns after a restart. A newly
+ * scheduled compaction waits for the running one.
  */
 export class Compaction {
   readonly #index: TreeIndex;
@@ -41,7 +41,7 @@ export class Compaction {
   #scheduled: number;
   #finished: number;
   #phase: Phase | undefined;
-  /** A restart interrupted it: some of its records are gone unhashed. */
+  /** A restart interrupted this compaction, so some records were deleted without being hashed. */
   #isResumed: boolean;
   #hashes: readonly CompactionHash[] = [];
 
@@ -53,12 +53,12 @@ export class Compaction {
     this.#isResumed = this.#scheduled > this.#finished;
   }
 
-  /** Of the compactions that this object carried out from beginning to end, at most {@link HASHES_MAX}, the newest last. */
+  /** Hashes of the last {@link HASHES_MAX} uninterrupted compactions, oldest first. */
   get hashes(): readonly CompactionHash[] {
     return this.#hashes;
   }
 
-  /** The newest decision; -1: none. Reads below it are refused. */
+  /** The latest scheduled revision, or -1. Reads below it fail. */
   get revision(): number {
     return Math.max(this.#scheduled, this.#finished);
   }
@@ -68,13 +68,13 @@ export class Compaction {
     this.#backend.put("meta", SCHEDULED_KEY, encodeRevisionKey(revision, 0, false));
   }
 
-  /** What the next step compacts at; undefined when there is nothing to do. */
+  /** The revision that the next step compacts to, or undefined if idle. */
   get target(): number | undefined {
     if (this.#phase !== undefined) return this.#phase.target;
     return this.#scheduled > this.#finished ? this.#scheduled : undefined;
   }
 
-  /** Does a bounded part of the work; false when none is left. */
+  /** Does a bounded amount of work. Returns whether more remains. */
   step(): boolean {
     const { target } = this;
     if (target === undefined) return false;

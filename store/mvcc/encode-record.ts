@@ -8,7 +8,7 @@ const TAG = { key: 0x0a, createRevision: 0x10, modRevision: 0x18, version: 0x20,
 const TAG_BYTES = 5;
 const records = new Slab();
 
-/** The bytes of KeyValue.encode() for a put, without a writer. The key is latin1, and the counters are above 0. */
+/** A fast equivalent of KeyValue.encode() for a put. The key is latin1, and the counters must be positive. */
 export function encodeRecord(record: Omit<KeyValue, "key"> & { readonly key: string }): Buffer {
   const { key, createRevision, modRevision, version, value, lease } = record;
   if (lease !== 0n || value.length === 0 || key.length === 0) {

@@ -10,9 +10,9 @@ import { STOP, type TreeIndex } from "./tree-index.ts";
 const KEYS_A_STEP = 5000;
 
 /**
- * CRC-32C over the records up to `revision`, as etcd makes it (mvcc/hash.go): what a compaction at `compactRevision` has
- * dropped or will drop does not count, so that members agree whether their compaction has finished or not. Of what it
- * keeps, only what is still in force at `revision` counts; unless nothing is, then all of it.
+ * CRC-32C of the records up to `revision`, compatible with etcd (mvcc/hash.go). Skips the records that the compaction
+ * at `compactRevision` deletes, so members agree whether or not it has finished. Of those that it retains, only the
+ * ones still current at `revision` count, unless no key is live at `revision`.
  */
 export function* hashRecords(
   revisions: { readonly revision: number; readonly compactRevision: number },

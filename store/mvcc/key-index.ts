@@ -1,39 +1,39 @@
 import { invariant } from "../../base/invariant.ts";
 import type { Revision } from "./revision.ts";
 
-/** What the index knows of a key at a revision: the change that made it so, and its KeyValue's counters. */
+/** The state of a key at some revision: its last modification, and its KeyValue counters. */
 export interface KeyState extends Revision {
   readonly createRevision: number;
   readonly version: number;
 }
 
-/** One life of a key: from its creation to its deletion, whose revision is then the last of `revisions`. */
+/** One lifetime of a key, from creation to deletion. The tombstone is the last of `revisions`. */
 interface Generation {
-  /** Changes in this life, those already compacted included. */
+  /** The number of changes in this generation, including compacted ones. */
   version: number;
-  /** 0 when only the deletion is still known. */
+  /** 0 if only the tombstone was restored. */
   readonly createRevision: number;
-  /** Main and sub of each change that is kept, alternating, in order. */
+  /** The retained revisions in order, as flat (main, sub) pairs. */
   revisions: number[];
 }
 
 /**
- * The kept revisions of one key, by lives (etcd mvcc, keyIndex). Except the last generation, every one ends with a
- * deletion; the last one is empty while the key is deleted.
+ * The retained revisions of one key, by generation (etcd mvcc keyIndex). Every generation but the last ends with a
+ * tombstone. The last one is empty while the key is deleted.
  */
 export class KeyIndex {
   readonly key: string;
   #modifiedMain = 0;
   #modifiedSub = 0;
   #generations: Generation[] = [];
-  /** The last generation, unless the key is deleted. A put that goes through the list waits twice more for memory. */
+  /** The last generation, or undefined if the key is deleted. Saves two cache misses per put. */
   #living: Generation | undefined;
 
   constructor(key: string) {
     this.key = key;
   }
 
-  /** The index of a key whose earliest kept record is a put: it tells how many came before. */
+  /** Restores a key whose earliest retained record is a put. Its version accounts for the compacted changes. */
   static restored(key: string, state: KeyState): KeyIndex {
     const index = new KeyIndex(key);
     const { main, sub, createRevision, version } = state;
@@ -44,14 +44,14 @@ export class KeyIndex {
     return index;
   }
 
-  /** The index of a key whose earliest kept record is a deletion. */
+  /** Restores a key whose earliest retained record is a tombstone. */
   static restoredTombstone(key: string, { main, sub }: Revision): KeyIndex {
     const index = KeyIndex.restored(key, { main, sub, createRevision: 0, version: 1 });
     index.#endLife();
     return index;
   }
 
-  /** Returns the counters of the key. They hold until its next change. */
+  /** Returns the key's counters, which are valid until its next change. */
   put(main: number, sub: number): Pick<KeyState, "createRevision" | "version"> {
     if (main < this.#modifiedMain || (main === this.#modifiedMain && sub <= this.#modifiedSub)) {
       invariant(false, `revision ${main}.${sub} is above ${this.#modifiedMain}.${this.#modifiedSub}`);
@@ -66,7 +66,7 @@ export class KeyIndex {
     return this.#living;
   }
 
-  /** Ends the key's life; false, and nothing changes, when it is deleted already. */
+  /** Ends the current generation. Returns false if the key is already deleted. */
   tombstone(main: number, sub: number): boolean {
     if (this.#generations.at(-1)?.revisions.length === 0) return false;
     this.put(main, sub);
@@ -74,9 +74,9 @@ export class KeyIndex {
     return true;
   }
 
-  /** The key's state at a revision; undefined when it did not exist. */
+  /** Returns undefined if the key didn't exist at `revision`. */
   at(revision: number): KeyState | undefined {
-    // Most reads want the newest state, and each list on the way to an older one is a wait for memory.
+    // Fast path for the latest state, which avoids the cache misses of searching the generations.
     if (revision >= this.#modifiedMain) {
       if (this.#living === undefined) return undefined;
       const { createRevision, version } = this.#living;
@@ -95,7 +95,7 @@ export class KeyIndex {
     };
   }
 
-  /** Forgets what no read at or above `revision` can see. A deletion at exactly `revision` is kept (etcd ≥ 3.5.16). */
+  /** Drops what no read at or above `revision` can see. Keeps a tombstone at exactly `revision` (etcd ≥ 3.5.16). */
   compact(revision: number): void {
     const { first, position } = this.#keptFrom(revision);
     if (first > 0) this.#generations = this.#generations.slice(first);
@@ -105,7 +105,7 @@ export class KeyIndex {
     }
   }
 
-  /** The change at or below `revision` that a compaction there keeps; undefined: none. */
+  /** The change at or below `revision` that a compaction to `revision` would retain, if any. */
   retainedAt(revision: number): (Revision & { readonly tombstone: boolean }) | undefined {
     const { first, position } = this.#keptFrom(revision);
     const revisions = this.#generations[first]?.revisions ?? [];
@@ -124,12 +124,12 @@ export class KeyIndex {
     });
   }
 
-  /** Nothing is kept: the key can leave the index. */
+  /** Whether no revisions remain, so that the key can be removed from the index. */
   get isEmpty(): boolean {
     return this.#generations.length === 1 && this.#generations[0]?.revisions.length === 0;
   }
 
-  /** The kept revisions, a list for each life, for tests and for comparing two indexes. */
+  /** The retained revisions by generation, for tests. */
   describe(): readonly { readonly version: number; readonly revisions: readonly Revision[] }[] {
     return this.#generations.map(({ version, revisions }) => ({
       version,
@@ -137,7 +137,7 @@ export class KeyIndex {
     }));
   }
 
-  /** Takes the place of the empty generation that the last deletion left. Literals, because push() reserves 16 more. */
+  /** Replaces the empty generation after a tombstone. Avoids push(), which makes V8 reserve 16 spare slots. */
   #beginLife(main: number, sub: number): Generation {
     const life = { version: 1, createRevision: main, revisions: [main, sub] };
     this.#generations = this.#generations.length === 0 ? [life] : this.#generations.with(-1, life);
@@ -161,7 +161,7 @@ export class KeyIndex {
     return undefined;
   }
 
-  /** The generation and the position in it from which on a compaction at `revision` keeps; -1: all of the generation. */
+  /** The first generation, and the position in it, that a compaction to `revision` retains. -1 means all of it. */
   #keptFrom(revision: number): { readonly first: number; readonly position: number } {
     let first = 0;
     while (first < this.#generations.length - 1) {
@@ -181,7 +181,7 @@ function revisionAt(revisions: readonly number[], position: number): Revision {
   return { main: revisions[position * 2] as number, sub: revisions[position * 2 + 1] as number };
 }
 
-/** Position of the last pair with a main revision at or below `revision`; -1: none. The last one is asked for most. */
+/** Returns the position of the last pair with main ≤ `revision`, or -1. Checks the common case, the last pair, first. */
 function lastAtOrBelow(revisions: readonly number[], revision: number): number {
   let low = 0;
   let high = revisions.length / 2;

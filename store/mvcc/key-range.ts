@@ -1,6 +1,6 @@
 import { latin1FromBytes } from "../backend/latin1.ts";
 
-/** Keys as latin1 strings: exactly `start` when `single`; otherwise from `start` to below `end` (undefined: no end). */
+/** Latin1 keys in [start, end), or only `start` if `single`. An undefined `end` is unbounded. */
 export interface KeyRange {
   readonly start: string;
   readonly end: string | undefined;
@@ -9,7 +9,7 @@ export interface KeyRange {
 
 export const EVERY_KEY: KeyRange = { start: "", end: undefined, single: false };
 
-/** etcd's convention: empty range_end: one key; a single zero byte: everything from `key` on; otherwise exclusive end. */
+/** Follows etcd: an empty range_end means one key, "\0" means all keys from `key`, and otherwise it is exclusive. */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   const start = latin1FromBytes(key);
   if (rangeEnd.length === 0) return { start, end: undefined, single: true };

@@ -19,11 +19,11 @@ import { type STOP, TreeIndex } from "./tree-index.ts";
 import type { Change, LeaseBindings } from "./types.ts";
 import { WriteTxn } from "./write-txn.ts";
 
-/** Keys bound to leases, and looked at for a comparison, between two yields: a few milliseconds. */
+/** Lease attachments, and keys compared, between yields: a few milliseconds each. */
 const BINDINGS_A_STEP = 1000;
 const FACTS_A_STEP = 500;
 
-/** What a comparison of a transaction looks at, for one key. */
+/** The fields of one key that a Txn comparison can test. */
 export interface KeyFacts {
   readonly createRevision: number;
   readonly modRevision: number;
@@ -32,7 +32,7 @@ export interface KeyFacts {
   record(): KeyValue;
 }
 
-/** After how much a part of history ends, at the next revision. */
+/** Soft limits: a page of history always ends at a revision boundary. */
 export interface HistoryLimits {
   readonly changesMax: number;
   readonly bytesMax: number;
@@ -40,13 +40,14 @@ export interface HistoryLimits {
 
 export interface HistoryPart {
   readonly changes: readonly Change[];
-  /** The last revision of which the changes are there. */
+  /** The last revision that the page covers. */
   readonly through: number;
 }
 
 /**
- * The keys and their history: an index in memory over records in the backend (etcd mvcc/kvstore.go). Reads are at a
- * revision, the newest unless said otherwise; writes go through one {@link WriteTxn} at a time.
+ * The multi-version key-value store: an in-memory index over records in the backend (etcd mvcc/kvstore.go). Writes go
+ * through one {@link WriteTxn} at a time. Long operations are generators that yield after each bounded step, so that
+ * the caller can let the event loop run.
  */
 export class MvccStore {
   readonly #backend: Backend;
@@ -56,7 +57,7 @@ export class MvccStore {
   #pins = new ReadPins();
   #revision = 1;
 
-  /** Rebuilds the index from the backend, and binds keys to leases, which must be there already. */
+  /** Rebuilds the index from the backend and attaches keys to their leases, which must already be loaded. */
   constructor(backend: Backend, leases: LeaseBindings) {
     this.#backend = backend;
     this.#leases = leases;
@@ -65,8 +66,8 @@ export class MvccStore {
   }
 
   /**
-   * Ends the reads that are under way: their next step throws InstallingSnapshot. For when the backend's content is about to be
-   * replaced; reads and writes begin again after {@link reload}.
+   * Makes running reads throw InstallingSnapshot at their next step. Call it before replacing the backend's content.
+   * The store is unusable until {@link reload}.
    */
   endReads(): void {
     this.#pins = new ReadPins();
@@ -74,8 +75,8 @@ export class MvccStore {
   }
 
   /**
-   * Builds the index anew from the backend and binds keys to leases, which must be there already; in steps. Until the last
-   * one the revision is the old one.
+   * Rebuilds the index and attaches keys to their leases, which must already be loaded. The revision changes only in
+   * the last step.
    */
   *reload(): Generator<undefined, void> {
     const { index, revision, leases } = yield* restoreIndex(this.#backend);
@@ -86,31 +87,31 @@ export class MvccStore {
       if (bound % BINDINGS_A_STEP === 0) yield;
     }
     const compaction = new Compaction({ index, backend: this.#backend });
-    // The newest record outlives every compaction, also as a deletion: it tells the revision.
+    // Compaction never deletes the latest record, even a tombstone, so the records determine the revision.
     invariant(compaction.revision <= revision, "no compaction is ahead of the records");
     this.#index = index;
     this.#compaction = compaction;
     this.#revision = revision;
   }
 
-  /** Of the last write transaction; 1 in an empty store. */
+  /** The revision of the last write transaction, or 1 in an empty store. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Of the last compaction that was decided; -1: none. */
+  /** The revision of the last scheduled compaction, or -1. */
   get compactRevision(): number {
     return this.#compaction.revision;
   }
 
-  /** Of the last compactions since this state was loaded, the newest last. */
+  /** Hashes of the recent compactions since the last load, oldest first. */
   get compactionHashes(): readonly CompactionHash[] {
     return this.#compaction.hashes;
   }
 
   /**
-   * `newest`, which is the store's revision or one that is kept, takes the place of `request.revision` <= 0. Throws
-   * Compacted or FutureRev for any other one.
+   * Reads at `request.revision`, or at `newest` if that is <= 0. The caller guarantees that `newest` is readable.
+   * Throws Compacted or FutureRev for other revisions.
    */
   *range(request: RangeRequest, newest = this.#revision): Generator<undefined, RangeAnswer> {
     const revision = request.revision > 0 ? request.revision : newest;
@@ -121,8 +122,8 @@ export class MvccStore {
   }
 
   /**
-   * Runs reads in steps, all of them with the state at `revision` kept: a compaction decided meanwhile waits. Throws
-   * InstallingSnapshot when the state is replaced in between.
+   * Runs `reads` with `revision` pinned, so that a compaction past it waits. Throws InstallingSnapshot if the state is
+   * replaced between steps.
    */
   *keeping<T>(revision: number, reads: Generator<undefined, T>): Generator<undefined, T> {
     const pins = this.#pins;
@@ -140,15 +141,12 @@ export class MvccStore {
     }
   }
 
-  /** Throws Compacted or FutureRev unless a read at `revision` (0: newest) can be served. */
+  /** Throws Compacted or FutureRev unless `revision` is readable. 0 means the latest. */
   assertReadable(revision: number): void {
     if (revision !== 0) this.#assertReadable(revision, this.#revision);
   }
 
-  /**
-   * The facts of each key in a range at a revision that is kept, in order and in steps; `visit` says STOP when it wants no
-   * more.
-   */
+  /** Visits the keys of a range in order until `visit` returns STOP. `revision` must stay readable throughout. */
   *visitFacts(
     range: KeyRange,
     revision: number,
@@ -174,7 +172,7 @@ export class MvccStore {
     });
   }
 
-  /** The record of a key (latin1) at a revision; undefined when it did not exist then, or that is compacted. */
+  /** Returns the record of a latin1 key at `revision`, or undefined if it didn't exist or is compacted. */
   recordAt(key: string, revision: number): Uint8Array | undefined {
     if (revision < this.compactRevision) return undefined;
     const state = this.#index.stateAt(key, revision);
@@ -182,15 +180,15 @@ export class MvccStore {
   }
 
   /**
-   * The changes from revision `from` on, up to and with revision `through`: whole revisions, at least one where there is
-   * one, and no further one begun above the limits. `from` is not compacted; in steps, during which it is not.
+   * Reads a page of changes starting at revision `from`, which must not be compacted and is pinned meanwhile. Returns
+   * whole revisions only, and at least one if there is any.
    */
   history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPart> {
     return this.keeping(from, this.#history(from, limits));
   }
 
   *#history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPart> {
-    // What is behind it belongs to a revision that is being written.
+    // Later records belong to a write transaction that is still open.
     const newest = this.#revision;
     const end = encodeMainRevision(newest + 1);
     const changes: Change[] = [];
@@ -219,18 +217,18 @@ export class MvccStore {
     return pair !== undefined;
   }
 
-  /** HashKV at a revision (0: the newest; below 0: of no record, as in etcd); throws Compacted, FutureRev. */
+  /** HashKV. As in etcd, revision 0 means the latest and a negative one hashes nothing. Throws Compacted, FutureRev. */
   *hash(revision: number): Generator<undefined, { readonly hash: number; readonly revision: number }> {
     if (revision > 0) this.assertReadable(revision);
     const at = revision === 0 ? this.#revision : revision;
     const { compactRevision } = this;
     const parts = { index: this.#index, backend: this.#backend };
-    // It reads the whole history down to there, not the state at one revision: any later compaction waits.
+    // The hash reads all history back to compactRevision, so pin that.
     const hash = yield* this.keeping(compactRevision, hashRecords({ revision: at, compactRevision }, parts));
     return { hash, revision: at };
   }
 
-  /** Begins a write transaction, to be ended by {@link endWrite} before the next begins. */
+  /** Call {@link endWrite} before beginning another transaction. */
   beginWrite(): WriteTxn {
     return new WriteTxn(this.#revision, {
       index: this.#index,
@@ -239,21 +237,21 @@ export class MvccStore {
     });
   }
 
-  /** Makes the transaction's changes the store's newest revision, when there are any, and returns them. */
+  /** Publishes the transaction's changes, if any, as the latest revision, and returns them. */
   endWrite(txn: WriteTxn): readonly Change[] {
     invariant(txn.beginRevision === this.#revision, "write transactions do not overlap");
     this.#revision = txn.revision;
     return txn.changes;
   }
 
-  /** Decides a compaction; {@link compactStep} carries it out. Throws Compacted, FutureRev. */
+  /** Schedules a compaction for {@link compactStep} to perform. Throws Compacted, FutureRev. */
   compact(revision: number): void {
     if (revision <= this.compactRevision) throw new StoreError("Compacted");
     if (revision > this.#revision) throw new StoreError("FutureRev");
     this.#compaction.schedule(revision);
   }
 
-  /** A bounded part of what compaction has to do; waits for reads below it. False when nothing is left. */
+  /** Does one compaction step, unless a read pins an older revision. Returns whether work remains. */
   compactStep(): boolean {
     const { target } = this.#compaction;
     if (target === undefined) return false;

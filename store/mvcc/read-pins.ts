@@ -1,4 +1,4 @@
-/** Revisions that reads in steps are still reading: compaction past them waits. */
+/** Reference counts of the revisions that running reads use. Compaction past them waits. */
 export class ReadPins {
   readonly #counts = new Map<number, number>();
 
@@ -12,7 +12,7 @@ export class ReadPins {
     else this.#counts.set(revision, count - 1);
   }
 
-  /** Some read is below `revision`. */
+  /** Whether any pinned revision is below `revision`. */
   below(revision: number): boolean {
     for (const pinned of this.#counts.keys()) if (pinned < revision) return true;
     return false;

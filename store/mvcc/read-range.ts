@@ -9,7 +9,7 @@ import { type KeyRange, keyRange } from "./key-range.ts";
 import { readRecord } from "./read-record.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-/** Keys visited, records read, and their bytes, between two yields: about a millisecond each. */
+/** Limits on the work between yields: about a millisecond each. */
 const KEYS_A_STEP = 2000;
 const RECORDS_A_STEP = 250;
 const BYTES_A_STEP = 1024 * 1024;
@@ -17,9 +17,8 @@ const BYTES_A_STEP = 1024 * 1024;
 const SORT_TARGET = RangeRequest_SortTarget;
 const SORT_ORDER = RangeRequest_SortOrder;
 
-/** What a read gives. */
 export interface RangeAnswer {
-  /** Marshalled `mvccpb.KeyValue` each, shared with the backend, never written to. */
+  /** Marshalled `mvccpb.KeyValue`s, shared with the backend and read-only. */
   readonly kvs: readonly Uint8Array[];
   readonly more: boolean;
   readonly count: number;
@@ -30,8 +29,8 @@ interface Hit extends KeyState {
 }
 
 /**
- * A range at `revision`, which is kept (etcd txn.executeRange and mvcc rangeKeys). Filters and sorting, except by value,
- * need the index alone; records are read for the keys that are answered, and with keys_only for none.
+ * Reads a range at a pinned revision (etcd txn.executeRange and mvcc rangeKeys). Filtering and sorting use only the
+ * index, except for a sort by value. Records are read only for the returned keys, and not at all for keys_only.
  */
 export function* readRange(
   request: RangeRequest,
@@ -51,14 +50,14 @@ export function* readRange(
   return { kvs: yield* readRecords(from.backend, answered), more, count };
 }
 
-/** The request wants the whole record of one key, as most do. */
+/** Whether the request is a plain get of one key, which is the common case. */
 export function isPlainKey(request: RangeRequest): boolean {
   return (
     request.rangeEnd.length === 0 && !request.countOnly && !request.keysOnly && !hasRevisionFilters(request)
   );
 }
 
-/** What {@link readRange} gives for such a request, without steps. */
+/** The fast path of {@link readRange} for a single-key get. Doesn't yield. */
 export function readKey(
   { key }: RangeRequest,
   revision: number,
@@ -69,7 +68,7 @@ export function readKey(
   return { kvs, more: false, count: kvs.length };
 }
 
-/** The state of a range's keys at a revision, in key order, and at most `hitsMax` of them; the count is of them all. */
+/** Returns the first `hitsMax` keys of a range at `revision`, and the total count. */
 function* collect(
   index: TreeIndex,
   range: KeyRange,
@@ -108,7 +107,7 @@ function* readRecords(backend: Backend, hits: readonly Hit[]): Generator<undefin
   return records;
 }
 
-/** Sorted by value: every record of the range has to be read. */
+/** Sorting by value has to read every record in the range. */
 function* answerByValue(
   request: RangeRequest,
   hits: readonly Hit[],
@@ -133,15 +132,15 @@ function* mapInSteps<From, To>(all: readonly From[], map: (one: From) => To): Ge
   return mapped;
 }
 
-/** How many keys, in key order, can matter: one more than the limit when no filter or sorting comes after. */
+/** How many keys to fetch: limit + 1 (to detect `more`), or all if filtering or sorting follows. */
 function fetchLimit(request: RangeRequest): number {
   const isPlain = isDefaultOrder(request) && !hasRevisionFilters(request);
   return request.limit > 0 && isPlain ? request.limit + 1 : Number.POSITIVE_INFINITY;
 }
 
 /**
- * The order in which the index yields keys already. Order NONE counts as such whatever the target, though the keys are
- * then sorted by it: with a limit, etcd sorts only the first keys.
+ * Whether the request uses the index's order. As in etcd, order NONE qualifies for any target, so with a limit only the
+ * first keys are fetched and then sorted.
  */
 export function isDefaultOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === SORT_ORDER.NONE || (sortTarget === SORT_TARGET.KEY && sortOrder === SORT_ORDER.ASCEND);
@@ -190,7 +189,7 @@ function cutToLimit<T>(request: RangeRequest, all: readonly T[]): { answered: re
   return { answered: more ? all.slice(0, request.limit) : all, more };
 }
 
-/** As etcd 3.7 answers keys_only: from the index, and so without the lease. */
+/** Like etcd 3.7, serves keys_only from the index, which doesn't have the lease. */
 function keyOnly({ key, main, createRevision, version }: Hit): Uint8Array {
   return KeyValue.encode({
     key: bytesFromLatin1(key),

@@ -1,17 +1,17 @@
 import type { Backend, BackendPair } from "../backend/port.ts";
 import { keyBehind } from "./revision.ts";
 
-/** Records read between two yields, and their bytes, after which no more are: a few milliseconds. */
+/** Limits on one page: a few milliseconds of work. */
 const RECORDS_A_STEP = 500;
 const BYTES_A_STEP = 1024 * 1024;
 
-/** Records in the order of revisions; `rest`: where to read on, undefined when there is nothing behind them. */
+/** Records in revision order. `rest` is the cursor for the next page, or undefined at the end. */
 export interface RecordPage {
   readonly pairs: readonly BackendPair[];
   readonly rest: Buffer | undefined;
 }
 
-/** As many records from `from` on, before `end`, as one step may read. */
+/** Reads one page of the records in [from, end). */
 export function readPage(
   backend: Backend,
   from: Uint8Array,

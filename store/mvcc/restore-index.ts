@@ -5,20 +5,20 @@ import { KeyIndex } from "./key-index.ts";
 import { decodeRevisionKey, encodeMainRevision, keyBehind } from "./revision.ts";
 import { TreeIndex } from "./tree-index.ts";
 
-/** What the records of a backend tell when they are read once from the first to the last. */
+/** The state rebuilt by a full scan of the backend's records. */
 export interface Restored {
   readonly index: TreeIndex;
-  /** Main revision of the last record; 1 when there is none. */
+  /** The main revision of the last record, or 1 if there is none. */
   readonly revision: number;
   /** The lease of each key that has one. */
   readonly leases: ReadonlyMap<string, bigint>;
 }
 
-/** Records, and their bytes, that are read between two yields: about a millisecond. */
+/** Limits on the work between yields: about a millisecond. */
 const RECORDS_A_STEP = 250;
 const BYTES_A_STEP = 1024 * 1024;
 
-/** Rebuilds the index (etcd mvcc, restore), in steps; the backend is not written to meanwhile. */
+/** Rebuilds the index (etcd mvcc restore), yielding periodically. The backend must not change meanwhile. */
 export function* restoreIndex(backend: Backend): Generator<undefined, Restored> {
   const restored = { index: new TreeIndex(), revision: 1, leases: new Map<string, bigint>() };
   let cursor: Buffer | undefined = encodeMainRevision(1);
@@ -29,7 +29,7 @@ export function* restoreIndex(backend: Backend): Generator<undefined, Restored> 
   }
 }
 
-/** Takes in some records from `cursor` on; returns where to go on, undefined at the end. */
+/** Restores one batch of records. Returns the next cursor, or undefined at the end. */
 function readStep(
   backend: Backend,
   cursor: Buffer,

@@ -2,7 +2,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { invariant } from "../../base/invariant.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 
-/** Order of a change: `main` counts transactions, `sub` the changes inside one, from 0 (etcd mvcc, Revision). */
+/** Identifies a change: `main` numbers the transaction, and `sub` the change within it, from 0 (etcd mvcc.Revision). */
 export interface Revision {
   readonly main: number;
   readonly sub: number;
@@ -12,7 +12,7 @@ const KEY_BYTES = 17;
 const SEPARATOR = 0x5f; // "_"
 const TOMBSTONE_MARK = 0x74; // "t"
 
-/** The backend key of a change: main (8 bytes, big-endian), "_", sub (the same), and "t" behind a deletion's. */
+/** The backend key of a change: main, "_", sub (both big-endian uint64), and a trailing "t" for a tombstone. */
 export function encodeRevisionKey(main: number, sub: number, tombstone: boolean): Buffer {
   const key = Buffer.allocUnsafe(tombstone ? KEY_BYTES + 1 : KEY_BYTES);
   writeUint64(key, 0, main);
@@ -35,7 +35,7 @@ export function revisionKeyText(main: number, sub: number): string {
   );
 }
 
-/** The first 8 bytes of a revision key: where the changes of `main` begin. */
+/** The 8-byte prefix that all revision keys of `main` share. */
 export function encodeMainRevision(main: number): Buffer {
   const prefix = Buffer.allocUnsafe(8);
   writeUint64(prefix, 0, main);
@@ -53,7 +53,7 @@ export function decodeRevisionKey(bytes: Uint8Array): Revision & { readonly tomb
   };
 }
 
-/** The backend key from which on the changes behind a change are. */
+/** Returns the backend key at which a scan resumes after `key`. */
 export function keyBehind(key: Uint8Array): Buffer {
   const { main, sub } = decodeRevisionKey(key);
   return encodeRevisionKey(main, sub + 1, false);

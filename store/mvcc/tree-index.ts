@@ -5,10 +5,10 @@ import type { KeyRange } from "./key-range.ts";
 
 const BTree = BTreeModule.default;
 
-/** A visit that wants no more. */
+/** Returned by a visitor to end the iteration. */
 export const STOP = Symbol("stop");
 
-/** Every key that has a kept revision, in key order (etcd mvcc, treeIndex). Keys are latin1 strings. */
+/** A B-tree of all keys that have a retained revision (etcd mvcc treeIndex). Keys are latin1 strings. */
 export class TreeIndex {
   readonly #tree = new BTree<string, KeyIndex>(undefined, compareLatin1);
 
@@ -28,14 +28,13 @@ export class TreeIndex {
     this.#tree.delete(key);
   }
 
-  /** The state at `revision` of one key. */
   stateAt(key: string, revision: number): KeyState | undefined {
     return this.#tree.get(key)?.at(revision);
   }
 
   /**
-   * Visits the keys of a range in order, and no more than `limit` of them; returns where to go on, undefined at the end
-   * of the range or when the visit said STOP. The visit must not add or delete keys.
+   * Visits up to `limit` keys of a range in order. Returns the remaining range, or undefined at the end or after STOP.
+   * The visitor must not add or delete keys.
    */
   visit(
     range: KeyRange,

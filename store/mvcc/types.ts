@@ -1,18 +1,18 @@
-/** Which keys belong to which lease, as MVCC keeps it up to date: each put and delete may change it. */
+/** The mapping of keys to leases, which MVCC updates on every put and delete. */
 export interface LeaseBindings {
-  /** The lease of a key (a latin1 string); 0n: none. */
+  /** Returns the lease of a latin1 key, or 0n. */
   leaseOf(key: string): bigint;
   attach(id: bigint, key: string): void;
   detach(id: bigint, key: string): void;
 }
 
-/** One change of one key, as a write transaction made it or the backend tells it again. */
+/** A change to one key, from a write transaction or from history. */
 export interface Change {
-  /** latin1. */
+  /** A latin1 string. */
   readonly key: string;
   /** Main revision. */
   readonly revision: number;
   readonly kind: "create" | "update" | "delete";
-  /** The stored record: a marshalled KeyValue; of a deletion with the key alone. Shared, never written to. */
+  /** The stored, marshalled KeyValue. A tombstone has only the key. Shared and read-only. */
   readonly record: Uint8Array;
 }

@@ -10,16 +10,15 @@ import { encodeRevisionKey, revisionKeyText } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 import type { Change, LeaseBindings } from "./types.ts";
 
-/** Keys visited, and deleted, between two yields: a few milliseconds each. */
+/** Keys visited, and keys deleted, between yields: a few milliseconds each. */
 const KEYS_A_STEP = 5000;
 const DELETIONS_A_STEP = 500;
 
 const NO_LEASE = 0n;
 
 /**
- * Changes that share one main revision, the one after `beginRevision`; each has its own sub revision. They are in the
- * index and the backend at once, and part of the store's revision when the transaction ends. There is one at a time, and
- * it cannot be taken back: check first, then write.
+ * A set of changes at main revision `beginRevision + 1`. They go to the index and the backend immediately, and become
+ * visible when the transaction ends. There is no rollback, so validate before writing.
  */
 export class WriteTxn {
   readonly beginRevision: number;
@@ -38,7 +37,7 @@ export class WriteTxn {
     this.#leases = parts.leases;
   }
 
-  /** What a read inside the transaction sees: its own changes included, once there are any. */
+  /** The revision for reads inside the transaction, which see its own changes. */
   get revision(): number {
     return this.#changes.length > 0 ? this.beginRevision + 1 : this.beginRevision;
   }
@@ -47,7 +46,7 @@ export class WriteTxn {
     return this.#changes;
   }
 
-  /** `lease` exists, or is 0n for none. `key` (bytes or latin1) and `value` are copied. */
+  /** `lease` must exist, or be 0n for none. Copies `key` (bytes or latin1) and `value`. */
   put(key: Buffer | string, value: Buffer, lease: bigint): void {
     const revision = this.beginRevision + 1;
     const sub = this.#changes.length;
@@ -63,13 +62,13 @@ export class WriteTxn {
     });
     this.#backend.put("key", revisionKeyText(revision, sub), record);
     const change: Change = { key: index.key, revision, kind: version === 1 ? "create" : "update", record };
-    // Most transactions have one change, and a first push() reserves room for 17.
+    // Most transactions have one change, and the first push() would make V8 allocate 17 slots.
     if (sub === 0) this.#changes = [change];
     else this.#changes.push(change);
     this.#bindLease(index.key, lease);
   }
 
-  /** Deletes the keys of a range, in order and in steps; gives how many there were. */
+  /** Deletes the keys of a range in order, and returns their count. */
   *deleteRange(range: KeyRange): Generator<undefined, number> {
     const { revision } = this;
     const found: KeyIndex[] = [];
@@ -84,7 +83,7 @@ export class WriteTxn {
     return found.length;
   }
 
-  /** Deletes keys (latin1) that exist, in the order given and in steps. */
+  /** Deletes latin1 keys in the given order. They must exist. */
   *deleteKeys(keys: readonly string[]): Generator<undefined, void> {
     yield* this.#deleteAll(keys.map((key) => this.#index.get(key)));
   }

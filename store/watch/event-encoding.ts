@@ -10,13 +10,13 @@ const TYPE_DELETE = 1;
 const KV_TAG = 0x12;
 const PREV_KV_TAG = 0x1a;
 
-/** Events encoded between two yields: a few milliseconds. */
+/** Events encoded between yields: a few milliseconds. */
 const EVENTS_A_STEP = 500;
 
-/** What a watcher wants of each change; watchers that want the same share the encoded events. */
+/** The options that affect a watcher's events. Watchers with equal options share the encoded events. */
 export type Wanted = Pick<WatchSpec, "prevKv" | "noPut" | "noDelete">;
 
-/** One change, marshalled as `mvccpb.Event` when somebody first wants it, and once. */
+/** Lazily marshals a change as `mvccpb.Event`, and caches the result. */
 export class EncodedChange {
   readonly change: Change;
   readonly #history: History;
@@ -39,7 +39,7 @@ export class EncodedChange {
 
   #encode(previous: Uint8Array | undefined): Buffer {
     const { kind, key, revision, record } = this.change;
-    // Before the writer takes the slab that the other one needs.
+    // Encode this first, because two open BinaryWriters can't share the slab.
     const keyValue = kind === "delete" ? deletedKeyValue(key, revision) : record;
     const writer = new BinaryWriter();
     if (kind === "delete") writer.uint32(TYPE_TAG).int32(TYPE_DELETE);
@@ -49,7 +49,7 @@ export class EncodedChange {
   }
 }
 
-/** The changes of one revision that one target matches, as a batch for each kind of wish. */
+/** The changes of one revision that match one target, with a cached batch for each combination of options. */
 export class TargetEvents {
   readonly #changes: EncodedChange[] = [];
   readonly #batches = new Map<number, EventBatch | undefined>();
@@ -58,7 +58,7 @@ export class TargetEvents {
     this.#changes.push(change);
   }
 
-  /** Undefined when the watcher's filters leave nothing; in steps. */
+  /** Returns undefined if the watcher's filters exclude every event. */
   *batch(revision: number, wanted: Wanted): Generator<undefined, EventBatch | undefined> {
     const wish = (wanted.prevKv ? 1 : 0) | (wanted.noPut ? 2 : 0) | (wanted.noDelete ? 4 : 0);
     if (!this.#batches.has(wish)) this.#batches.set(wish, yield* this.#makeBatch(revision, wanted));
@@ -79,7 +79,7 @@ export class TargetEvents {
   }
 }
 
-/** As etcd tells a deletion: the key, and the revision at which it went. */
+/** As in etcd, a delete event carries only the key and the revision of the deletion. */
 function deletedKeyValue(key: string, revision: number): Buffer {
   return KeyValue.encode({
     key: bytesFromLatin1(key),

@@ -3,11 +3,11 @@ import type { Change } from "../mvcc/types.ts";
 import type { Wanted } from "./event-encoding.ts";
 import type { Watcher, WatchOutlet, WatchSpec } from "./types.ts";
 
-/** What a watcher asks of its hub. All watchers share one. */
+/** The hub operations that a watcher calls. All watchers share one instance. */
 export interface WatcherHost {
   revision(): number;
   isSynced(watcher: HubWatcher): boolean;
-  /** It is told of each revision as that is applied. */
+  /** Unlike `isSynced`, this stays true while the hub is delivering a revision. */
   isInStep(watcher: HubWatcher): boolean;
   resume(watcher: HubWatcher): void;
   end(watcher: HubWatcher): void;
@@ -15,12 +15,12 @@ export interface WatcherHost {
 
 const PLAIN: Wanted = { prevKv: false, noPut: false, noDelete: false };
 
-/** One watcher. It keeps nothing of its spec's buffers, which are views of what a socket has read. */
+/** Copies what it needs from the spec, whose buffers are views of a socket's read buffer. */
 export class HubWatcher implements Watcher {
   readonly range: KeyRange;
   readonly wanted: Wanted;
   readonly outlet: WatchOutlet;
-  /** The first revision whose events it has not been given; exact unless it is synced. */
+  /** The first revision not yet delivered. Not updated while the watcher is synced. */
   nextRevision: number;
   isOver = false;
   readonly #startRevision: number;

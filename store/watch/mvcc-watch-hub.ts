@@ -5,36 +5,38 @@ import { HubWatcher, type WatcherHost } from "./hub-watcher.ts";
 import { type Target, TargetSet } from "./target-set.ts";
 import type { EventBatch, History, Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "./types.ts";
 
-/** History that one step of catching up reads: a few milliseconds. A revision larger than it is read as a whole. */
+/** The history read per catch-up step: a few milliseconds. A larger revision is still read whole. */
 const STEP_LIMITS = { changesMax: 500, bytesMax: 1024 * 1024 };
-/** Watchers that one step moves forward: what it costs is at most this times the changes read. */
+/** Watchers served per catch-up step, whose cost is at most this times the number of changes read. */
 const STEP_WATCHERS_MAX = 250;
-/** Watchers moved from one group to another, and told of a revision, between two yields: a few milliseconds. */
+/** Watchers notified or moved between yields: a few milliseconds. */
 const WATCHERS_A_STEP = 500;
-/** Changes matched with watchers between two yields: a few milliseconds. */
+/** Changes matched between yields: a few milliseconds. */
 const CHANGES_A_STEP = 500;
-/** A generator that has ended can be shared. */
+/** A shared generator that does nothing, to avoid an allocation. */
 export const NO_STEPS = (function* (): Generator<undefined, void> {
   yield* [];
 })();
 
 /**
- * The watchers of one member, in three groups (etcd mvcc/watchable_store.go): synced ones are told of each revision as it
- * is applied; unsynced ones are read their history in steps; slow ones wait until their outlet has room, and then catch
- * up. A watcher is in one group, and each event reaches it through one of them.
+ * Keeps each watcher in exactly one of three groups (etcd mvcc/watchable_store.go):
+ *
+ * - synced: receives each revision as it is applied.
+ * - unsynced: catches up from history, one step at a time.
+ * - slow (etcd's victims): waits until its subscriber has buffer space, then catches up.
  */
 export class MvccWatchHub implements WatchHub {
   readonly #history: History;
   readonly #synced = new TargetSet<HubWatcher>();
-  /** In the order of their turns. */
+  /** A round-robin queue. */
   readonly #unsynced = new Set<HubWatcher>();
   readonly #slow = new Set<HubWatcher>();
-  /** The newest revision that it was told of: a gap would lose events of every synced watcher, without a word. */
+  /** The last revision passed to notify(). A gap would silently lose events for all synced watchers. */
   #notifiedRevision: number;
-  /** Some synced watcher has not been told of that revision yet. */
+  /** Whether that revision is still being delivered. */
   #isTelling = false;
   #catchingUp: Generator<undefined, void> | undefined;
-  /** Its history is being replaced: nobody is synced, nobody catches up. */
+  /** Set during a snapshot install, when no watcher is synced or catches up. */
   #isSuspended = false;
   #onBehind: () => void = () => undefined;
   readonly #host: WatcherHost = {
@@ -63,9 +65,8 @@ export class MvccWatchHub implements WatchHub {
   }
 
   /**
-   * Tells the synced watchers of the revision that has just been applied: all its changes, in order; none: no revision. In
-   * steps, before the last of which there is no other revision. A watcher that becomes synced meanwhile asks for later ones,
-   * or has read this one from history.
+   * Delivers all changes of the revision just applied to the synced watchers. Run the generator to completion before
+   * applying another revision. A watcher that becomes synced meanwhile already has a later `nextRevision`.
    */
   notify(changes: readonly Change[]): Generator<undefined, void> {
     const revision = changes[0]?.revision;
@@ -97,7 +98,7 @@ export class MvccWatchHub implements WatchHub {
     this.#onBehind = listener;
   }
 
-  /** For when history is about to be replaced: nothing is read from it from now on; the steps make every watcher wait. */
+  /** Call before replacing the history. Stops reading it, and returns the steps that move synced watchers to unsynced. */
   suspend(): Generator<undefined, void> {
     this.#isSuspended = true;
     this.#catchingUp?.return();
@@ -105,7 +106,7 @@ export class MvccWatchHub implements WatchHub {
     return this.#unsyncAll();
   }
 
-  /** History has been replaced by one that goes on from it: watchers catch up from where they are. */
+  /** Call after replacing the history with a newer one. Watchers catch up from their current position. */
   resume(): void {
     const { revision } = this.#history;
     invariant(
@@ -137,10 +138,10 @@ export class MvccWatchHub implements WatchHub {
   *#unsyncAll(): Generator<undefined, void> {
     let moved = 0;
     for (const watcher of [...this.#synced]) {
-      // Cancelled between two steps.
+      // Cancelled during a yield.
       if (watcher.isOver) continue;
       this.#synced.delete(watcher);
-      // What it has been told of is not written down while it is synced.
+      // nextRevision isn't updated while a watcher is synced.
       watcher.nextRevision = Math.max(watcher.nextRevision, this.#notifiedRevision + 1);
       this.#unsynced.add(watcher);
       moved += 1;
@@ -148,7 +149,7 @@ export class MvccWatchHub implements WatchHub {
     }
   }
 
-  /** Into the group that its next revision asks for; one that is compacted is told so by the next step. */
+  /** Adds the watcher to synced or unsynced. catchUpStep() detects a compacted start revision. */
   #place(watcher: HubWatcher): void {
     const isSynced = watcher.nextRevision > this.#history.revision && !this.#isSuspended;
     if (isSynced) this.#synced.add(watcher);
@@ -162,7 +163,7 @@ export class MvccWatchHub implements WatchHub {
     this.#slow.delete(watcher);
   }
 
-  /** Its outlet is full: nothing from `nextRevision` on has been taken. */
+  /** Parks a watcher whose subscriber is full. It will resume at `nextRevision`. */
   #setAside(watcher: HubWatcher, nextRevision: number): void {
     if (watcher.isOver) return;
     watcher.nextRevision = nextRevision;
@@ -178,8 +179,8 @@ export class MvccWatchHub implements WatchHub {
   }
 
   /**
-   * Reads on from a revision, for the unsynced watchers that are somewhere on this part of history; the others have their own
-   * turn. Those that have not caught up go to the end of the queue.
+   * Reads a page of history, and delivers it to the unsynced watchers whose position is within it. Those that are still
+   * behind go to the back of the queue.
    */
   *#readHistory(from: number): Generator<undefined, void> {
     const { changes, through } = yield* this.#history.history(from, STEP_LIMITS);
@@ -222,7 +223,7 @@ export class MvccWatchHub implements WatchHub {
     return batches;
   }
 
-  /** The targets that changes of one revision concern, with the events of each. */
+  /** Groups the changes of one revision by the targets that they match. */
   *#match(
     watchers: TargetSet<HubWatcher>,
     changes: readonly Change[],

@@ -1,4 +1,4 @@
-/** Keys from `start` to below `end` (undefined: no end), as strings that compare with `<`. */
+/** The half-open string interval [start, end). An undefined `end` is unbounded. */
 export interface Interval {
   readonly start: string;
   readonly end: string | undefined;
@@ -10,13 +10,13 @@ interface Node<T> {
   readonly priority: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;
-  /** The greatest end in this subtree: a key at or above it is in none of its intervals. */
+  /** The greatest `end` in this subtree, for pruning searches. */
   maxEnd: string | undefined;
 }
 
 /**
- * Values by interval, found by a key inside: a treap ordered by interval, in which each node knows the greatest end below
- * it. A look-up costs O(log n + matches). Its shape comes from a fixed sequence, so that a run can be replayed.
+ * An interval tree, implemented as an augmented treap, that finds the intervals containing a key. Priorities come from
+ * a fixed sequence, so runs are reproducible.
  */
 export class RangeTree<T> {
   #root: Node<T> | undefined;
@@ -37,9 +37,9 @@ export class RangeTree<T> {
     return undefined;
   }
 
-  /** Adds an interval that is not there yet. */
+  /** The interval must not be in the tree yet. */
   add(interval: Interval, value: T): void {
-    // A linear congruential generator (Numerical Recipes): balance needs no more than spread-out priorities.
+    // A linear congruential generator (Numerical Recipes) is random enough for balancing.
     this.#lastPriority = (Math.imul(this.#lastPriority, 1664525) + 1013904223) >>> 0;
     const priority = this.#lastPriority;
     const fresh = { interval, value, priority, left: undefined, right: undefined, maxEnd: interval.end };
@@ -47,18 +47,18 @@ export class RangeTree<T> {
     this.#size += 1;
   }
 
-  /** Removes an interval that is there. */
+  /** The interval must be in the tree. */
   delete(interval: Interval): void {
     this.#root = remove(this.#root, interval);
     this.#size -= 1;
   }
 
-  /** Calls `visit` with the value of each interval that holds `key`. */
+  /** Calls `visit` with the value of each interval that contains `key`. */
   visit(key: string, visit: (value: T) => void): void {
     visitFrom(this.#root, key, visit);
   }
 
-  /** Some interval holds `key`. */
+  /** Whether any interval contains `key`. */
   holds(key: string): boolean {
     let found = false;
     this.visit(key, () => {
@@ -100,7 +100,7 @@ function remove<T>(node: Node<T> | undefined, interval: Interval): Node<T> | und
   return node;
 }
 
-/** One treap of two, the first one's intervals all before the second one's. */
+/** Joins two treaps. All intervals of `left` must sort before those of `right`. */
 function join<T>(left: Node<T> | undefined, right: Node<T> | undefined): Node<T> | undefined {
   if (left === undefined) return right;
   if (right === undefined) return left;
@@ -139,7 +139,7 @@ function updateMaxEnd<T>(node: Node<T>): void {
   node.maxEnd = maxEnd;
 }
 
-/** By start, then by end; no end is the greatest. */
+/** Orders by start, then by end. An unbounded end sorts last. */
 function compare(a: Interval, b: Interval): number {
   if (a.start !== b.start) return a.start < b.start ? -1 : 1;
   if (a.end === b.end) return 0;

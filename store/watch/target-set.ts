@@ -9,8 +9,8 @@ export interface Target<W> {
 }
 
 /**
- * Watchers by what they watch: single keys in a map, so that thousands of them cost a put one look-up, and ranges in an
- * interval tree, where watchers of the same range are one node. Iterates in the order in which they were added.
+ * Indexes watchers by target (etcd watcherGroup): single keys in a Map, and ranges in an interval tree with one node
+ * per distinct range. Iterates in insertion order.
  */
 export class TargetSet<W extends { readonly range: KeyRange }> {
   readonly #all = new Set<W>();
@@ -42,7 +42,7 @@ export class TargetSet<W extends { readonly range: KeyRange }> {
     else this.#ranges.delete(range);
   }
 
-  /** Calls `visit` with each target that holds `key`, once. */
+  /** Calls `visit` once for each target that contains `key`. */
   visit(key: string, visit: (target: Target<W>) => void): void {
     const single = this.#keys.get(key);
     if (single !== undefined) visit(single);

@@ -1,25 +1,24 @@
 import type { Change } from "../mvcc/types.ts";
 
 /**
- * Watch without a transport: the hub is told of each revision as it is applied and gives each watcher its events in
- * order, each once, none missed, whole revisions only. It never waits for a watcher: one whose outlet is full is set
- * aside ("slow") and catches up from history when its outlet says so (etcd "victim" watchers).
+ * What to watch. A watcher receives every matching event exactly once, in order, and in whole revisions. The hub never
+ * blocks on a watcher: if its subscriber is full, it is parked and catches up from history after `resume()`.
  */
 export interface WatchSpec {
   readonly key: Uint8Array;
-  /** etcd's convention: empty: one key; a single zero byte: everything from `key` on; otherwise exclusive end. */
+  /** As in etcd: empty means one key, "\0" means all keys from `key`, and otherwise it is exclusive. */
   readonly rangeEnd: Uint8Array;
-  /** First revision wanted; 0: from now on. Below the compacted revision: the watcher is told "compacted" and ended. */
+  /** 0 means the next revision. If it is compacted, the watcher receives "compacted" and is cancelled. */
   readonly startRevision: number;
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
 }
 
-/** The events of one revision that match a watcher, marshalled once and shared by all watchers that want the same. */
+/** The matching events of one revision, marshalled once and shared by watchers with the same target and options. */
 export interface EventBatch {
   readonly revision: number;
-  /** Marshalled `mvccpb.Event` each, shared, never written to. */
+  /** Marshalled `mvccpb.Event`s, shared and read-only. */
   readonly events: readonly Uint8Array[];
 }
 
@@ -27,56 +26,53 @@ export type WatchOutput =
   | {
       readonly kind: "events";
       readonly batches: readonly EventBatch[];
-      /** History was read up to this revision, and has no further event for the watcher. */
+      /** Set during catch-up: the batches have all of the watcher's events up to this revision. */
       readonly through?: number;
-      /** The events are of the revision that has just been applied, and these are all its changes. */
+      /** Set for live events: all changes of the revision just applied, whether they match or not. */
       readonly changes?: readonly Change[];
     }
-  /** Every event up to `revision` has been given. */
+  /** All events up to `revision` have been delivered. */
   | { readonly kind: "progress"; readonly revision: number }
   | { readonly kind: "compacted"; readonly compactRevision: number };
 
-/** Where a watcher's output goes. */
+/** Receives a watcher's output. */
 export interface WatchOutlet {
-  /** Takes the output and returns true, or takes nothing and returns false when its buffer is full. Never throws. */
+  /** Accepts the whole output, or returns false if the buffer is full. Never throws. */
   offer(output: WatchOutput): boolean;
 }
 
 export interface Watcher {
-  /** The outlet has room again: a watcher that was set aside goes on. */
+  /** Call this when the subscriber has buffer space again. */
   resume(): void;
-  /** True when every event up to the store's revision has been given: progress may be told. */
+  /** Whether all events up to the store's revision were delivered, so that a progress notification is valid. */
   readonly synced: boolean;
-  /** Of the revision that is being told: it has every earlier event, and none of these changes concerns it. */
+  /** Given the changes being delivered: whether this watcher has all earlier events and matches none of these. */
   awaitsNoneOf(changes: readonly Change[]): boolean;
-  /** Offers "progress" at the store's revision; false, and nothing is offered, when not synced or the outlet is full. */
+  /** Offers "progress" at the store's revision. Returns false if the watcher isn't synced or its subscriber is full. */
   tellProgress(): boolean;
-  /** Idempotent; nothing is offered after it. */
+  /** Idempotent. Nothing is offered afterwards. */
   cancel(): void;
 }
 
 export interface WatchHub {
   watch(spec: WatchSpec, outlet: WatchOutlet): Watcher;
-  /** Moves unsynced watchers forward from history by a bounded amount; true while there is more to do. */
+  /** Does a bounded amount of catch-up work for unsynced watchers. Returns whether more remains. */
   catchUpStep(): boolean;
-  /**
-   * Told when there is work for `catchUpStep` that no call of a watcher made: history was replaced by a snapshot. One
-   * listener, which does the work later.
-   */
+  /** Sets the listener for when a snapshot install leaves watchers unsynced. It should schedule `catchUpStep`. */
   onBehind(listener: () => void): void;
   readonly counts: { readonly synced: number; readonly unsynced: number; readonly slow: number };
 }
 
-/** What the hub needs of MVCC. */
+/** The part of the MVCC store that the hub uses. */
 export interface History {
   readonly revision: number;
-  /** -1: nothing is compacted. */
+  /** -1 if nothing is compacted. */
   readonly compactRevision: number;
-  /** A key's marshalled KeyValue at a revision; undefined when it did not exist then, or that is compacted. */
+  /** Returns a key's marshalled KeyValue at `revision`, or undefined if it didn't exist or is compacted. */
   recordAt(key: string, revision: number): Uint8Array | undefined;
   /**
-   * The changes from revision `from` on, up to and with revision `through`: whole revisions, at least one where there is
-   * one, and no further one begun above the limits. `from` is not compacted; in steps, during which it is not.
+   * Reads a page of changes starting at revision `from`, which must not be compacted and is pinned meanwhile. Returns
+   * whole revisions only, and at least one if there is any.
    */
   history(
     from: number,
