@@ -7,33 +7,33 @@ import type { Situation } from "./schedule.ts";
 import type { TopicParcel } from "./topic-parcels.ts";
 import { TopicParcels } from "./topic-parcels.ts";
 
-/** What a delivery without a line is charged, so that their number has a limit too. */
+/** Memory charged for a delivery without lines, so that their number is bounded too. */
 const BLANK_BYTES = 1024;
-/** A topic gets a fifth of the memory. A transaction takes half of that at most, so the next one is gathered meanwhile. */
+/** A topic gets a fifth of the budget. A transaction takes at most half of that, so the next can fill meanwhile. */
 const SHARE_OF_MEMORY = 1 / 10;
-/** A transaction that has timed out may have been too large for the line. It can shrink to one parcel. */
+/** A transaction that timed out may have been too large for the link. It can then shrink to a single TxnBatch. */
 const PARCELS_PER_TRANSACTION = 4;
 
 interface Flush {
-  /** Parcels and staged changes. */
+  /** Transaction batches and staged changes that are not settled yet. */
   readonly left: Set<object>;
   readonly resolve: () => void;
 }
 
-/** All that a session has accepted and not committed: lines by topic, and staged changes. */
+/** Everything that a session has accepted but not committed: lines by topic, and staged position changes. */
 export class Backlog {
   readonly #parts: SessionParts;
   readonly #onChange: () => void;
   readonly #topics = new Map<string, TopicParcels>();
   readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #flushes = new Set<Flush>();
-  /** Each with the moment since which it waits, the oldest first. */
+  /** Maps to the time of staging, oldest first. */
   #staged = new Map<StagedChanges, number>();
-  /** Those of the transaction that is open. */
+  /** The staged changes in the open transaction. */
   #taken = new Map<StagedChanges, number>();
   #hasUnwanted = false;
 
-  /** `onChange` is called when the next transaction may be due sooner. */
+  /** `onChange` is called when the next transaction may have become due earlier. */
   constructor(parts: SessionParts, onChange: () => void) {
     this.#parts = parts;
     this.#onChange = onChange;
@@ -63,7 +63,7 @@ export class Backlog {
     };
   }
 
-  /** Waits until the topic takes lines and has room. Once the session has ended or the file is let go, only the signal ends the wait. */
+  /** Waits until the topic accepts lines and has memory. If the session ends or the file is abandoned, waits for `signal`. */
   async accept(delivery: Admitted["delivery"], { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { log, bytes, signal: ended } = this.#parts;
     const topic = this.#topicOf(delivery.topic);
@@ -85,7 +85,7 @@ export class Backlog {
     this.#onChange();
   }
 
-  /** The staged changes go into a transaction. `committed()` or `aborted()` follows. */
+  /** Moves the staged changes into a transaction. `committed()` or `aborted()` must follow. */
   takeStaged(): readonly StagedChanges[] {
     [this.#taken, this.#staged] = [this.#staged, new Map()];
     return [...this.#taken.keys()];
@@ -93,7 +93,7 @@ export class Backlog {
 
   committed(parcels: readonly TopicParcel[]): void {
     const taken = [...this.#taken.keys()];
-    // Changes that were staged again in the meantime are still waited for.
+    // A flush keeps waiting for changes that were staged again in the meantime.
     this.#settled([...parcels, ...taken.filter((changes) => !this.#staged.has(changes))]);
     this.#taken.clear();
     for (const changes of taken) changes.committed();
@@ -106,7 +106,7 @@ export class Backlog {
     [this.#staged, this.#taken] = [this.#taken, new Map()];
   }
 
-  /** Resolves when all that it has now is committed or dropped. */
+  /** Resolves when the current contents are committed or dropped. */
   flush(): Promise<void> {
     const left = new Set<object>([...this.#parcels(), ...this.#staged.keys(), ...this.#taken.keys()]);
     if (left.size === 0) return Promise.resolve();
@@ -114,14 +114,14 @@ export class Backlog {
     return new Promise((resolve) => this.#flushes.add({ left, resolve }));
   }
 
-  /** The lines stay until `dropUnwanted()`. */
+  /** The lines stay queued until `dropUnwanted()`. */
   letGo(files: readonly ShippedFile[]): void {
     for (const file of files) this.#unwanted.add(file);
     this.#hasUnwanted = true;
     this.#onChange();
   }
 
-  /** No transaction may be open. */
+  /** Must not be called while a transaction is open. */
   async dropUnwanted(): Promise<void> {
     this.#hasUnwanted = false;
     for (const topic of this.#topics.values()) {
@@ -131,7 +131,7 @@ export class Backlog {
     }
   }
 
-  /** The session is over, and no batch is on its way. */
+  /** Call after the session has ended, with no batch in flight. */
   discard(): void {
     for (const topic of this.#topics.values()) topic.discard();
     for (const { resolve } of this.#flushes) resolve();

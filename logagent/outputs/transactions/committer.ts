@@ -22,7 +22,7 @@ const LEFT_IN_DOUBT: SessionLoss = {
   reason: "A task has ended while the commit of its lines was not answered. The positions are read again.",
 };
 
-/** One session: it makes one transaction after another of its backlog, until it is ended or lost. */
+/** The commit loop of one session: it turns the backlog into transactions until the session ends or is lost. */
 export class Committer {
   readonly backlog: Backlog;
   readonly #parts: SessionParts;
@@ -33,12 +33,12 @@ export class Committer {
   readonly #pause: Wakeable;
   #running: Promise<unknown> = Promise.resolve();
   #transaction: Transaction | undefined;
-  /** False: every parcel of this session was cut at the smallest size. */
+  /** False if every transaction batch of this session was closed at the minimum size. */
   #mayHaveLargeParcels: boolean;
 
   constructor(parts: SinkParts, onLoss: (loss: SessionLoss) => void) {
     this.#parts = { ...parts, signal: this.#ending.signal };
-    // Each topic that waits is a listener.
+    // Every waiting topic adds a listener.
     setMaxListeners(0, this.#ending.signal);
     this.#onLoss = onLoss;
     this.#mayHaveLargeParcels = !parts.setbacks.isAtSmallestSize;
@@ -51,10 +51,10 @@ export class Committer {
     return this.#producers.trouble;
   }
 
-  /** Begins once the session before it has come to rest. Rejects when it is ended first. */
+  /** Starts once the previous session (`before`) has stopped. Rejects if this session is ended first. */
   async open(before: Promise<void> | undefined): Promise<Opening> {
     const opening = Promise.resolve(before).then(() => this.#producers.open());
-    // A rejection of the loop is a bug of ours, and ends the process as one.
+    // `#run` rejects only on a bug, which should crash the process.
     this.#running = opening.then(
       ({ loss }) => (loss === undefined ? this.#run() : undefined),
       () => undefined,
@@ -70,7 +70,7 @@ export class Committer {
     else this.#transaction.callOff();
   }
 
-  /** Nothing is acknowledged from now on. Resolves when nothing is on its way, and the memory is given back. */
+  /** Stops acknowledging immediately. Resolves when nothing is in flight and all memory is released. */
   async end(): Promise<void> {
     this.#ending.abort(new CodedError("ECANCELED", "the session has ended"));
     await this.#running;
@@ -138,14 +138,14 @@ export class Committer {
     this.backlog.committed(parcels);
   }
 
-  /** Resolves to whether the transaction is committed. */
+  /** Handles a lost producer. Resolves to whether the transaction was committed. */
   async #recover(lost: ProducerLost, { isCommitAsked }: Transaction, beganAtMs: number): Promise<boolean> {
     const { deps, setbacks, signal } = this.#parts;
     signal.throwIfAborted();
     const trouble = setbacks.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
     const verdict = await this.#producers.recover(trouble, { wasAsked: isCommitAsked });
     if (verdict.kind === "superseded" || verdict.kind === "in-doubt") this.#lose(verdict);
-    // A parcel can't be cut, because only the source has the positions within it.
+    // A TxnBatch can't be split, because only the input knows the positions inside it.
     else if (verdict.kind === "aborted" && setbacks.keepsTimingOut && this.#mayHaveLargeParcels)
       this.#lose(TOO_LARGE);
     return verdict.kind === "committed";
@@ -155,7 +155,7 @@ export class Committer {
     const { deps, counts } = this.#parts;
     counts.aborted += 1;
     this.backlog.aborted();
-    // When the positions fail too, passing trouble is that of the cluster, and no topic is singled out.
+    // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
     const blamed = failures.filter(({ error }) => ownFailure === undefined || error.remedy !== "again");
     const heldUp = new Set<object>();
     for (const { parcel, piece, error } of blamed)

@@ -5,11 +5,11 @@ import type { TransactionLogOptions } from "../transaction-log.ts";
 
 const TOPIC_LENGTH_MAX = 249;
 const HASH_DIGITS = 16;
-/** Kafka takes no colon, and refuses two topics that differ only in `.` and `_`. */
+/** Kafka forbids colons, and rejects topic names that differ only in `.` versus `_`. */
 const UNFIT = /[^A-Za-z0-9.-]/g;
 const LOOKS_HASHED = new RegExp(`-[0-9a-f]{${HASH_DIGITS}}$`);
 
-/** The transactional id and the positions topic of an agent, with their defaults filled in. */
+/** Fills in the defaults for an agent's transactional id and positions topic. */
 export function logOptionsOf(
   { id, positionsTopic, timeoutMs }: AgentConfig["sink"]["transactions"],
   identity: string,
@@ -17,7 +17,7 @@ export function logOptionsOf(
   return { id: id ?? `logagent-${identity}`, positionsTopic: positionsTopic ?? topicOf(identity), timeoutMs };
 }
 
-/** An identity that has to be changed gets its hash behind it, so two identities never have one topic. */
+/** If the identity had to be sanitized, its hash is appended, so that two identities never share a topic. */
 function topicOf(identity: string): string {
   const name = POSITIONS_TOPIC_PREFIX + identity.replace(UNFIT, "-");
   if (

@@ -6,8 +6,8 @@ import { logOptionsOf } from "./names.ts";
 import { TransactionSink } from "./transaction-sink.ts";
 
 /**
- * The transactional sink of an identity, on Kafka. It shares the memory, the dead letters and the observer of `host`, the agent's other
- * sink. Returns at once and connects to nothing.
+ * Creates the transactional Kafka sink for an identity, without connecting. It shares the memory budget, dead letters
+ * and observer of `host`, the agent's at-least-once sink.
  */
 export function openTransactions(
   options: SinkOptions,

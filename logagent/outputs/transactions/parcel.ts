@@ -6,16 +6,16 @@ import type { Delivery, ShippedFile } from "../port.ts";
 import type { Share } from "../topic-queues.ts";
 import type { PositionedFile } from "../transactional-port.ts";
 
-/** The smallest buffer of a batch. */
+/** The minimum buffer size of a record batch. */
 const BUFFER_BYTES_MIN = 1024;
 
-/** What a parcel asks of its topic. */
+/** What a transaction batch needs from its topic. */
 export interface ParcelHost {
   readonly name: string;
   readonly partitions: number;
   newBatch(compression: Delivery["compression"]): Batch;
   prepare(batch: Batch): Promise<void>;
-  /** So much of the memory that was taken for the parcel is free again. */
+  /** Returns memory to the budget. */
   giveBack(bytes: number): void;
 }
 
@@ -25,19 +25,19 @@ export interface Piece {
   readonly prepared: Promise<void>;
 }
 
-/** A delivery that is cut by partition, with the memory that was taken for it. */
+/** A delivery that is split by partition and has acquired its memory. */
 export interface Admitted {
   readonly delivery: Delivery & { readonly file: PositionedFile };
   readonly shares: readonly Share[];
   readonly chargedBytes: number;
 }
 
-/** What a parcel has of one file. */
+/** The part of one file that a transaction batch covers. */
 interface Stretch {
   to: number;
   bytes: number;
   chargedBytes: number;
-  /** The deliveries without a line. */
+  /** Deliveries without lines. */
   readonly blanks: { readonly from: number; readonly to: number }[];
 }
 
@@ -46,10 +46,13 @@ interface SetAside {
   readonly error: DeliveryError;
 }
 
-/** Whole deliveries of one topic, as batches. A transaction takes all of a parcel or nothing, so each file's position is the end of a delivery. */
+/**
+ * A transaction batch: whole deliveries of one topic, encoded as record batches for its partitions. A transaction takes
+ * all of it or none, so a committed file position is always the end of a delivery.
+ */
 export class Parcel<H extends ParcelHost = ParcelHost> {
   readonly topic: H;
-  /** When its first delivery came, in monotonic milliseconds. */
+  /** Arrival of the first delivery, in monotonic milliseconds. */
   readonly sinceMs: number;
   readonly #stretches = new Map<PositionedFile, Stretch>();
   readonly #open = new Map<
@@ -68,17 +71,17 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     this.sinceMs = sinceMs;
   }
 
-  /** Bytes of the files. */
+  /** File bytes covered. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The memory of its lines before compression. */
+  /** Memory charged for the lines before compression. */
   get chargedBytes(): number {
     return this.#chargedBytes;
   }
 
-  /** The memory that it holds now. */
+  /** Memory currently held. It shrinks with compression. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -87,12 +90,12 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     return this.#isClosed;
   }
 
-  /** The batches of a closed parcel. Those of a partition are in order. */
+  /** Complete after `close()`. The batches of each partition are in order. */
   get pieces(): readonly Piece[] {
     return this.#pieces;
   }
 
-  /** Each file, with the end of its last delivery. */
+  /** Each file with the end offset of its last delivery. */
   *ends(): Generator<readonly [PositionedFile, number]> {
     for (const [file, { to }] of this.#stretches) yield [file, to];
   }
@@ -115,19 +118,19 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     for (const share of shares) this.#encode(share);
   }
 
-  /** It takes no more deliveries, and its last batches are compressed. Idempotent. */
+  /** Stops accepting deliveries and compresses the open record batches. Idempotent. */
   close(): void {
     this.#isClosed = true;
     for (const partition of this.#open.keys()) this.#closeBatch(partition);
   }
 
-  /** Lines that are set aside count as rejected only with the commit, because the position passes them only then. */
+  /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
   replace(piece: Piece, { parts, setAside }: Mended, error: DeliveryError): void {
     this.#replace(piece, parts);
     if (setAside !== undefined) this.#setAside.push({ lines: setAside, error });
   }
 
-  /** Takes the lines of some files out. */
+  /** Removes the lines of the matching files. */
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
     const dropped = new Set<ShippedFile>(this.#stretches.keys().filter(isUnwanted));
     const wantedOf = (ledger: BatchLedger) => ledger.linesWhere((_, file) => !dropped.has(file));
@@ -151,7 +154,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     this.#giveBack(this.#heldBytes - this.#chargedBytes);
   }
 
-  /** It is committed. */
+  /** Called after the commit. */
   acknowledge(): void {
     for (const { lines, error } of this.#setAside) lines.rejected(error);
     for (const { batch } of this.#pieces) batch.ledger.acked();
@@ -159,7 +162,7 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
       for (const { from, to } of blanks) file.acked(from, to, 0);
   }
 
-  /** Gives the memory of its batches back. None of them may be on its way. */
+  /** Releases all memory. No record batch may be in flight. */
   release(): void {
     for (const { batch } of [...this.#pieces, ...this.#open.values()]) batch.release();
     this.#giveBack(this.#heldBytes);
@@ -182,12 +185,12 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     if (batch === undefined) return;
     this.#open.delete(partition);
     const prepared = this.#prepare(batch);
-    // It is looked at when its turn comes. A failure until then is not unhandled.
+    // It is awaited before the send. Until then a failure must not count as an unhandled rejection.
     prepared.catch(() => undefined);
     this.#pieces.push({ partition, batch, prepared });
   }
 
-  /** Lines wait for a whole commit. If they were charged as before compression, the wait would bound the rate. */
+  /** Lines stay in memory until the commit. Charging their uncompressed size for that long would limit throughput. */
   async #prepare(batch: Batch): Promise<void> {
     await this.topic.prepare(batch);
     if (this.#heldBytes === 0) return;

@@ -6,25 +6,25 @@ import type { TroubleLog } from "../trouble-log.ts";
 import type { Setbacks } from "./setbacks.ts";
 
 export interface TransactionLimits {
-  /** A line waits this long for others before its transaction begins. */
+  /** How long a line waits for more lines before its transaction begins. */
   readonly lingerMs: number;
-  /** A transaction begins at once when its lines take this much memory, uncompressed. */
+  /** A transaction begins immediately once its lines reach this uncompressed size. */
   readonly bytes: number;
-  /** The destination aborts a transaction that is open for longer. Absent: it has no such limit. */
+  /** `transaction.timeout.ms`. Absent if the destination has no timeout. */
   readonly timeoutMs?: number;
 }
 
-/** What all sessions of a sink share. */
+/** State shared by all sessions of a sink. */
 export interface SinkParts {
   readonly identity: string;
   readonly log: TransactionLog;
   readonly limits: TransactionLimits;
-  /** The memory of the agent's lines, those of other sinks included. */
+  /** Shared with the agent's other sinks. */
   readonly bytes: FairBytes;
   readonly deps: QueueDeps;
   readonly troubleLog: TroubleLog;
   readonly setbacks: Setbacks;
-  /** The runs of this sink whose mark may be the last one. Empty while it has no claim: before its first session, and after a successor. */
+  /** This sink's runs that may have written the latest mark. Empty before the first session and after being superseded. */
   readonly ownRuns: Set<string>;
   readonly counts: { -readonly [K in keyof TransactionCounts]: number };
 }

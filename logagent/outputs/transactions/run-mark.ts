@@ -3,23 +3,23 @@ import { jsonOf } from "../../../base/text/json.ts";
 import type { SessionLoss } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 
-/** Each transaction writes this beside its positions. So the topic tells who has committed last, and what. */
+/** Written by every transaction next to its positions. It identifies the last committed transaction and its writer. */
 export interface RunMark {
-  /** The id of a session. */
+  /** Random id of the session. */
   readonly run: string;
-  /** Counts the attempts of that session, aborted ones too. */
+  /** Attempt counter of that session, including aborted attempts. */
   readonly transaction: number;
 }
 
-/** What a run knows of itself when it has lost its epoch. */
+/** What a run knows about its own transactions when its producer is lost. */
 export interface OwnHistory {
   readonly run: string;
   readonly committed: number;
-  /** The transaction whose commit was asked for and not answered. */
+  /** The transaction whose commit was requested but not confirmed. */
   readonly doubted: number | undefined;
 }
 
-/** `committed` and `aborted` speak of the transaction that was open. After both, the run may go on. */
+/** `committed` and `aborted` are the outcome of the open transaction. In both cases the run can continue. */
 export type Verdict = { readonly kind: "committed" | "aborted" } | SessionLoss;
 
 const POSITIONS_GONE: SessionLoss = {
@@ -41,12 +41,12 @@ export function encodeMark(mark: RunMark): Buffer {
   return Buffer.from(JSON.stringify({ version: 1, ...mark }));
 }
 
-/** Has a run other than these written the mark? */
+/** Whether the mark was written by a run that is not in `runs`. */
 export function isForeign(stored: Uint8Array | undefined, runs: ReadonlySet<string>): boolean {
   return stored !== undefined && !runs.has(decodeMark(stored)?.run ?? "");
 }
 
-/** Judges the mark that is in the topic. Only one that was read after a new epoch is final. */
+/** Derives the open transaction's outcome from the stored mark. Final only if the mark was read after fencing. */
 export function judge(stored: Uint8Array | undefined, own: OwnHistory): Verdict {
   if (stored === undefined) return POSITIONS_GONE;
   const mark = decodeMark(stored);

@@ -5,11 +5,11 @@ import type { Now } from "../send-window.ts";
 
 const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
 const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
-/** After a failed trial, the other topics have the producer for so many times as long as the trial took. */
+/** After a failed trial, the next one waits this multiple of the trial's duration, so healthy topics get the producer. */
 const REST_PER_TRIAL = 4;
 const REST_MS_MAX = 30_000;
 
-/** What the schedule sees of a parcel. */
+/** The schedule's view of a transaction batch. */
 export interface Waiting {
   /** Before compression. */
   readonly chargedBytes: number;
@@ -18,37 +18,37 @@ export interface Waiting {
   readonly sinceMs: number;
 }
 
-/** A topic that has lines, and is described. */
+/** A topic with pending lines and valid metadata. */
 export interface Candidate<P> {
-  /** The oldest first. */
+  /** Oldest first. */
   readonly parcels: readonly P[];
-  /** Set after a failure: the topic is tried by itself, from this moment on. */
+  /** Set after a failure: the earliest time to retry the topic in a transaction of its own. */
   readonly trialAtMs: number | undefined;
 }
 
 export interface Situation<P> {
   readonly nowMs: number;
   readonly topics: readonly Candidate<P>[];
-  /** Since when changes without lines wait. */
+  /** When the oldest pending position change was staged. */
   readonly stagedSinceMs: number | undefined;
   readonly lingerMs: number;
-  /** A transaction is full when it reaches one of the two. */
+  /** A transaction is full when it reaches either limit. */
   readonly chargedBytesMax: number;
   readonly heldBytesMax: number;
 }
 
 export type Plan<P> =
-  /** Of each topic it has the oldest parcels. A trial has one topic. */
+  /** Takes the oldest batches of each topic. A trial contains a single topic. */
   | { readonly kind: "transaction" | "trial"; readonly parcels: readonly P[]; readonly isFull: boolean }
-  /** Until something changes, or until this moment. */
+  /** Wait for a state change, or until `untilMs`. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
 /**
- * Which lines go into the next transaction, and when. Pure.
+ * Decides when the next transaction begins and which lines it contains. Pure.
  *
- * - A transaction is due when its oldest line has lingered, or when it is full. The oldest lines go first.
- * - A topic that has failed is tried by itself, so that its next failure aborts nothing else.
- * - Trials take turns with the other topics, and those that fail get a fifth of the time at most.
+ * - A transaction is due when its oldest line has lingered or when it is full. The oldest lines go first.
+ * - A failed topic is retried alone, in a "trial", so that another failure aborts no other topic's lines.
+ * - Trials alternate with normal transactions. Failing trials get at most a fifth of the time.
  */
 export class Schedule {
   #restsUntilMs = Number.NEGATIVE_INFINITY;
@@ -57,7 +57,7 @@ export class Schedule {
   next<P extends Waiting>(situation: Situation<P>): Plan<P> {
     const { nowMs, topics, stagedSinceMs = Number.POSITIVE_INFINITY, lingerMs } = situation;
     const sound = topics.flatMap(({ parcels, trialAtMs }) => (trialAtMs === undefined ? parcels : []));
-    // The sort is stable, so the parcels of a topic keep their order.
+    // The sort is stable, so the batches of a topic keep their order.
     sound.sort((a, b) => a.sinceMs - b.sinceMs);
     const full = firstFull(sound, situation);
     const dueMs =
@@ -76,7 +76,7 @@ export class Schedule {
     return { kind: "wait", untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
   }
 
-  /** A trial has failed, and mending is no cure. */
+  /** Starts the cooldown after a trial whose error can't be fixed by changing the batch. */
   trialFailed({ beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number }): void {
     this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, (nowMs - beganAtMs) * REST_PER_TRIAL);
   }
@@ -96,7 +96,7 @@ function firstSuspect<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefi
   return first;
 }
 
-/** The parcels up to the one that reaches a limit. Undefined: none does. */
+/** The shortest prefix that reaches a size limit, or undefined if there is none. */
 function firstFull<P extends Waiting>(parcels: readonly P[], limits: Situation<P>): readonly P[] | undefined {
   let [charged, held] = [0, 0];
   const last = parcels.findIndex(({ chargedBytes, heldBytes }) => {

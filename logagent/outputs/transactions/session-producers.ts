@@ -11,23 +11,23 @@ import type { Verdict } from "./run-mark.ts";
 import { encodeMark, isForeign, judge, markKeyOf, SUPERSEDED } from "./run-mark.ts";
 import { retryAtMs } from "./schedule.ts";
 
-/** A successor writes its mark right after it has fenced us. It gets this long before we look. */
+/** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
 export const SUCCESSOR_GRACE_MS = 1_000;
-/** The topic in the metric of errors, for those that hold up all transactions. */
+/** The topic label of the error metric for errors that block all transactions. */
 const NO_TOPIC = "";
 
 export interface Opening {
   readonly positions: readonly Position[];
-  /** The session is lost before it has begun. */
+  /** Set if the session was lost before it began. */
   readonly loss: SessionLoss | undefined;
 }
 
-/** The producers of one session, one after another, and the trouble that holds up all of its transactions. */
+/** Manages a session's successive producers: fencing, recovery after a loss, and errors that block all transactions. */
 export class SessionProducers {
   readonly #parts: SessionParts;
   readonly #run: string;
   readonly #markKey: Buffer;
-  /** Logged since the trouble began. */
+  /** Error codes logged since the last commit. */
   readonly #toldCodes = new Set<string>();
   #producer: Producer | undefined;
   #attempts = 0;
@@ -51,8 +51,8 @@ export class SessionProducers {
   }
 
   /**
-   * Fences all former runs, and reads what they have committed. A sink that had a session before does not fence its successor.
-   * It tries until it succeeds, and rejects when the session ends.
+   * Fences all earlier runs and reads their committed positions. A sink that had an earlier session does not fence its
+   * successor. Retries until it succeeds, and rejects when the session ends.
    */
   async open(): Promise<Opening> {
     const { log, identity, ownRuns, signal } = this.#parts;
@@ -72,13 +72,12 @@ export class SessionProducers {
     return { positions, loss: undefined };
   }
 
-  /** The mark of the next transaction. */
   nextMark(): PositionWrite {
     this.#attempts += 1;
     return { key: this.#markKey, value: encodeMark({ run: this.#run, transaction: this.#attempts }) };
   }
 
-  /** The transaction with the last mark is committed. */
+  /** Records that the transaction with the latest mark is committed. */
   committed(): void {
     const { clock, logger } = this.#parts.deps;
     if (this.#trouble !== undefined)
@@ -90,8 +89,8 @@ export class SessionProducers {
   }
 
   /**
-   * The producer is lost. Takes a new one, unless a successor has shown itself, and finds out what became of the open transaction.
-   * `wasAsked`: its commit was asked for. It tries until it knows, and rejects when the session ends.
+   * Replaces a lost producer, unless a successor has taken over, and determines the outcome of the open transaction.
+   * Retries until the outcome is known, and rejects when the session ends.
    */
   async recover(
     lost: ProducerLost | DeliveryError,
@@ -111,12 +110,12 @@ export class SessionProducers {
       const first = await look();
       if (first.kind === "superseded") return first;
       this.#producer = await log.fence({ signal });
-      // Until the fence, our commit or one of a successor could still happen.
+      // Read again: until the fencing, our commit or a successor's could still complete.
       return await look();
     });
   }
 
-  /** Reports trouble, and waits for the back-off. */
+  /** Reports the error and sleeps for the backoff. */
   async backOff(error: DeliveryError | ProducerLost): Promise<void> {
     const { deps, signal } = this.#parts;
     const nowMs = deps.clock.monotonicMs();
@@ -130,19 +129,19 @@ export class SessionProducers {
     const { log, ownRuns, signal } = this.#parts;
     if (ownRuns.size === 0) return false;
     ownRuns.add(this.#run);
-    // The read would wait for a transaction that the session before has left open.
+    // Otherwise the read would block on a transaction that the previous session left open.
     await log.retire({ signal });
     return isForeign(this.#markIn(await log.read(this.#markKey, { signal })), ownRuns);
   }
 
-  /** The mark comes before the positions are read, so a former run soon sees that it has a successor. */
+  /** The mark is committed before the positions are read, so an earlier run quickly sees that it has a successor. */
   async #commitMark(producer: Producer): Promise<void> {
     const { signal } = this.#parts;
     try {
       await producer.put([this.nextMark()]);
       await producer.commit({ signal });
     } catch (error) {
-      // An open transaction would hold up the other readers of the topic during the back-off.
+      // An open transaction would block the topic's other readers during the backoff.
       if (error instanceof DeliveryError) await producer.abort({ signal });
       throw error;
     }

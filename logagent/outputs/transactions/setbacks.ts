@@ -2,13 +2,13 @@ import { DeliveryError } from "../destination.ts";
 import type { ProducerLost } from "../transaction-log.ts";
 
 const SIZE_SHARE_MIN = 1 / 64;
-/** So many setbacks of one kind in a row are no accident. */
+/** This many consecutive timeouts or fencings indicate a configuration problem. */
 export const SETBACKS_IN_A_ROW = 3;
-/** Two agents that fence each other commit in between. So fences are in a row while they are no further apart than this. */
+/** Two agents that fence each other commit in between, so fencings count as consecutive if they are this close. */
 const FENCES_APART_MS_MAX = 5 * 60_000;
 const FENCED_CODES: ReadonlySet<string> = new Set(["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"]);
 
-/** What the lost producers of a sink have taught it: how large a transaction may be, and which setting is wrong. Pure. */
+/** Tracks lost producers, to adapt the transaction size and to diagnose a wrong setting. Pure. */
 export class Setbacks {
   readonly #timeoutMs: number;
   #sizeShare = 1;
@@ -20,7 +20,7 @@ export class Setbacks {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Of the usual size of a transaction and of its parcels. A lost producer halves it, and the commit of a full transaction doubles it. */
+  /** Scales transactions and their batches. A lost producer halves it; committing a full transaction doubles it. */
   get sizeShare(): number {
     return this.#sizeShare;
   }
@@ -38,7 +38,7 @@ export class Setbacks {
     if (wasFull) this.#sizeShare = Math.min(1, this.#sizeShare * 2);
   }
 
-  /** Returns what to report: the loss itself, or the setting that a person must change. */
+  /** Records a lost producer. Returns the error to report: `lost` itself, or advice on the setting to change. */
   lost(
     lost: ProducerLost,
     { beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number },

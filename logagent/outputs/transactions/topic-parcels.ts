@@ -17,11 +17,11 @@ import { retryAtMs } from "./schedule.ts";
 
 export type TopicParcel = Parcel<TopicParcels>;
 
-/** One topic within a session: what is known of it, and its lines that are not committed. */
+/** One topic's metadata and uncommitted lines within a session. */
 export class TopicParcels implements ParcelHost {
   readonly name: string;
   readonly account: ByteAccount;
-  /** The oldest first. Only the last one may be open. */
+  /** Oldest first. Only the last one can be open. */
   readonly parcels: TopicParcel[] = [];
   readonly #parts: SessionParts;
   readonly #onDescribed: () => void;
@@ -55,7 +55,7 @@ export class TopicParcels implements ParcelHost {
     return this.#trialAtMs;
   }
 
-  /** Has it lines that a transaction can take? */
+  /** Whether it has lines that are ready for a transaction. */
   get isCandidate(): boolean {
     return this.parcels.length > 0 && !this.#isStale;
   }
@@ -64,7 +64,7 @@ export class TopicParcels implements ParcelHost {
     return !this.#isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX;
   }
 
-  /** Takes memory for a delivery. Returns false if it has to wait. */
+  /** Acquires memory for a delivery without waiting, or returns false. */
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
     const { bytes, deps } = this.#parts;
     if (deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS && !this.#isStale)
@@ -85,7 +85,7 @@ export class TopicParcels implements ParcelHost {
     }
   }
 
-  /** Returns true if a parcel was begun or has become full. */
+  /** Returns true if a transaction batch was started or closed. */
   append(admitted: Admitted, parcelBytes: number): boolean {
     const last = this.parcels.at(-1);
     const parcel = last?.isClosed === false ? last : new Parcel(this, this.#parts.deps.clock.monotonicMs());
@@ -118,7 +118,7 @@ export class TopicParcels implements ParcelHost {
     parcel.acknowledge();
   }
 
-  /** A batch has failed, and its transaction is aborted. */
+  /** Handles a failed record batch after its transaction was aborted. */
   async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<"mended" | "held-up"> {
     const { log, deps, troubleLog } = this.#parts;
     if (!error.needsMending) {
@@ -142,17 +142,17 @@ export class TopicParcels implements ParcelHost {
     return "mended";
   }
 
-  /** No transaction may be open. */
+  /** Must not be called while a transaction is open. */
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
     for (const parcel of this.parcels.filter((one) => one.holds(isUnwanted))) {
       await parcel.drop(isUnwanted);
       if (parcel.chargedBytes === 0) this.#remove(parcel);
     }
-    // Without lines no trial would end the trouble.
+    // Without lines, no trial would ever clear the failure.
     if (this.parcels.length === 0 && (this.#isUnused || !this.#isStale)) this.#forgetTrouble();
   }
 
-  /** The session is over, and no batch is on its way. */
+  /** Call after the session has ended, with no batch in flight. */
   discard(): void {
     for (const parcel of [...this.parcels]) this.#remove(parcel);
     this.#forgetTrouble();

@@ -22,26 +22,26 @@ import { Committer } from "./committer.ts";
 import type { SinkParts, TransactionLimits } from "./parts.ts";
 import { Setbacks } from "./setbacks.ts";
 
-/** A sink that closes gives the abort of its open transaction this long. */
+/** How long `close()` waits for the open transaction to abort. */
 export const LAST_ABORT_MS = 1_000;
 
 export interface TransactionSinkOptions {
   readonly identity: string;
-  /** The sink closes it. */
+  /** Closed by the sink. */
   readonly log: TransactionLog;
   readonly limits: TransactionLimits;
   readonly deps: QueueDeps;
-  /** The memory that it shares with other sinks. Absent: it has the default limit to itself. */
+  /** Shared with other sinks. If absent, the sink gets its own budget of the default size. */
   readonly bytes?: FairBytes;
   readonly onClose?: () => void;
 }
 
-/** The transactional sink over any {@link TransactionLog}. It keeps one session after another, and lets no file pass from one to the next. */
+/** The exactly-once sink. It runs one session at a time, and ties each file to the session that first saw it. */
 export class TransactionSink implements TransactionalSink {
   readonly #parts: SinkParts;
   readonly #onClose: (() => void) | undefined;
   readonly #closing = new AbortController();
-  /** Counts the sessions. */
+  /** Ordinal of the current session. */
   #session = 0;
   readonly #sessionOf = new WeakMap<ShippedFile, number>();
   #committer: Committer | undefined;
@@ -64,7 +64,7 @@ export class TransactionSink implements TransactionalSink {
       ownRuns: new Set(),
     };
     this.#onClose = onClose;
-    // Each delivery that waits is a listener.
+    // Every waiting delivery adds a listener.
     setMaxListeners(0, this.#closing.signal);
   }
 
@@ -87,7 +87,7 @@ export class TransactionSink implements TransactionalSink {
     const lost = Promise.withResolvers<SessionLoss>();
     const before = this.#committer?.end();
     const lose = (loss: SessionLoss) => {
-      // The caller decides when the successor is gone, so its next `open()` fences.
+      // The caller decides when the successor is gone, so its next `open()` must fence.
       if (loss.kind === "superseded") this.#parts.ownRuns.clear();
       this.#enter("closed", loss);
       lost.resolve(loss);
@@ -125,7 +125,7 @@ export class TransactionSink implements TransactionalSink {
     this.#open?.backlog.stage(changes);
   }
 
-  /** It resolves as well when the session is lost, because nothing is left to wait for. */
+  /** Also resolves when the session is lost, because its backlog is dropped. */
   async flush(options: Abortable): Promise<void> {
     const signal = AbortSignal.any([options.signal, this.#closing.signal]);
     signal.throwIfAborted();
@@ -170,7 +170,7 @@ export class TransactionSink implements TransactionalSink {
     this.#onClose?.();
   }
 
-  /** An open transaction would hold up the readers of its partitions until it times out. */
+  /** An open transaction would block `read_committed` consumers of its partitions until it times out. */
   async #abortLast(): Promise<void> {
     const { log, deps } = this.#parts;
     const over = new AbortController();

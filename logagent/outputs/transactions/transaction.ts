@@ -16,17 +16,16 @@ export type Outcome =
   | { readonly kind: "committed" | "aborted" }
   | { readonly kind: "lost"; readonly error: ProducerLost };
 
-/** One attempt to commit some parcels with their positions. */
+/** One attempt to commit some transaction batches together with their positions. */
 export class Transaction {
   readonly parcels: readonly TopicParcel[];
-  /** The batches that are to blame. */
+  /** The record batches that failed, not counting skipped ones. */
   readonly failures: BatchFailure[] = [];
-  /** A failure of the positions. */
   ownFailure: DeliveryError | undefined;
-  /** From then on only the destination knows whether it is committed. */
+  /** Once true, only the destination knows whether the transaction is committed. */
   isCommitAsked = false;
   #isSpoiled = false;
-  /** What ends more than the transaction: a lost producer, or a bug. */
+  /** An error that ends more than this transaction: a lost producer or a bug. */
   #thrown: unknown;
 
   constructor(parcels: readonly TopicParcel[]) {
@@ -38,7 +37,7 @@ export class Transaction {
     return this.parcels.some((parcel) => parcel.holds(isMeant));
   }
 
-  /** It will be aborted. Too late once the commit is asked for. */
+  /** Marks the transaction for abort. Has no effect once the commit is requested. */
   callOff(): void {
     this.#isSpoiled = true;
   }
@@ -49,7 +48,7 @@ export class Transaction {
     return [...ends].flatMap(([file, to]) => file.positionAt(to));
   }
 
-  /** No batch is on its way when it settles. Rejects for bugs, and with the signal's reason. */
+  /** No batch is in flight when it settles. Rejects only on a bug or if the signal aborts. */
   async run(
     producer: Producer,
     positions: readonly PositionWrite[],
@@ -71,10 +70,10 @@ export class Transaction {
     }
   }
 
-  /** The first batches are sent while the last ones are compressed. */
+  /** Sends the first batches while the last ones are still being compressed. */
   async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
     const pieces = this.parcels.flatMap((parcel) => parcel.pieces.map((piece) => ({ parcel, piece })));
-    // The positions then share their request with the first batch.
+    // Waiting lets the positions share a Produce request with the first batch.
     await pieces[0]?.piece.prepared;
     const writes = [
       this.#watch(producer.put(positions), (error) => {
@@ -84,7 +83,7 @@ export class Transaction {
     for (const { parcel, piece } of pieces) {
       await piece.prepared;
       if (this.#isSpoiled) break;
-      // A topic that was made anew may have fewer partitions.
+      // A recreated topic may have fewer partitions.
       const target = { topic: parcel.topic.name, partition: piece.partition % parcel.topic.partitions };
       writes.push(
         this.#watch(producer.send(target, piece.batch), (error) =>
