@@ -13,17 +13,17 @@ import type {
 import type { AuthStore } from "./auth-store.ts";
 import { ROOT } from "./types.ts";
 
-/** A name is a key of the backend, and LMDB takes no key of more than 1978 bytes. */
+/** Names are backend keys, which LMDB limits to 1978 bytes. */
 export const NAME_BYTES_MAX = 1024;
 
 export type AuthRequest = Extract<NonNullable<InternalRaftRequest["request"]>, { $case: `auth${string}` }>;
 
-/** Carries out a request of the log that concerns users, roles or logins. Throws StoreError, and has then changed nothing. */
+/** Applies an auth request from the Raft log. If it throws StoreError, nothing has changed. */
 export function applyAuthRequest(auth: AuthStore, request: AuthRequest): void {
   changes(auth)[request.$case](request.value as never);
 }
 
-/** Orders names by their bytes, as etcd does. */
+/** Bytewise order, as in etcd. */
 export function compareNames(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
@@ -47,7 +47,7 @@ function changes(auth: AuthStore): Changes {
   };
 }
 
-/** It makes no new revision, as in etcd. */
+/** As in etcd, this doesn't increment the auth revision. */
 function enable(auth: AuthStore): void {
   if (auth.isEnabled) return;
   if (!auth.users.has(ROOT)) throw new StoreError("RootUserNotExist");
@@ -93,7 +93,7 @@ function changePassword(auth: AuthStore, { name, hashedPassword }: AuthUserChang
   auth.tellLoss({ signedOut: new Set([name]) });
 }
 
-/** The role root need not have been added. */
+/** The root role can be granted without being created first. */
 function grantRole(auth: AuthStore, { user: name, role }: AuthUserGrantRoleRequest): void {
   const user = userOf(auth, name);
   if (role !== ROOT) roleOf(auth, role);
@@ -128,7 +128,7 @@ function deleteRole(auth: AuthStore, name: string): void {
   auth.tellLoss();
 }
 
-/** A permission for a range that the role has already takes the place of the old one. */
+/** Replaces the role's existing permission for the same range, if any. */
 function grantPermission(auth: AuthStore, { name, perm }: AuthRoleGrantPermissionRequest): void {
   if (perm === undefined) throw new StoreError("PermissionNotGiven");
   if (!isRange(perm)) throw new StoreError("InvalidAuthMgmt");
@@ -172,7 +172,7 @@ function nameBytes(name: string): Buffer {
   return Buffer.from(name);
 }
 
-/** etcd has this odd error for a text that is no base64. */
+/** etcd also returns NoPasswordUser for invalid base64. */
 function hashOf(base64: string): Buffer {
   const hash = Buffer.from(base64, "base64");
   if (hash.toString("base64") !== base64) throw new StoreError("NoPasswordUser");

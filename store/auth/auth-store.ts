@@ -7,20 +7,20 @@ import { Role, User } from "../proto/gen/auth.ts";
 import { KeyRights } from "./key-rights.ts";
 import { type Access, type AuthListener, type AuthView, type Loss, ROOT } from "./types.ts";
 
-/** The revision of a store in which users and roles were never changed. It need not be written down. */
+/** The auth revision before any change to users or roles. It isn't persisted. */
 export const FIRST_AUTH_REVISION = 1;
 
 const ENABLED_KEY = Buffer.from("authEnabled");
 const REVISION_KEY = Buffer.from("authRevision");
 
 /**
- * Users and roles, in the buckets `auth`, `authUsers` and `authRoles` (docs/formats/backend.md) and in memory. Checks never read
- * the backend. auth-changes.ts decides what is written.
+ * Stores users and roles in the buckets `auth`, `authUsers` and `authRoles` (docs/formats/backend.md), with an
+ * in-memory copy for permission checks. The rules for changing them are in auth-changes.ts.
  */
 export class AuthStore implements AuthView {
   readonly #backend: Backend;
   readonly #listeners: AuthListener[] = [];
-  /** By user. They are worked out at the first check after a change. */
+  /** Cache by user name, cleared on every change. */
   readonly #rights = new Map<string, KeyRights>();
   #users = new Map<string, User>();
   #roles = new Map<string, Role>();
@@ -68,13 +68,13 @@ export class AuthStore implements AuthView {
     this.#listeners.push(listener);
   }
 
-  /** Reads the backend again, after a snapshot has taken its place. The snapshot may hide any change. */
+  /** Reloads from the backend after a snapshot install, which may include any auth change. */
   reload(): void {
     const before = this.#users;
     const revision = this.#backend.get("auth", REVISION_KEY);
     this.#isEnabled = this.#backend.get("auth", ENABLED_KEY)?.[0] === 1;
     this.#revision = revision === undefined ? FIRST_AUTH_REVISION : readUint64(asBuffer(revision), 0);
-    // A snapshot of etcd comes without the mark.
+    // A snapshot imported from etcd lacks the format version.
     if (this.#revision > FIRST_AUTH_REVISION) writeUsersFormat(this.#backend);
     this.#users = this.#read("authUsers", User);
     this.#roles = this.#read("authRoles", Role);
@@ -108,7 +108,7 @@ export class AuthStore implements AuthView {
     this.#backend.delete("authRoles", Buffer.from(name));
   }
 
-  /** Ends a change. What was proposed before it is refused from now on. */
+  /** Completes a change. Key requests proposed at an older auth revision now fail. */
   nextRevision(): void {
     this.#revision += 1;
     this.#rights.clear();
@@ -133,7 +133,7 @@ export class AuthStore implements AuthView {
     );
   }
 
-  /** Returns the record as it is to be kept. */
+  /** Returns a copy of the record that is safe to retain. */
   #write<Record extends { readonly name: Buffer }>(
     bucket: RecordBucket,
     type: RecordType<Record>,
@@ -152,7 +152,7 @@ interface RecordType<Record> {
   decode(bytes: Uint8Array): Record;
 }
 
-/** A decoded record is a view of its bytes. It lives long, and must not hold a slab or a part of the log. */
+/** Decoded records are long-lived views of their bytes, so they must not pin a slab or a log entry. */
 function ownCopy(bytes: Uint8Array): Buffer {
   return asBuffer(new Uint8Array(bytes));
 }

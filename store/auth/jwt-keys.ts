@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { CodedError, errorMessage } from "../../base/errors.ts";
 
 export interface JwtKeyFiles {
-  /** The name in JWT's header: `RS256`. */
+  /** The JWT `alg`, such as `RS256`. */
   readonly method: string;
   readonly privateKeyFile: string | undefined;
   readonly publicKeyFile: string | undefined;
@@ -11,12 +11,12 @@ export interface JwtKeyFiles {
 
 export interface JwtKeys {
   readonly method: string;
-  /** Undefined: this member only checks the tokens of others. */
+  /** Undefined if this member can only verify tokens. */
   readonly signing: KeyObject | undefined;
   readonly verifying: KeyObject;
 }
 
-/** Reads the keys, and tries them with the method. Throws CodedError EAUTHTOKEN. */
+/** Reads the keys and validates them for the method. Throws CodedError EAUTHTOKEN. */
 export async function readJwtKeys(files: JwtKeyFiles): Promise<JwtKeys> {
   try {
     const keys = await keysOf(files);
@@ -47,7 +47,7 @@ async function keysOf({ method, privateKeyFile, publicKeyFile }: JwtKeyFiles): P
   return { method, signing, verifying };
 }
 
-/** A key of the wrong kind or size stops the start, and not the first login. */
+/** Verifies a dummy token, so that a key of the wrong type or size fails at startup and not at the first login. */
 async function tryOut({ method, verifying }: JwtKeys): Promise<void> {
   const { compactVerify, errors } = await import("jose");
   const unsigned = `${Buffer.from(JSON.stringify({ alg: method })).toString("base64url")}.e30.AAAA`;

@@ -4,10 +4,10 @@ import { StoreError } from "../proto/errors.ts";
 import type { JwtKeys } from "./jwt-keys.ts";
 import type { AuthView, Caller, Tokens } from "./types.ts";
 
-/** Tokens whose signature a member remembers as good. Above it, the oldest one is checked again when it comes. */
+/** The size of the cache of verified tokens. The oldest is evicted first. */
 export const VERIFIED_TOKENS_MAX = 50_000;
 
-/** Signatures that are checked at a time. Anybody can send bad ones, and the WAL needs the same threads. */
+/** Unauthenticated clients can trigger verification, and it shares the thread pool with the WAL. */
 export const SIGNATURES_AT_ONCE_MAX = 1;
 
 export interface JwtTokensOptions {
@@ -15,7 +15,7 @@ export interface JwtTokensOptions {
   readonly keys: JwtKeys;
   readonly ttlMs: number;
   readonly clock: Pick<Clock, "wallMs">;
-  /** Resolves when this member has applied all that is committed now. */
+  /** Resolves when this member has applied everything that is committed now. */
   readonly catchUp: (options: { readonly signal: AbortSignal }) => Promise<void>;
 }
 
@@ -25,12 +25,12 @@ interface Verified {
 }
 
 /**
- * Signed tokens with etcd's claims: `username`, `revision` and `exp`. They need no entry in the log, and outlive a restart.
- * Signatures are made and checked off the main thread. The library is loaded only by a store that has such tokens.
+ * JWTs with etcd's claims: `username`, `revision` and `exp`. They need no log entry and survive restarts. Signing and
+ * verification run off the main thread, and `jose` is loaded lazily.
  */
 export class JwtTokens implements Tokens {
   readonly #options: JwtTokensOptions;
-  /** In the order in which they came. */
+  /** In insertion order. */
   readonly #verified = new Map<string, Verified>();
   readonly #threads = new ByteSemaphore(SIGNATURES_AT_ONCE_MAX);
 

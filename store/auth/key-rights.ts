@@ -3,16 +3,16 @@ import { type KeyRange, keyRange } from "../mvcc/key-range.ts";
 import { type Permission, Permission_Type } from "../proto/gen/auth.ts";
 import type { Access } from "./types.ts";
 
-/** Keys from `start` to below `end`, as latin1 strings. */
+/** The latin1 keys in [start, end). */
 interface Span {
   readonly start: string;
   end: string;
 }
 
-/** No latin1 string is as large as this one. */
+/** Sorts after every latin1 string. */
 const NO_END = "\u0100";
 
-/** The keys that some permissions cover together. Ranges that touch count as one. */
+/** The union of a set of key permissions (etcd unifiedRangePermissions). Adjacent ranges are merged. */
 export class KeyRights {
   readonly #spans: Readonly<Record<Access, readonly Span[]>>;
 
@@ -24,7 +24,7 @@ export class KeyRights {
     this.#spans = { read: spansOf(Permission_Type.READ), write: spansOf(Permission_Type.WRITE) };
   }
 
-  /** A range that ends before it starts has no key, and takes the right to its start. */
+  /** An inverted range is empty, but still requires permission on its start key. */
   covers(access: Access, { start, end = NO_END, single }: KeyRange): boolean {
     const span = lastFrom(this.#spans[access], start);
     return span !== undefined && start < span.end && (single || end <= span.end);
@@ -46,7 +46,7 @@ function spanOf({ key, rangeEnd }: Permission): Span {
   return { start, end: single ? `${start}\0` : (end ?? NO_END) };
 }
 
-/** The last span that starts at the key or before it. */
+/** Returns the last span that starts at or before `key`. */
 function lastFrom(spans: readonly Span[], key: string): Span | undefined {
   let low = 0;
   let high = spans.length;

@@ -2,37 +2,37 @@ import { ByteSemaphore } from "../../base/async/byte-semaphore.ts";
 import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import { StoreError } from "../proto/errors.ts";
 
-/** The first wrong password takes so long, whether its user exists or not. Each further one takes twice as long. */
+/** The minimum duration of a failed login, whether or not the user exists. Doubles with each further failure. */
 export const FAILURE_MS_MIN = 250;
-/** It stays below the two seconds that etcdctl waits for a login, so a person still learns what is wrong. */
+/** Below etcdctl's two-second login timeout, so that the user still sees the real error. */
 export const FAILURE_MS_MAX = 1_000;
-/** Tries that may wait in the line of a source whose last password was wrong. */
+/** The queue limit for a source whose last attempt failed. */
 export const TRIES_BEHIND_FAILURE_MAX = 8;
-/** Tries of all sources that wait or are checked. */
+/** Queued and running attempts across all sources. */
 export const TRIES_MAX = 20_000;
-/** Sources whose failures are remembered. Above it, the one that failed longest ago is forgotten. */
+/** Sources whose failures are tracked. The least recently failed one is evicted first. */
 export const SOURCES_MAX = 10_000;
 
 /**
- * Slows down the guessing of passwords. The tries of one source go one after the other, and a wrong one holds up the line.
- * It does so also when its client has left, so neither many connections nor short deadlines get more guesses.
+ * Slows down password guessing. Attempts from one source are serialized, and a failure delays its queue even if the
+ * client disconnects, so neither parallel connections nor short deadlines allow more guesses.
  */
 export class LoginBrake {
   readonly #clock: Clock;
   readonly #stopping: { readonly signal: AbortSignal };
-  /** Of the sources that have a try under way. */
+  /** One queue for each source with an attempt in progress. */
   readonly #lines = new Map<string, ByteSemaphore>();
-  /** Wrong passwords since the last right one, by source. */
+  /** Consecutive failures by source. */
   readonly #failures = new Map<string, number>();
   #tries = 0;
 
-  /** The signal ends all delays. */
+  /** Aborting `signal` cancels all delays. */
   constructor({ clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal }) {
     this.#clock = clock;
     this.#stopping = { signal };
   }
 
-  /** Resolves with what `check` says. Throws StoreError TooManyRequests, the signal's reason, and what `check` throws. */
+  /** Resolves with the result of `check`. Throws StoreError TooManyRequests, the signal's reason, or `check`'s error. */
   async try(
     source: string,
     check: () => Promise<boolean>,
@@ -52,7 +52,7 @@ export class LoginBrake {
     }
   }
 
-  /** A check that was given up counts as wrong: a client could tell from its time that the password was. */
+  /** An aborted check counts as a failure, because its timing may already have revealed the result. */
   async #check(source: string, check: () => Promise<boolean>): Promise<boolean> {
     const startMs = this.#clock.monotonicMs();
     let isRight = false;

@@ -5,18 +5,18 @@ import { StoreError } from "../proto/errors.ts";
 
 type Bcrypt = typeof import("@node-rs/bcrypt");
 
-/** bcrypt looks at no more. A longer password is refused when it is set, and cut when it is checked, as in etcd. */
+/** bcrypt's input limit. As in etcd, a longer password is rejected when set and truncated when verified. */
 export const PASSWORD_BYTES_MAX = 72;
-/** Hashes that are worked out at a time. Node has four threads for them, and the WAL and the backend need the other two. */
+/** libuv's pool has four threads, and the WAL and the backend need the other two. */
 export const HASHES_AT_ONCE_MAX = 2;
 
-/** Makes and checks bcrypt hashes off the main thread. */
+/** Computes and verifies bcrypt hashes off the main thread. */
 export class Passwords {
   readonly #cost: number;
   readonly #threads = new ByteSemaphore(HASHES_AT_ONCE_MAX);
   /**
-   * A quick digest of the password that has matched a hash. A change of roles makes a whole fleet with JWTs log in again, and
-   * bcrypt would take minutes for that. An entry goes with its hash.
+   * Caches an HMAC of the password that matched each hash. A role change makes every agent with a JWT log in again,
+   * which would take minutes with bcrypt.
    */
   readonly #matched = new WeakMap<Buffer, Buffer>();
   #digestKey: Buffer | undefined;
@@ -32,7 +32,7 @@ export class Passwords {
     return Buffer.from(await this.#inThread((bcrypt) => bcrypt.hash(password, this.#cost), options));
   }
 
-  /** Bytes that are no hash match no password. Throws the signal's reason. */
+  /** A malformed hash matches no password. Throws the signal's reason. */
   async matches(password: string, hash: Buffer, options: { readonly signal: AbortSignal }): Promise<boolean> {
     const bytes = Buffer.from(password).subarray(0, PASSWORD_BYTES_MAX);
     this.#digestKey ??= randomBytes(32);
@@ -48,7 +48,7 @@ export class Passwords {
     work: (bcrypt: Bcrypt) => Promise<T>,
     options: { readonly signal: AbortSignal },
   ): Promise<T> {
-    // A store without users never loads the native code.
+    // Loaded lazily, so a store without users never loads the native module.
     this.#library ??= createRequire(import.meta.url)("@node-rs/bcrypt") as Bcrypt;
     await this.#threads.acquire(1, options);
     try {

@@ -6,14 +6,14 @@ import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../p
 import { type Access, type AuthView, type Caller, ROOT } from "./types.ts";
 
 /**
- * What one caller may do, by etcd's rules. Each check throws StoreError. A permit is for one moment of a store that requires
- * logins: nothing may be applied while it is in use.
+ * Checks one caller's permissions by etcd's rules, and throws StoreError on denial. Use it only while auth is enabled,
+ * and don't keep it across applied entries.
  */
 export class Permit {
   readonly caller: Caller;
   readonly #auth: AuthView;
   readonly #lessor: Pick<Lessor, "lookup">;
-  /** A transaction may name the same lease a hundred times. */
+  /** Cached, because a transaction may use the same lease many times. */
   #writableLeases: Set<bigint> | undefined;
 
   constructor(caller: Caller, state: { readonly auth: AuthView; readonly lessor: Pick<Lessor, "lookup"> }) {
@@ -47,7 +47,7 @@ export class Permit {
     this.checkKeys("read", keyRange(key, rangeEnd));
   }
 
-  /** Who puts a key under a lease must be one who could end that lease. */
+  /** Attaching a key to a lease requires permission to revoke that lease. */
   checkPut({ key, lease, prevKv }: PutRequest): void {
     const range = keyRange(key, EMPTY_BYTES);
     this.checkKeys("write", range);
@@ -64,14 +64,14 @@ export class Permit {
     if (prevKv) this.checkKeys("read", range);
   }
 
-  /** Both branches are checked, whichever one would run. */
+  /** Checks both branches, regardless of which one would run. */
   checkTxn({ compare, success, failure }: TxnRequest): void {
     for (const comparison of compare) this.checkRead(comparison);
     for (const op of success) this.#checkOp(op);
     for (const op of failure) this.#checkOp(op);
   }
 
-  /** A lease has no owner. It takes the right to each of its keys. */
+  /** Leases have no owner, so access requires permission on every attached key. */
   checkLease(access: Access, id: bigint): void {
     this.checkLogin();
     if (this.isRoot) return;

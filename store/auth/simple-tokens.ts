@@ -3,12 +3,12 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { Random } from "../../base/random.ts";
 import type { AuthView, Caller, Loss, Tokens } from "./types.ts";
 
-/** Tokens that a member knows. Above it, the one that was not used for the longest time is forgotten. */
+/** Tokens per member. The least recently used one is evicted first. */
 export const SIMPLE_TOKENS_MAX = 200_000;
-/** A secret of 128 bits, and an index of the log at which every member knows it. */
+/** A 128-bit secret, and a log index by which the login is applied. */
 const TOKEN = /^([0-9a-f]{32})\.(\d{1,15})$/;
 
-/** The log, as simple tokens need it. */
+/** The Raft operations that simple tokens need. */
 export interface TokenLog {
   appliedIndex(): number;
   /** Resolves when this member has applied the login. */
@@ -16,26 +16,26 @@ export interface TokenLog {
     login: { readonly username: string; readonly digest: string },
     options: { readonly signal: AbortSignal },
   ): Promise<unknown>;
-  /** Resolves when this member has applied all that is committed now. */
+  /** Resolves when this member has applied everything that is committed now. */
   catchUp(options: { readonly signal: AbortSignal }): Promise<void>;
 }
 
 export interface SimpleTokensOptions {
   readonly auth: AuthView;
   readonly log: TokenLog;
-  /** A token ends when this member has not seen it for so long. */
+  /** A token expires after this long without use on this member. */
   readonly ttlMs: number;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly random: Random;
 }
 
 /**
- * Random tokens that live in the memory of each member. A login goes through the log, so that its token counts at all members.
- * The log has only a digest: who reads a member's disk learns no token.
+ * Random tokens held in each member's memory. Logins are replicated through Raft, so a token is valid on all members.
+ * The log contains only a digest, so a member's disk reveals no tokens.
  */
 export class SimpleTokens implements Tokens {
   readonly #options: SimpleTokensOptions;
-  /** By digest, in the order of their ends. */
+  /** By digest, in approximate expiry order. */
   readonly #sessions = new Map<string, { readonly username: string; endMs: number; movedMs: number }>();
 
   constructor(options: SimpleTokensOptions) {
@@ -50,7 +50,7 @@ export class SimpleTokens implements Tokens {
     return `${secret}.${log.appliedIndex()}`;
   }
 
-  /** A member that is behind catches up once. So a token of another cluster is refused, and does not wait for its index. */
+  /** Catches up once instead of waiting for the token's index, which may never come if it is from another cluster. */
   prepare(token: string, options: { readonly signal: AbortSignal }): Promise<void> | undefined {
     const { log } = this.#options;
     return Number(TOKEN.exec(token)?.[2]) > log.appliedIndex() ? log.catchUp(options) : undefined;
@@ -65,7 +65,7 @@ export class SimpleTokens implements Tokens {
     const nowMs = clock.monotonicMs();
     if (session === undefined || session.endMs <= nowMs) return undefined;
     session.endMs = nowMs + ttlMs;
-    // The order need not be exact, and a move for each call would cost as much as the digest.
+    // Reorder only occasionally, because doing it on every call would cost as much as the digest.
     if (nowMs - session.movedMs > ttlMs / 10) {
       session.movedMs = nowMs;
       this.#sessions.delete(digest);

@@ -1,58 +1,58 @@
 import type { KeyRange } from "../mvcc/key-range.ts";
 import type { Role, User } from "../proto/gen/auth.ts";
 
-/** The user who must exist before logins are required, and the role that may do everything. */
+/** The name of the superuser role, and of the user that must exist before auth can be enabled. */
 export const ROOT = "root";
 
-/** Who asks. It goes into the header of a log entry (internal.proto RequestHeader). */
+/** The identity behind a request, as recorded in its log entry (internal.proto RequestHeader). */
 export interface Caller {
   readonly username: string;
-  /** The revision of users and roles that the login stands for. With 0, no key may be touched. */
+  /** The auth revision that the login is valid for. 0 denies all key access. */
   readonly authRevision: number;
 }
 
 export const NOBODY: Caller = { username: "", authRevision: 0 };
 
-/** A member that acts by itself. It may end leases, compact and raise alarms, and it may not read or write keys. */
+/** The identity of a member's own proposals. It can revoke leases, compact and raise alarms, but not access keys. */
 export const THE_MEMBER: Caller = { username: ROOT, authRevision: 0 };
 
 export type Access = "read" | "write";
 
-/** Users and roles as they are applied now. */
+/** A read-only view of the applied users and roles. */
 export interface AuthView {
   readonly isEnabled: boolean;
-  /** It grows with each change of users and roles, from 1. */
+  /** Starts at 1, and increments with each change to users or roles. */
   readonly revision: number;
-  /** The records must not be changed. */
+  /** Don't modify the records. */
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
   hasRole(who: { readonly username: string; readonly role: string }): boolean;
-  /** True if the roles of the user together cover the whole range. */
+  /** Whether the user's roles together cover the whole range. */
   allows(username: string, access: Access, range: KeyRange): boolean;
-  /** The listener is told inside of apply, so before the next entry takes effect. It must not throw. */
+  /** Listeners run synchronously during apply, before the next entry takes effect. They must not throw. */
   listen(listener: AuthListener): void;
 }
 
 export interface AuthListener {
-  /** A member has checked a password, and has made a token with this digest. */
+  /** A member has verified a password and issued a token with this digest. */
   onLogin?(login: { readonly username: string; readonly digest: string }): void;
-  /** Somebody may have lost a right. */
+  /** Called when any user may have lost a permission. */
   onLoss?(loss: Loss): void;
 }
 
 export interface Loss {
-  /** These users are gone, or have another password. */
+  /** Users that were deleted or whose password changed. */
   readonly signedOut: ReadonlySet<string>;
-  /** No simple token of before counts any more. */
+  /** Whether all existing simple tokens are now invalid. */
   readonly endsAllTokens: boolean;
 }
 
-/** What makes and knows the tokens of one member. */
+/** Issues and resolves auth tokens (etcd TokenProvider). */
 export interface Tokens {
-  /** Makes a token for a user whose password was right. Throws StoreError. */
+  /** Issues a token for an authenticated user. Throws StoreError. */
   issue(username: string, options: { readonly signal: AbortSignal }): Promise<string>;
-  /** Does what `callerOf` would have to wait for. Undefined: there is nothing to wait for. */
+  /** Does the async work that `callerOf` depends on. Returns undefined if there is none. */
   prepare(token: string, options: { readonly signal: AbortSignal }): Promise<void> | undefined;
-  /** Undefined for a token that is unknown or has expired. */
+  /** Returns undefined for an unknown or expired token. */
   callerOf(token: string): Caller | undefined;
 }

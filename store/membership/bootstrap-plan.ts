@@ -8,11 +8,11 @@ import { describeCluster, type FetchMembers, fetchCluster, type RemoteCluster } 
 import { type Lookup, sameUrls } from "./same-urls.ts";
 import { byId, findMember, type Member } from "./types.ts";
 
-/** How long one member is waited for (etcd server/etcdserver/cluster_util.go, config.go). */
+/** Timeouts per peer request (etcd server/etcdserver/cluster_util.go, config.go). */
 const JOIN_TIMEOUT_MS = 10_000;
 const SECOND_BEGINNING_TIMEOUT_MS = 1_000;
 
-/** What the flags say of a member without data. */
+/** The flags that apply to a member without data. */
 export interface BootstrapConfig {
   readonly name: string;
   /** `--initial-advertise-peer-urls`. */
@@ -20,12 +20,12 @@ export interface BootstrapConfig {
   /** `--initial-cluster`. */
   readonly initialCluster: FirstMembers;
   readonly clusterToken: string;
-  /** `--initial-cluster-state`: true is "new", false "existing". */
+  /** Whether `--initial-cluster-state` is "new", as opposed to "existing". */
   readonly isNew: boolean;
   readonly learnersMax: number;
 }
 
-/** What the ids of a new cluster are made of. */
+/** The flags that determine the ids of a new cluster. */
 export type NewClusterConfig = Omit<BootstrapConfig, "isNew" | "learnersMax">;
 
 export interface BootstrapPorts {
@@ -34,25 +34,25 @@ export interface BootstrapPorts {
   readonly signal: AbortSignal;
 }
 
-/** How a member begins. */
+/** How a member starts. */
 export type BootstrapPlan =
-  /** It goes on with the ids, the members and the log that it has. */
+  /** Continue with the existing ids, members and log. */
   | { readonly kind: "restart" }
-  /** Its log begins with `entries`, committed, which name the members. */
+  /** Start a new log with the committed bootstrap `entries`. */
   | ({ readonly kind: "new"; readonly entries: readonly Entry[] } & BootstrapIdentity)
-  /** It has nothing, and waits for the leader to send it log or snapshot. `members`: whom it may hear from until then. */
+  /** Start empty, and wait for the leader's entries or snapshot. Until then, `members` are the accepted peers. */
   | ({ readonly kind: "join" } & BootstrapIdentity);
 
 export interface BootstrapIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** Ascending by id; this one is among them. */
+  /** Sorted by id, including the local member. */
   readonly members: readonly Member[];
 }
 
 /**
- * Decides how a member begins (etcd server/etcdserver/bootstrap.go). `hasData`: it has a log, or knows its cluster's members;
- * then the flags do not count. Throws CodedError EBOOTSTRAP with etcd's words.
+ * Decides how a member starts (etcd server/etcdserver/bootstrap.go). If it `hasData` (a log or a member list), the
+ * flags are ignored. Throws CodedError EBOOTSTRAP with etcd's messages.
  */
 export async function bootstrapPlan(
   config: BootstrapConfig,
@@ -63,7 +63,7 @@ export async function bootstrapPlan(
   return config.isNew ? newCluster(config, ports) : existingCluster(config, ports);
 }
 
-/** Checks the flags of a new cluster, and gives its ids. Throws CodedError EBOOTSTRAP with etcd's words. */
+/** Validates the flags of a new cluster and derives its ids. Throws CodedError EBOOTSTRAP with etcd's messages. */
 export async function newIdentity(
   config: NewClusterConfig,
   ports: Omit<BootstrapPorts, "fetchMembers">,
@@ -101,7 +101,7 @@ async function existingCluster(config: BootstrapConfig, ports: BootstrapPorts): 
   return { kind: "join", clusterId: cluster.clusterId, memberId: own, members: byId(cluster.members) };
 }
 
-/** The beginning of a new cluster's log, as the flags name its members; nothing for one that joins. */
+/** The cluster id and bootstrap entries that the flags imply. A joining member gets no entries. */
 export function firstLog(config: BootstrapConfig): {
   readonly clusterId: bigint;
   readonly entries: readonly Entry[];
@@ -124,7 +124,7 @@ function ownId({ name }: NewClusterConfig, members: readonly Member[]): bigint {
   return own.id;
 }
 
-/** See {@link refuseStarted}; a new cluster is one that nobody answers for yet. */
+/** Applies {@link checkNotStarted} if a peer responds. If none does, the cluster is assumed to be new. */
 async function refuseSecondBeginning(
   config: BootstrapConfig,
   own: bigint,
@@ -139,8 +139,8 @@ async function refuseSecondBeginning(
 }
 
 /**
- * A member that ran already, and lost its disk, has votes to its name that it forgot; and one that still runs would be there
- * twice. (etcd refuses who begins a new cluster, and lets who joins one run into a panic.)
+ * A member that lost its disk has forgotten its votes, and one that is still running would exist twice. etcd rejects
+ * this only for a new cluster, and panics later for a joining member.
  */
 function refuseStarted(own: bigint, { members }: RemoteCluster): void {
   const known = findMember(members, own);
@@ -153,7 +153,7 @@ function remotePeerUrls({ initialCluster, name }: BootstrapConfig): string[] {
   return [...initialCluster].flatMap(([member, urls]) => (member === name ? [] : urls)).sort();
 }
 
-/** Ids by name: each member that the cluster has is one of --initial-cluster, by its URLs (etcd ValidateClusterAndAssignIDs). */
+/** Matches the cluster's members to --initial-cluster by URL. Returns ids by name (etcd ValidateClusterAndAssignIDs). */
 async function matchMembers(
   local: readonly Member[],
   cluster: RemoteCluster,

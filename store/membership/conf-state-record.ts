@@ -4,7 +4,7 @@ import type { ConfState } from "../raft/types.ts";
 
 const KEY = Buffer.from("confState");
 
-/** Of a member that has not applied the entries (or taken the snapshot) that name the first members. */
+/** The configuration before the bootstrap entries or a snapshot are applied. */
 const NO_CONF_STATE: ConfState = {
   voters: [],
   votersOutgoing: [],
@@ -13,7 +13,7 @@ const NO_CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** The configuration as of the applied index: bucket "meta", key "confState" (configuration.proto ConfState). */
+/** Reads the configuration as of the applied index (configuration.proto ConfState). */
 export function readConfState(backend: Pick<Backend, "get">): ConfState {
   const record = backend.get("meta", KEY);
   return record === undefined ? NO_CONF_STATE : ConfStateMessage.decode(record);

@@ -1,7 +1,7 @@
 import { CodedError } from "../../base/errors.ts";
 import { type Lookup, sameUrls } from "./same-urls.ts";
 
-/** Peer URLs by name, as `--initial-cluster` gives them. */
+/** Peer URLs by member name, from `--initial-cluster`. */
 export type FirstMembers = ReadonlyMap<string, readonly string[]>;
 
 interface Named {
@@ -10,13 +10,13 @@ interface Named {
   readonly initialCluster: FirstMembers;
 }
 
-/** The checks of `--initial-cluster` throw CodedError EBOOTSTRAP with etcd's words (server/config/config.go). */
+/** This check and the next two throw CodedError EBOOTSTRAP with etcd's messages (server/config/config.go). */
 export function checkLocalName({ name, initialCluster }: Named): void {
   if (initialCluster.has(name)) return;
   throw refusal(`couldn't find local name "${name}" in the initial cluster configuration`);
 }
 
-/** This member's URLs in --initial-cluster are those that it tells others. */
+/** Checks that this member's URLs in --initial-cluster match its advertised peer URLs. */
 export async function checkAdvertised(
   { name, advertisePeerUrls, initialCluster }: Named,
   options: { readonly lookup: Lookup; readonly signal: AbortSignal },
@@ -39,7 +39,6 @@ export async function checkAdvertised(
   );
 }
 
-/** No URL is of two members, or twice of one. */
 export function checkDuplicateUrls(initialCluster: FirstMembers): void {
   const urls = [...initialCluster.values()].flat();
   if (new Set(urls).size === urls.length) return;

@@ -5,13 +5,12 @@ import type { Entry } from "../raft/types.ts";
 import { fromConfChange, toConfChange } from "./member-codec.ts";
 import type { Member, MemberChange } from "./types.ts";
 
-/** Which members there are, and whether each is a learner. */
 type Roll = Map<bigint, { readonly isLearner: boolean }>;
 
 /**
- * The data of a log's next entries, changes of the configuration, that leave `memberId` alone in the cluster, with a vote
- * (etcd `--force-new-cluster`, server/etcdserver/bootstrap.go); none when it is so already. `members` are those of the applied
- * state, `unapplied` the entries behind it. Throws CodedError EBOOTSTRAP when it is not a member itself.
+ * Returns the encoded configuration changes that make `memberId` the only member and a voter (etcd
+ * `--force-new-cluster`). `members` is the applied membership, and `unapplied` is the rest of the log. Throws
+ * CodedError EBOOTSTRAP if `memberId` isn't a member.
  */
 export function changesToAlone(
   memberId: bigint,
@@ -32,7 +31,7 @@ export function changesToAlone(
   return changes.map((change) => encodeConfChange(toConfChange(change, 0n)));
 }
 
-/** One that was refused when it was applied changes the roll no more than it changed the members. */
+/** Tracks a membership change. Ignores a duplicate add and a change to an unknown member, as the state machine does. */
 function note(roll: Roll, { kind, data }: Entry): void {
   if (kind !== "confChange") return;
   const change = fromConfChange(decodeConfChange(data))?.change;

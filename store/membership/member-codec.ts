@@ -7,7 +7,7 @@ import type { Member as MemberMessage } from "../proto/gen/rpc.ts";
 import type { ConfChange, SingleChange } from "../raft/conf-change.ts";
 import { type Member, type MemberChange, unstarted } from "./types.ts";
 
-/** A member as rpc.proto writes it. */
+/** Converts to the rpc.proto Member. */
 export function toMessage({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberMessage {
   return { ID: id, name, peerURLs: [...peerUrls], clientURLs: [...clientUrls], isLearner };
 }
@@ -17,8 +17,8 @@ export function fromMessage({ ID, name, peerURLs, clientURLs, isLearner }: Membe
 }
 
 /**
- * The change as the log takes it: what it does to the configuration, and in its context (configuration.proto MemberChange)
- * what it does to the list of members. `requestId` finds the waiting call; 0n: nobody waits.
+ * Wraps a membership change in a Raft ConfChange, with the member details in its context (configuration.proto
+ * MemberChange). `requestId` identifies the waiting request, or is 0n.
  */
 export function toConfChange(change: MemberChange, requestId: bigint): ConfChange {
   return {
@@ -29,8 +29,8 @@ export function toConfChange(change: MemberChange, requestId: bigint): ConfChang
 }
 
 /**
- * The change of the list of members that a configuration change carries; undefined when it carries none. Throws
- * CodedError EUNKNOWNENTRY for one of a newer version, or whose two halves differ.
+ * Extracts the membership change from a ConfChange, if it has one. Throws CodedError EUNKNOWNENTRY if the change is
+ * from a newer version or contradicts its context.
  */
 export function fromConfChange({
   changes,

@@ -1,16 +1,15 @@
 import { createHash } from "node:crypto";
 
 /**
- * A member's id, computed as etcd does (membership/member.go), so that the same flags give the same ids: the first 8 bytes,
- * big-endian, of the SHA-1 of its sorted peer URLs, the cluster's token and, for one that is added to a running cluster,
- * the time, written one after another.
+ * Computes the same member id as etcd (membership/member.go): the first 8 bytes, big-endian, of the SHA-1 of the sorted
+ * peer URLs, the cluster token and, for a member added at runtime, the time.
  */
 export function memberId(peerUrls: readonly string[], clusterToken: string, addedAtSeconds?: number): bigint {
   const time = addedAtSeconds === undefined ? "" : String(addedAtSeconds);
   return sha1Id(Buffer.from([...peerUrls].sort().join("") + clusterToken + time, "utf8"));
 }
 
-/** A cluster's id: the same of its first members' ids, ascending, 8 bytes big-endian each. */
+/** Computes the cluster id the same way, from the initial member ids as sorted big-endian uint64s. */
 export function clusterId(memberIds: readonly bigint[]): bigint {
   const bytes = Buffer.alloc(8 * memberIds.length);
   const ascending = [...memberIds].sort((one, other) => (one < other ? -1 : 1));

@@ -6,8 +6,8 @@ import { fromMessage, toMessage } from "./member-codec.ts";
 import { byId, type Member, type MemberAttributes, type MemberChange } from "./types.ts";
 
 /**
- * Who belongs to the cluster, as of the applied index, in the backend's buckets "members" and "members_removed" (etcd
- * membership/cluster.go). Keys are ids, 8 bytes big-endian; an id that was removed never comes back.
+ * The membership as of the applied index, stored in the buckets "members" and "members_removed" (etcd
+ * membership/cluster.go). Keys are ids as big-endian uint64s. A removed id is never reused.
  */
 export class MemberTable {
   readonly #backend: Backend;
@@ -30,7 +30,7 @@ export class MemberTable {
     this.#members = byId(records);
   }
 
-  /** Ascending by id. */
+  /** Sorted by id. */
   get members(): readonly Member[] {
     return this.#members;
   }
@@ -44,15 +44,15 @@ export class MemberTable {
   }
 
   /**
-   * Why a change is refused, which every member decides alike; undefined when it is not (etcd
-   * ValidateConfigurationChange). A change that would leave no voter is among the refused: it could never be undone.
+   * Returns the error that rejects a change, if any, identically on every member (etcd ValidateConfigurationChange).
+   * Also rejects removing the last voter, which would be unrecoverable.
    */
   refusal(change: MemberChange): StoreError | undefined {
     const code = this.#refusalCode(change);
     return code === undefined ? undefined : new StoreError(code);
   }
 
-  /** Carries out a change that is not refused. */
+  /** Applies a change that has passed {@link validate}. */
   apply(change: MemberChange): void {
     switch (change.kind) {
       case "add":
@@ -76,7 +76,7 @@ export class MemberTable {
     this.#members = byId(this.#byId.values());
   }
 
-  /** What a started member tells of itself; of one that is not (any more) in the cluster it is passed over. */
+  /** Records the attributes that a member publishes at startup. Ignores an unknown id. */
   setAttributes(id: bigint, { name, clientUrls }: MemberAttributes): void {
     this.#change(id, { name, clientUrls });
     this.#members = byId(this.#byId.values());

@@ -2,13 +2,13 @@ import { majority } from "../raft/quorum.ts";
 import type { Member } from "./types.ts";
 
 /**
- * Whether a change leaves a quorum of voters that have started once (etcd membership/cluster.go IsReadyTo…): one that has
- * not may be a name with a mistake in its URL, and would never vote. `members` are all of the cluster.
+ * Whether the started voters would still form a quorum (etcd membership/cluster.go IsReadyTo…). A member that has never
+ * started may have a mistyped URL, and so never vote. `members` is the whole cluster.
  */
 export function mayAddVoter(members: readonly Member[]): boolean {
   const voters = votersOf(members);
   const started = startedCount(voters);
-  // How a cluster that was brought back from one member's data grows again.
+  // Lets a cluster that was restored from one member grow again.
   if (voters.length === 1 && started === 1) return true;
   return started >= majority(voters.length + 1);
 }
@@ -18,7 +18,7 @@ export function mayRemoveVoter(members: readonly Member[], id: bigint): boolean 
   return startedCount(rest) >= majority(rest.length);
 }
 
-/** The learner that is promoted counts as started: it has caught up. */
+/** The promoted learner counts as started, because it has caught up. */
 export function mayPromote(members: readonly Member[]): boolean {
   const voters = votersOf(members);
   return startedCount(voters) + 1 >= majority(voters.length + 1);

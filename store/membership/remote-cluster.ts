@@ -1,19 +1,19 @@
 import { idText } from "../raft/id-text.ts";
 import { byId, type Member } from "./types.ts";
 
-/** A cluster as one of its members tells it. */
+/** The membership that a peer reports. */
 export interface RemoteCluster {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
 }
 
-/** Asks the member at a peer URL who belongs to its cluster; rejects when it does not answer within `timeoutMs`. */
+/** Fetches the membership from a peer URL. Rejects after `timeoutMs`. */
 export type FetchMembers = (
   peerUrl: string,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ) => Promise<RemoteCluster>;
 
-/** The answer of the first member that gives one (etcd server/etcdserver/cluster_util.go). Rejects with etcd's words. */
+/** Returns the first peer's response (etcd server/etcdserver/cluster_util.go). Rejects with etcd's messages. */
 export async function fetchCluster(
   peerUrls: readonly string[],
   options: { readonly fetchMembers: FetchMembers; readonly timeoutMs: number; readonly signal: AbortSignal },
@@ -34,7 +34,7 @@ export async function fetchCluster(
   throw new Error("could not retrieve cluster information from the given URLs", { cause });
 }
 
-/** As etcd prints a cluster (membership/cluster.go String). */
+/** Formats a cluster as etcd does (membership/cluster.go String). */
 export function describeCluster({ clusterId, members }: RemoteCluster): string {
   return `{ClusterID:${idText(clusterId)} Members:[${byId(members).map(describeMember).join(" ")}] RemovedMemberIDs:[]}`;
 }

@@ -1,12 +1,12 @@
 import { errorMessage } from "../../base/errors.ts";
 import { withoutBrackets } from "../../base/net/address.ts";
 
-/** Gives the IP address of a host name; rejects, after trying for as long as makes sense, when there is none. */
+/** Resolves a host name to an IP address. Rejects once its retries are exhausted. */
 export type Lookup = (host: string, options: { readonly signal: AbortSignal }) => Promise<string>;
 
 /**
- * Whether two lists of URLs are the same places, in any order: as they are written, or else once host names are resolved.
- * `reason`: why they are not, in etcd's words (etcd pkg/netutil URLStringsEqual).
+ * Compares two URL lists in any order, first literally and then with host names resolved. `reason` is etcd's message
+ * for the difference (pkg/netutil URLStringsEqual).
  */
 export async function sameUrls(
   one: readonly string[],
@@ -32,7 +32,7 @@ export async function sameUrls(
   return { same: false, reason: `resolved urls: "${first[at]}" != "${second[at]}"` };
 }
 
-/** As Go writes %q of a list of texts. */
+/** Formats like Go's %q for a []string. */
 function quotedList(texts: readonly string[]): string {
   return `[${texts.map((text) => `"${text}"`).join(" ")}]`;
 }
@@ -61,7 +61,7 @@ async function resolve(
 
 const URL_PARTS = /^(\w+:\/\/)(\[[^\]]*\]|[^:]*)(:\d+)$/;
 
-/** Without brackets. */
+/** Strips the brackets from an IPv6 address. */
 function hostOf(url: string): string {
   return withoutBrackets(URL_PARTS.exec(url)?.[2] ?? "");
 }
@@ -76,7 +76,7 @@ function isAddress(host: string): boolean {
   return host.includes(":") || /^\d+(?:\.\d+){3}$/.test(host);
 }
 
-/** An IPv6 address has many spellings. */
+/** Normalizes an IPv6 address. */
 function canonicalHost(host: string): string {
   if (!host.includes(":")) return host;
   return URL.canParse(`http://[${host}]`) ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;

@@ -2,22 +2,22 @@ import { doubledMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/async/clock.ts";
 import { ApiError } from "./api-error.ts";
 
-/** Wrong tries that cost no wait: for one name from one address, for all names from one address, and for one name from anywhere. */
+/** Failures allowed before any delay: per name and address, per address, and per name across all addresses. */
 export const FREE_TRIES = { name: 5, address: 30, anywhere: 20 };
 const WAIT = { baseMs: 1_000, maxMs: 60_000 };
-/** It is short, because the guesses of others make the real person wait too. */
+/** Kept short, because an attacker's guesses also delay the real user. */
 export const WAIT_ANYWHERE = { baseMs: 1_000, maxMs: 5_000 };
 export const FORGET_AFTER_MS = 15 * 60_000;
-/** Of counts, and of places where people have logged in. Above it, the oldest is forgotten. */
+/** The size limit of the counter map and of the known-login map. The oldest entry is evicted first. */
 export const REMEMBERED_MAX = 10_000;
-/** Each one holds a connection to the store. */
+/** Each attempt holds a connection to the store. */
 const AT_ONCE_MAX = 32;
 
 interface Attempt {
   readonly address: string;
-  /** Empty for the console's secret, which nobody can guess. */
+  /** Empty when logging in with the console's secret, which can't be guessed. */
   readonly name: string;
-  /** Aborted when the person has gone. */
+  /** Aborted when the client disconnects. */
   readonly signal?: AbortSignal;
 }
 
@@ -28,9 +28,9 @@ interface Counter {
 }
 
 /**
- * Slows down the guessing of passwords. The store sees only the console's address, and etcd slows nobody down. A try counts as
- * wrong from its start, so many connections get no more guesses than one. A program on this machine can claim any address, so a
- * name is also counted alone. That count spares an address from which the name has logged in before.
+ * Slows down password guessing. The store can't: it sees only the console's address, and etcd has no throttle. An
+ * attempt counts as failed from its start, so parallel connections gain nothing. A local process can claim any address,
+ * so failures are also counted per name, except from addresses where that name has logged in before.
  */
 export class LoginBrake {
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -42,7 +42,7 @@ export class LoginBrake {
     this.#clock = clock;
   }
 
-  /** Resolves with what `check` gives; undefined is a wrong try. Throws Refusal, and what `check` throws. */
+  /** Resolves with the result of `check`, where undefined means failure. Throws Refusal, or `check`'s error. */
   async try<Result>(
     { address, name, signal }: Attempt,
     check: () => Promise<Result | undefined>,
@@ -64,7 +64,7 @@ export class LoginBrake {
       remember(this.#provenPlaces, place, true);
       return result;
     } catch (error) {
-      // A try that was given up stays wrong: its time may have told that the password was.
+      // An aborted attempt stays counted, because its timing may already have revealed the result.
       if (!signal?.aborted) this.#takeBack(counters);
       throw error;
     } finally {
@@ -72,7 +72,7 @@ export class LoginBrake {
     }
   }
 
-  /** Throws Refusal. A refused try leaves no trace, so it cannot push other counts out. */
+  /** Throws Refusal. A rejected attempt isn't recorded, so it can't evict other counters. */
   #count(counters: readonly Counter[]): void {
     const nowMs = this.#clock.monotonicMs();
     const counted = counters.map(({ key, free, wait }) => {
