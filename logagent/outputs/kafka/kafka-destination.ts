@@ -25,14 +25,14 @@ import { Timestamps } from "./timestamps.ts";
 import type { KafkaOptions } from "./topic-facts.ts";
 import { BATCH_BYTES_MAX, missingTopic, warningsOf } from "./topic-facts.ts";
 
-/** The limits of a topic are read again after this time at most. */
+/** How long a topic's config is cached. */
 const CONFIG_AGE_MS = 60_000;
-/** What is tried when a broker refuses a compression. */
+/** The fallback when a broker rejects a compression type. */
 const NEXT_COMPRESSION = { zstd: "gzip", gzip: "none", none: undefined } as const;
-/** Then `sink.compression` is tried again. */
+/** After this time the configured compression is tried again. */
 const COMPRESSION_KEPT_MS = 3_600_000;
 
-/** Kafka, through our own connections and requests. */
+/** The native Kafka producer. */
 export class KafkaDestination implements Destination {
   readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
   readonly #options: KafkaOptions;
@@ -41,7 +41,7 @@ export class KafkaDestination implements Destination {
   readonly #templates = new HeaderTemplates();
   readonly #timestamps: Timestamps;
   readonly #configs = new Map<string, { readonly config: TopicConfig; readonly readAtMs: number }>();
-  /** By topic and compression: until when it counts as refused. */
+  /** By topic and compression type: until when the fallback is used. */
   readonly #refusedUntilMs = new Map<string, number>();
   #cluster: Cluster;
 
@@ -65,7 +65,7 @@ export class KafkaDestination implements Destination {
         isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();
   }
 
-  /** It is another one after the cluster was replaced. */
+  /** A new object after the cluster id has changed. */
   get cluster(): Cluster {
     return this.#cluster;
   }

@@ -5,10 +5,10 @@ import { DeliveryError } from "../destination.ts";
 import { outcomeOf, SILENCES } from "./outcomes.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 
-/** A broker's text may list thousands of records. */
+/** A broker's error message can list thousands of records. */
 const DETAIL_CHARACTERS_MAX = 300;
 
-/** The error for a code in an answer. Its message starts with `what` failed. */
+/** Converts the error code of a response. The message starts with `what`. */
 export function protocolError(
   code: number,
   what: string,
@@ -40,12 +40,11 @@ export function loginError(why: string, option?: string): DeliveryError {
   });
 }
 
-/** Has the other side ended the connection? */
 export function isCutOff(error: unknown): boolean {
   return errorCode(error) === "ECONNRESET" || errorCode(error) === "EPIPE";
 }
 
-/** A broker could not be reached, or did not answer. */
+/** The error for a broker that was unreachable or did not respond. */
 export function connectionError(
   what: string,
   cause: unknown,
@@ -68,13 +67,13 @@ export function connectionError(
   );
 }
 
-/** One of the PEM files of the options cannot be read, or is of no use: DeliveryError "ETLSFILE", which names option and file. */
+/** The error for an unreadable or invalid PEM file. It names the option and the path. */
 export function tlsFileError({ name, path, cause }: TlsFileProblem): DeliveryError {
   const message = `Cannot read sink.tls.${name} ${path}: ${errorMessage(cause)}`;
   return new DeliveryError("ETLSFILE", message, { remedy: "wait", cause });
 }
 
-/** Node wraps the errors of a name with several addresses, and kafkajs wraps all. */
+/** Unwraps errors: Node aggregates those of a host with several addresses, and kafkajs wraps every error. */
 export function rootCause(error: unknown): unknown {
   let root = error;
   for (;;) {

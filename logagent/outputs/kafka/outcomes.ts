@@ -1,28 +1,28 @@
 import type { DeliveryRemedy } from "../destination.ts";
 
-/** What an error code of a broker leads to. {@link DeliveryRemedy} explains the outcomes. */
+/** How the producer handles a broker's error code. See {@link DeliveryRemedy}. */
 export interface Outcome {
   readonly name: string;
   readonly remedy: DeliveryRemedy | "done";
-  /** The broker may have the batch in spite of the error. */
+  /** The broker may have appended the batch despite the error. */
   readonly mayBeWritten?: boolean;
-  /** The cause, or the setting that ends the wait. */
+  /** The likely cause, or the setting to change. */
   readonly hint?: string;
 }
 
 type Treatment = Omit<Outcome, "name">;
 
 const DONE: Treatment = { remedy: "done" };
-/** With newer metadata, from another broker. */
+/** Retry after a metadata refresh, preferably from another broker. */
 const AGAIN: Treatment = { remedy: "again" };
 const AGAIN_UNSURE: Treatment = { remedy: "again", mayBeWritten: true };
 const AGAIN_SMALLER: Treatment = { remedy: "too-large" };
-/** With another time stamp or compression. */
+/** Retry with another timestamp or compression. */
 const AGAIN_REWRITTEN: Treatment = { remedy: "rewrite" };
 const AGAIN_NEXT_EPOCH: Treatment = { remedy: "next-epoch" };
 const AGAIN_NEW_PRODUCER: Treatment = { remedy: "new-producer" };
 const SET_ASIDE: Treatment = { remedy: "set-aside" };
-/** Meanwhile the agent renews its metadata, its connection and its login. */
+/** Needs an operator. Meanwhile the agent keeps refreshing its metadata, connection and credentials. */
 const WAIT: Treatment = { remedy: "wait" };
 const UNEXPECTED: Treatment = {
   remedy: "wait",
@@ -30,14 +30,14 @@ const UNEXPECTED: Treatment = {
   hint: "this is no answer for a producer: see the log of the broker, or of a proxy before it",
 };
 
-/** The outcome of a silence: a broker could not be reached, or did not answer. */
+/** Remedies for failures without an error code: the broker was unreachable or did not respond. */
 export const SILENCES = {
-  /** Refused, reset, timed out, not resolved, or not Kafka. The next attempt has newer metadata and a new connection. */
+  /** Refused, reset, timed out, not resolved, or not Kafka. The retry uses fresh metadata and a new connection. */
   "connection failed": "again",
-  /** The next attempt has a smaller request. */
+  /** The retry uses a smaller request. */
   "request cut off": "again",
   "batch too large for any request": "too-large",
-  /** A certificate, a login, a version or the cluster's id. */
+  /** A certificate, SASL, API version or cluster id error. */
   "connection not acceptable": "wait",
 } as const satisfies Record<string, DeliveryRemedy>;
 
@@ -182,7 +182,6 @@ const TABLE = [
 
 export type ErrorName = (typeof TABLE)[number][1];
 
-/** The codes by their names. */
 export const CODES = Object.fromEntries(TABLE.map(([code, name]) => [name, code])) as Readonly<
   Record<ErrorName, number>
 >;
@@ -194,7 +193,7 @@ const OUTCOMES = new Map<number, Outcome>(
   ]),
 );
 
-/** A code of a later Kafka counts as unexpected. Before Kafka 2.4 an invalid record is called corrupt. */
+/** Unknown codes count as unexpected. Brokers before Kafka 2.4 report an invalid record as CORRUPT_MESSAGE. */
 export function outcomeOf(code: number, { mayBeOld = false }: { readonly mayBeOld?: boolean } = {}): Outcome {
   if (mayBeOld && code === CODES.CORRUPT_MESSAGE)
     return { ...outcomeOf(CODES.INVALID_RECORD), name: "CORRUPT_MESSAGE" };

@@ -2,37 +2,37 @@ import type { Batch } from "../destination.ts";
 import type { SinkDeps } from "../options.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 
-/** The header that has the time of reading, when the record's own time had to be replaced. */
+/** The header that preserves the read time when a record's timestamp had to be replaced. */
 export const READ_AT_HEADER = "readAt";
-/** Kafka checks no limit on a record without a time. */
+/** Kafka's timestamp limits don't apply to a record without a timestamp. */
 const NO_TIMESTAMP = -1;
-/** A range that a broker has named is trusted for this long. */
+/** How long a timestamp range reported by a broker is cached. */
 const RANGE_KEPT_MS = 10_000;
 const WARN_AGAIN_MS = 3_600_000;
-/** So many new times are tried for a batch, if the broker names its range. Otherwise one is. */
+/** Replacement timestamps to try per batch if the broker reports its range. Otherwise only one is tried. */
 const RETIMES_MAX = 3;
 /** The default of message.timestamp.after.max.ms since Kafka 4.0. */
 const AFTER_DEFAULT_MS = 3_600_000;
-/** The value of a limit that is not set. The broker computes with it all the same, in 64 bits. */
+/** Long.MAX_VALUE, the value of an unset limit. The broker still computes the range with it, overflowing 64 bits. */
 const UNLIMITED = 2n ** 63n - 1n;
 
-/** A batch whose records can get another time. Times are milliseconds since the Unix epoch. */
+/** A batch whose timestamps can be replaced. Times are milliseconds since the Unix epoch. */
 export interface TimedBatch extends Batch {
   readonly firstTimestampMs: number;
-  /** How often its records have got another time. */
+  /** How often the timestamps have been replaced. */
   readonly retimes: number;
-  /** A copy with this time on all records. The first time of each is kept in {@link READ_AT_HEADER}. */
+  /** A copy with this timestamp on all records. The originals are kept in {@link READ_AT_HEADER}. */
   retimed(timestampMs: number): Promise<Batch>;
 }
 
-/** The times that a topic takes, and a guess at the broker's clock. */
+/** The timestamps that a topic accepts, and an estimate of the broker's clock. */
 interface TimeRange {
   readonly fromMs: number;
   readonly toMs: number;
   readonly brokerMs: number;
 }
 
-/** Finds a time that a topic takes, after an outage or with a wrong clock. */
+/** Handles INVALID_TIMESTAMP, after an outage or with a wrong clock, by finding a timestamp that the topic accepts. */
 export class Timestamps {
   readonly #deps: SinkDeps;
   readonly #ranges = new Map<string, TimeRange & { readonly atMs: number }>();
@@ -42,7 +42,7 @@ export class Timestamps {
     this.#deps = deps;
   }
 
-  /** Looks for the topic's range in a refusal. */
+  /** Extracts the topic's accepted range from a rejection, if it is there. */
   learn(topic: string, { recordErrors }: PartitionResult, aheadMaxMs: number = AFTER_DEFAULT_MS): void {
     const range = recordErrors
       .values()
@@ -51,13 +51,13 @@ export class Timestamps {
     if (range !== undefined) this.#ranges.set(topic, { ...range, atMs: this.#deps.clock.monotonicMs() });
   }
 
-  /** Then the batch need not be sent first. */
+  /** If true, the batch can be rewritten without sending it first. */
   wouldRefuse(topic: string, { firstTimestampMs, retimes }: TimedBatch): boolean {
     const range = this.#rangeOf(topic);
     return range !== undefined && retimes === 0 && !isWithin(firstTimestampMs, range);
   }
 
-  /** Undefined: nothing is left to try. */
+  /** Returns undefined if no option is left. */
   async retime(topic: string, batch: TimedBatch): Promise<Batch | undefined> {
     if (batch.firstTimestampMs === NO_TIMESTAMP) return undefined;
     const range = this.#rangeOf(topic);
@@ -71,7 +71,7 @@ export class Timestamps {
     );
   }
 
-  /** As of now. */
+  /** The cached range, shifted by its age. */
   #rangeOf(topic: string): TimeRange | undefined {
     const range = this.#ranges.get(topic);
     if (range === undefined) return undefined;
@@ -102,7 +102,7 @@ export class Timestamps {
   }
 }
 
-/** Kafka names the range only in its text: "The timestamp should be within [1, 2]". */
+/** Kafka reports the range only in the error message: "The timestamp should be within [1, 2]". */
 function rangeIn(text: string, aheadMaxMs: number): TimeRange | undefined {
   const [from, to] = /within \[(-?\d{1,19}), (-?\d{1,19})\]/.exec(text)?.slice(1).map(BigInt) ?? [];
   if (from === undefined || to === undefined) return undefined;

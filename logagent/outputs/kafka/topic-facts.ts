@@ -3,7 +3,6 @@ import { DeliveryError } from "../destination.ts";
 import type { SinkDeps, SinkOptions } from "../options.ts";
 import type { TopicWarning } from "../port.ts";
 
-/** The part of the sink's options that concerns Kafka. */
 export type KafkaOptions = Pick<
   SinkOptions,
   | "brokers"
@@ -18,18 +17,16 @@ export type KafkaOptions = Pick<
   | "requestTimeoutMs"
 >;
 
-/** Larger batches bring nothing, whatever the topic would take. */
+/** Larger batches don't improve throughput, even if the topic allows them. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
-/** A broker that does not answer for so long is disconnected, unless the options say otherwise. */
 export const REQUEST_TIMEOUT_MS_DEFAULT = 30_000;
 
-/** The client id for a new connection. */
+/** Expands the variables in `sink.clientId`. Called for each new connection. */
 export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<SinkDeps, "variables">): string {
   return fillIn(clientId, variables?.() ?? new Map());
 }
 
-/** Nothing creates the topic, and nobody has. */
 export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {
   return new DeliveryError(
     "UNKNOWN_TOPIC_OR_PARTITION",
@@ -38,7 +35,6 @@ export function missingTopic(topic: string, brokers: readonly string[]): Deliver
   );
 }
 
-/** What makes an acknowledgement of a topic weak. */
 export function warningsOf(topic: {
   readonly replicas: number;
   readonly minInsyncReplicas: number | undefined;

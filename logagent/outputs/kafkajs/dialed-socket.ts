@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CONNECT_TIMEOUT_MS } from "../kafka/connection/dial.ts";
 
-/** kafkajs needs a socket at once, but ours is known only after the dial. This has the part of `net.Socket` that kafkajs uses. */
+/** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */
 export class DialedSocket extends EventEmitter {
   readonly #ended = new AbortController();
   #socket: Socket | undefined;
@@ -19,7 +19,7 @@ export class DialedSocket extends EventEmitter {
     const socket = this.#socket;
     if (this.#ended.signal.aborted) return void socket.destroy();
     for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
-    // kafkajs would wait as long for the first response as for a DNS lookup.
+    // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
     const onSilence = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
     socket.setTimeout(CONNECT_TIMEOUT_MS, onSilence).once("data", () => socket.setTimeout(0));
     onConnect();

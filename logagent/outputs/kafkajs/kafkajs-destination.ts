@@ -24,14 +24,14 @@ const ACKS_ALL = -1;
 type Connected = Pick<Admin | Producer, "connect" | "disconnect">;
 
 /**
- * Kafka through the kafkajs producer: an object for each line, so about a tenth of the speed of our own requests. It is for
- * brokers that the other driver cannot talk to. Each topic has a client of its own, since one that is missing stops a shared
- * client's metadata for all.
+ * A fallback producer based on kafkajs, for brokers that the native one can't talk to. It allocates an object per line
+ * and is about ten times slower. Each topic has its own client, because one missing topic would block the metadata of a
+ * shared client.
  */
 export class KafkajsDestination implements Destination {
   readonly #options: KafkaOptions;
   readonly #deps: SinkDeps;
-  /** It reads the TLS files again each time. */
+  /** Rereads the TLS files on each call. */
   readonly #newClient: () => Promise<Kafka>;
   readonly #timestamps: Timestamps;
   readonly #closing = new AbortController();
@@ -45,7 +45,7 @@ export class KafkajsDestination implements Destination {
     const tokens = new OauthTokens(options, deps.clock);
     let clients = 0;
     this.#newClient = () => {
-      // Without retries, a client asks only the first broker of its list. So each client starts at another one.
+      // Without retries a client tries only its first broker, so rotate the list for each new client.
       const first = clients++ % options.brokers.length;
       const brokers = [...options.brokers.slice(first), ...options.brokers.slice(0, first)];
       return loadKafkajs({ ...options, brokers }, () => tokens.get(this.#closing), deps);
@@ -178,8 +178,8 @@ export class KafkajsDestination implements Destination {
 }
 
 /**
- * A client that broke may be without a broker for good: the next question gets a new one. What a broker refuses, or we do,
- * leaves it to those who share it.
+ * A client that lost its connection may never recover, so discard it; the next call creates a new one. After a protocol
+ * error or an error of our own, the shared client stays.
  */
 async function dropIfBroken<Client extends Connected>(
   shared: SharedPromise<Client>,
@@ -198,7 +198,7 @@ async function partitionsOf(
   return topics[0]?.partitions ?? [];
 }
 
-/** After a failed login the socket would stay open. */
+/** Disconnects on failure, because kafkajs leaves the socket open after a failed login. */
 async function connect<Client extends Connected>(client: Client): Promise<Client> {
   try {
     await client.connect();
@@ -214,7 +214,7 @@ async function disconnect(client: Promise<Connected>): Promise<void> {
   await client.then((connected) => connected.disconnect()).catch(() => undefined);
 }
 
-/** The Kafka error code that an error of kafkajs is about. */
+/** Finds the Kafka error code in the cause chain of a kafkajs error. */
 function protocolCode(error: unknown): number | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (cause.name === "KafkaJSProtocolError" && "code" in cause && typeof cause.code === "number")

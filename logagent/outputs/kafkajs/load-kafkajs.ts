@@ -11,10 +11,13 @@ import { clientIdOf, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/topic-facts.ts"
 import type { SinkDeps } from "../options.ts";
 import { DialedSocket } from "./dialed-socket.ts";
 
-/** A login is renewed this long before its end. With the default of 10 s, a short one would be renewed more often than brokers allow. */
+/**
+ * Re-authenticate this long before a session expires. With the default of 10 s, a short session would be renewed more
+ * often than brokers allow.
+ */
 const RENEW_BEFORE_MS = 300;
 
-/** Loads the library, and makes a client that connects to nothing yet. `token` gives a bearer token. */
+/** Loads kafkajs and creates an unconnected client. `token` supplies OAUTHBEARER tokens. */
 export async function loadKafkajs(
   options: KafkaOptions,
   token: () => Promise<string>,
@@ -24,19 +27,19 @@ export async function loadKafkajs(
   const { tls, sasl } = options;
   // kafkajs would report an unusable file as a network error.
   if (tls.enabled) await readNamedTlsFiles(tls, tlsFileError);
-  // kafkajs knows zstd by number only.
+  // kafkajs has a constant for zstd but no codec.
   library.CompressionCodecs[library.CompressionTypes.ZSTD] = () => ({
     compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
     decompress: (buffer: Buffer) => decompress(buffer, "zstd"),
   });
   return new library.Kafka({
     reauthenticationThreshold: RENEW_BEFORE_MS,
-    // kafkajs splits each at its first colon, which an IPv6 address has too.
+    // kafkajs splits an address at its first colon, so the colons of IPv6 addresses are escaped.
     brokers: options.brokers
       .map(splitHostPort)
       .map(({ host, port }) => `${encodeURIComponent(host)}:${port}`),
     clientId: clientIdOf(options, deps),
-    // kafkajs honors throttle times, but shows them only in the decoded responses of its debug log. Nothing is printed.
+    // kafkajs honors throttle times, but exposes them only in its debug log. Nothing is printed.
     logLevel: library.logLevel.DEBUG,
     logCreator:
       () =>
@@ -46,9 +49,9 @@ export async function loadKafkajs(
           deps.observer?.onThrottle?.(throttleTimeMs);
       },
     requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
-    // Retries are ours: only then is it known what became of a batch before the next is sent.
+    // The sink does the retries, because it must know a batch's outcome before it sends the next.
     retry: { retries: 0, initialRetryTime: 100 },
-    // The dial has its own limits, and they expire first.
+    // Our dial has its own timeouts, which expire first.
     connectionTimeout: LOOKUP_TIMEOUT_MS + 2 * CONNECT_TIMEOUT_MS,
     socketFactory: ({ host, port, onConnect }) => {
       const socket = new DialedSocket();

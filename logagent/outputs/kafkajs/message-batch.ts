@@ -9,14 +9,14 @@ import type { TimedBatch } from "../kafka/timestamps.ts";
 import { READ_AT_HEADER } from "../kafka/timestamps.ts";
 import type { Delivery } from "../port.ts";
 
-/** What an object, its headers and its buffer take for each line. */
+/** Memory per line for the message object, its headers and its buffer. */
 export const MESSAGE_OVERHEAD_BYTES = 400;
-/** What a record takes beyond value and headers, at most. */
+/** Upper bound on a record's encoded size beyond its value and headers. */
 const RECORD_OVERHEAD_BYTES = 40;
 
-/** Lines as kafkajs wants them: an object each. */
+/** A batch of kafkajs messages, one object per line. */
 export class MessageBatch implements TimedBatch {
-  /** Undefined: that of the sink. */
+  /** Undefined means `sink.compression`. */
   readonly compression: Compression | undefined;
   readonly retimes: number;
   readonly #bytesMax: number;
@@ -120,7 +120,7 @@ export class MessageBatch implements TimedBatch {
   }
 }
 
-/** What the runtime of a container says of a record that it wrote. */
+/** The `stream` and `time` headers of a container record. */
 function stampHeaders(stamps: RuntimeStamps | undefined, record: number): Record<string, string> {
   const timeLength = stamps?.timeLengths[record] ?? 0;
   if (stamps === undefined || timeLength === 0) return {};

@@ -7,20 +7,23 @@ import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError } from "../kafka-errors.ts";
 import type { Broker } from "./broker.ts";
 
-/** If a broker has not answered by then, the next one is asked too. */
+/** If a broker has not responded by then, the request also goes to the next one. */
 const ASK_NEXT_MS = 500;
-/** A message gives the reasons of so many brokers. */
+/** Limit on the per-broker reasons in one error message. */
 const REASONS_MAX = 4;
 
 export type Question<Answer> = (connection: KafkaConnection, broker: Broker) => Promise<Answer>;
 
 interface Failure {
   readonly error: DeliveryError;
-  /** The broker has answered, with an error. */
+  /** The broker responded with an error, as opposed to a connection failure. */
   readonly isRefusal: boolean;
 }
 
-/** Asks the brokers in their order, and takes the first answer. Rejects with DeliveryError. `name` stands for the cluster. */
+/**
+ * A hedged request: tries the brokers in order and takes the first success. Rejects with DeliveryError. `name` is the
+ * cluster's name in messages.
+ */
 export async function askAny<Answer>(
   brokers: readonly Broker[],
   question: Question<Answer>,
@@ -33,7 +36,7 @@ export async function askAny<Answer>(
   const ask = async (broker: Broker) => {
     const outcome = await askOne(broker, question);
     if ("answer" in outcome) result.resolve(outcome.answer);
-    // Any other broker would refuse it too.
+    // Every other broker would reject it too.
     else if (outcome.isRefusal && outcome.error.remedy === "wait") result.reject(outcome.error);
     else if (failures.push(outcome) === brokers.length) result.reject(summary(failures, name));
     else return;
@@ -66,7 +69,7 @@ async function askOne<Answer>(
   }
 }
 
-/** A reason that needs a person comes first. */
+/** Combines the errors. Those that need an operator come first. */
 function summary(failures: readonly Failure[], name: string): DeliveryError {
   const errors = failures
     .map(({ error }) => error)

@@ -9,7 +9,7 @@ import { connectionError } from "../kafka-errors.ts";
 import type { ClusterPin } from "./cluster-pin.ts";
 
 const REDIAL = { baseMs: 100, maxMs: 5_000 };
-/** While a broker refuses, its connection is replaced this often. A renewed certificate or token may have the missing right. */
+/** Minimum age of a connection that is replaced after an error. A renewed certificate or token may fix an ACL error. */
 const RENEW_MS = 30_000;
 
 export interface BrokerParts {
@@ -18,13 +18,13 @@ export interface BrokerParts {
   readonly deps: SinkDeps;
 }
 
-/** One address, and the connection to it. A connection is handed out only when it is known to lead to our cluster. */
+/** One broker address and its connection. A connection is handed out only after its cluster id has been checked. */
 export class Broker {
-  /** For messages. */
+  /** For error messages. */
   readonly name: string;
-  /** It is one of `sink.brokers`. */
+  /** Whether it is a bootstrap server from `sink.brokers`. */
   readonly isConfigured: boolean;
-  /** When it last failed, or gave metadata that did not help. Other brokers are asked first. */
+  /** When it last failed or returned unhelpful metadata. Brokers are tried in ascending order of this time. */
   doubtedAtMs = -1;
   readonly #address: HostPort;
   readonly #parts: BrokerParts;
@@ -47,12 +47,12 @@ export class Broker {
     return this.#connection?.isOpen === true;
   }
 
-  /** It is aborted when the broker is closed. */
+  /** Aborted when the broker is closed. */
   get signal(): AbortSignal {
     return this.#closing.signal;
   }
 
-  /** Use it at once. Rejects with DeliveryError. Right after a failed attempt it rejects at once, with the same error. */
+  /** Use the result immediately. Rejects with DeliveryError; during the reconnect backoff, with the previous error. */
   async connection(): Promise<KafkaConnection> {
     const known = this.#connection;
     if (known?.isOpen === true && this.#nowMs < known.renewAtMs) return known;
@@ -66,13 +66,13 @@ export class Broker {
     this.doubtedAtMs = this.#nowMs;
   }
 
-  /** The next request gets a new connection and a new login, unless these are new already. */
+  /** Makes the next request reconnect and authenticate again, unless the connection is recent. */
   renew(): void {
     if (this.#connection !== undefined && this.#nowMs - this.#connection.openedAtMs >= RENEW_MS)
       this.#connection.renewAtMs = 0;
   }
 
-  /** Closes the connection when it has its answers. A later request makes a new one. */
+  /** Closes the connection after its pending responses arrive. A later request reconnects. */
   hangUp(): void {
     if (this.#connection?.isOpen !== true) return;
     this.#connection.renewAtMs = 0;

@@ -13,21 +13,21 @@ const pinSchema = z.object({ clusterId: z.string(), brokers: z.array(z.string())
 type Pin = z.output<typeof pinSchema>;
 
 /**
- * Knows which cluster is ours. Addresses are used again, and another cluster would take our lines and confirm them.
- * The first cluster that answers at one of `sink.brokers` is ours, and a file remembers it.
+ * Pins the cluster id, because addresses get reused and another cluster would accept and acknowledge our lines. The
+ * first cluster that responds at one of `sink.brokers` is trusted, and its id is saved to a file.
  */
 export class ClusterPin {
-  /** The sinks of one agent share the file, so their checks take turns. */
+  /** All sinks of an agent share the file, so their checks are serialized. */
   static #last: Promise<unknown> = Promise.resolve();
   readonly #options: KafkaOptions;
   readonly #logger: Logger;
   readonly #onReplaced: () => void;
   readonly #file: VersionedFile<Pin> | undefined;
   #id: string | undefined;
-  /** The file has `#id`. Only then does a missing file mean that a person has removed it. */
+  /** `#id` was written to the file. Only then does a missing file mean that an operator removed it. */
   #isSaved = false;
 
-  /** `onReplaced` is called when another cluster becomes ours. */
+  /** `onReplaced` is called when the pin moves to another cluster. */
   constructor(
     options: KafkaOptions,
     { logger, onReplaced }: { readonly logger: Logger; readonly onReplaced: () => void },
@@ -40,7 +40,7 @@ export class ClusterPin {
     this.#id = clusterId === "auto" || clusterId === "any" ? undefined : clusterId;
   }
 
-  /** Rejects with DeliveryError if the id is another cluster's. `isConfigured`: the broker is one of `sink.brokers`. */
+  /** Rejects with DeliveryError if `id` is not the pinned one. Only a bootstrap server (`isConfigured`) can move the pin. */
   check(id: string, { isConfigured }: { readonly isConfigured: boolean }): Promise<void> {
     const checked = ClusterPin.#last.then(async () => {
       const ours = id !== this.#id && isConfigured ? await this.#wanted() : this.#id;
@@ -51,7 +51,7 @@ export class ClusterPin {
     return checked;
   }
 
-  /** Undefined: any cluster at `sink.brokers` will do. */
+  /** The required cluster id, or undefined if any cluster at `sink.brokers` is acceptable. */
   async #wanted(): Promise<string | undefined> {
     const { clusterId, brokers } = this.#options;
     if (clusterId !== "auto") return clusterId === "any" ? undefined : clusterId;
@@ -79,7 +79,7 @@ export class ClusterPin {
       await this.#file?.write({ clusterId, brokers: [...this.#options.brokers] });
       this.#isSaved = this.#file !== undefined;
     } catch (error) {
-      // A full disk must not stop the lines. The next check tries again.
+      // A full disk must not stop delivery. The next check retries the write.
       if (before !== clusterId)
         this.#logger.warn({ reason: errorMessage(error) }, "The id of the Kafka cluster cannot be saved");
     }
@@ -110,7 +110,7 @@ export function pinFile(path: string): VersionedFile<Pin> {
   });
 }
 
-/** The cluster that a pin holds an agent with these brokers to. A config with all new brokers names another cluster on purpose. */
+/** The pinned id, if it applies. A config that shares no broker with the pin is an intentional change of cluster. */
 export function pinnedId(pin: Pin | undefined, brokers: readonly string[]): string | undefined {
   return pin?.brokers.some((broker) => brokers.includes(broker)) ? pin.clusterId || undefined : undefined;
 }

@@ -28,19 +28,19 @@ const CONFIG_KEYS = [
   "message.timestamp.after.max.ms",
   "message.timestamp.difference.max.ms",
 ];
-/** While trouble lasts, the next broker is asked after this time. Each turn costs a connection and a login. */
+/** While errors persist, metadata comes from another broker after this long. Each switch costs a connection and a login. */
 const INFORMANT_KEPT_MS = { passing: 3_000, needsPerson: 30_000 };
 
 export interface TopicMetadata {
   readonly partitions: number;
-  /** The least number of replicas that any of its partitions has. */
+  /** The lowest replica count of any partition. */
   readonly replicas: number;
 }
 
 export interface TopicConfig {
   readonly maxMessageBytes?: number | undefined;
   readonly minInsyncReplicas?: number | undefined;
-  /** How far a record's time may be ahead of the broker's clock. */
+  /** How far a record's timestamp may be ahead of the broker's clock. */
   readonly aheadMaxMs?: number | undefined;
 }
 
@@ -49,10 +49,10 @@ interface Node {
   readonly requests: ProduceRequests;
 }
 
-/** All that the agent knows of one cluster: its brokers, its leaders and our producer ids. Methods reject with DeliveryError. */
+/** The client state for one cluster: brokers, partition leaders and producer ids. Methods reject with DeliveryError. */
 export class Cluster {
   readonly producerIds = new ProducerIds(() => this.#initProducerId());
-  /** `sink.brokers`, for messages. */
+  /** `sink.brokers`, for error messages. */
   readonly #name: string;
   readonly #configured: readonly string[];
   readonly #parts: BrokerParts;
@@ -63,7 +63,7 @@ export class Cluster {
   readonly #configs = new TopicQuestions((topics) => this.#askConfigs(topics));
   #advertised: readonly string[] = [];
   #controller: string | undefined;
-  /** It gave the last metadata. */
+  /** The broker that returned the latest metadata. */
   #informant: Broker | undefined;
   #informantSinceMs = 0;
   #closedBy: Error | undefined;
@@ -74,17 +74,17 @@ export class Cluster {
     this.#parts = parts;
   }
 
-  /** The records of a larger batch do not fit into a request to every broker. */
+  /** The largest record payload that fits into a request to every broker. */
   get recordsBytesMax(): number {
     return Math.min(...this.#nodes.values().map(({ requests }) => requests.recordsBytesMax));
   }
 
-  /** The live brokers, as of the last metadata. */
+  /** The number of live brokers in the latest metadata. */
   get brokerCount(): number {
     return this.#advertised.length;
   }
 
-  /** Resolves with the leader's verdict. After a failure, other brokers are asked who leads. */
+  /** Sends a batch to the partition leader. After a failure, the next metadata request prefers other brokers. */
   async produce(target: SendTarget, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
     const leader = this.#leaders.of(target);
     if (leader?.address === undefined) {
@@ -108,12 +108,12 @@ export class Cluster {
     }
   }
 
-  /** Asks anew. */
+  /** Always sends a request; the result is not cached. */
   metadata(topic: string): Promise<TopicMetadata> {
     return this.#metadata.about(topic);
   }
 
-  /** The limits of a topic. It is empty if they can't be read, and never rejects. */
+  /** Never rejects. The result is empty if the topic's config can't be read. */
   async config(topic: string): Promise<TopicConfig> {
     try {
       return await this.#configs.about(topic);
@@ -126,7 +126,7 @@ export class Cluster {
     }
   }
 
-  /** A topic that exists already is fine. */
+  /** Succeeds if the topic already exists. */
   async createTopic(topic: string, shape: TopicShape = {}): Promise<void> {
     const what = `Cannot create topic ${topic} on ${this.#name}`;
     await this.#ask(async (connection, broker) => {
@@ -141,7 +141,7 @@ export class Cluster {
     }, this.#controller);
   }
 
-  /** The replication factor that the brokers would choose for a new topic. Undefined: they don't tell. */
+  /** The replication factor that the brokers would give a new topic, or undefined if they don't report it. */
   defaultReplicas(topic: string): Promise<number | undefined> {
     return this.#ask(async (connection, broker) => {
       requireApi(CREATE_TOPICS, connection, `Cannot create topic ${topic} on ${this.#name}: ${broker.name}`);
@@ -151,12 +151,12 @@ export class Cluster {
     }, this.#controller);
   }
 
-  /** As the last metadata has it. */
+  /** From cached metadata. */
   leaderOf(target: SendTarget): Leader | undefined {
     return this.#leaders.of(target);
   }
 
-  /** Asks the broker at `address`, or without one any broker. */
+  /** Sends a request to the broker at `address`, or by default to any broker. */
   ask<Answer>(question: Question<Answer>, address?: string): Promise<Answer> {
     if (address === undefined) return this.#ask(question);
     return askAny([this.#node(address).broker], question, {
@@ -165,7 +165,7 @@ export class Cluster {
     });
   }
 
-  /** The leader of a partition has failed. Other brokers are asked who leads. */
+  /** Marks the partition's leader as failed, so that the next metadata response can replace it. */
   doubtLeader(target: SendTarget): void {
     this.#doubt(this.#leaders.of(target));
   }
@@ -198,11 +198,11 @@ export class Cluster {
   async #askMetadata(topics: readonly string[]): Promise<(topic: string) => TopicMetadata> {
     const { response, broker } = await this.#ask(async (connection, broker) => {
       const response = await connection.request(METADATA, topics);
-      // A broker that has just started knows no brokers yet.
+      // A broker that has just started returns an empty broker list.
       const code =
         response.errorCode || (response.nodes.size === 0 ? CODES.BROKER_NOT_AVAILABLE : CODES.NONE);
       if (code !== CODES.NONE) throw protocolError(code, `${broker.name} has no metadata`);
-      // A proxy may switch clusters and keep the connection.
+      // A proxy can switch clusters without closing the connection.
       await this.#parts.pin.check(response.clusterId, broker).catch((error) => {
         connection.close(error);
         throw connectionError(`Cannot use ${broker.name}`, error);
@@ -250,7 +250,7 @@ export class Cluster {
     };
   }
 
-  /** Lasting trouble leads through all brokers in turn, and through `sink.brokers`, whose names may point elsewhere by now. */
+  /** Persistent errors rotate through all brokers, including `sink.brokers`, whose names may resolve differently by now. */
   #ask<Answer>(question: Question<Answer>, preferred?: string): Promise<Answer> {
     const brokers = [...this.#advertised, ...this.#configured].map((address) => this.#node(address).broker);
     brokers.sort((a, b) => a.doubtedAtMs - b.doubtedAtMs || Number(b.isConnected) - Number(a.isConnected));
@@ -258,7 +258,7 @@ export class Cluster {
     return askAny([...new Set(brokers)], question, { clock: this.#parts.deps.clock, name: this.#name });
   }
 
-  /** Thousands of agents must not keep connections to brokers that they send nothing to. */
+  /** Closes connections to brokers that lead none of our partitions. With thousands of agents they would add up. */
   #dropUnused(): void {
     const leading = this.#leaders.addresses();
     for (const [address, { broker, requests }] of this.#nodes) {
@@ -285,7 +285,7 @@ export class Cluster {
   }
 }
 
-/** Throws DeliveryError, with `what` in front, if the broker does not know a request. */
+/** Throws DeliveryError, prefixed with `what`, if the broker does not support the API. */
 function requireApi(api: Api<never, unknown>, connection: KafkaConnection, what: string): void {
   try {
     connection.versionOf(api);

@@ -4,15 +4,14 @@ import { CODES } from "../outcomes.ts";
 import type { MetadataResponse } from "../protocol/metadata.ts";
 import { NO_UUID } from "../protocol/wire.ts";
 
-/** Where the batches of a partition go. */
 export interface Leader {
-  /** `host:port`. Undefined: the partition has no leader. */
+  /** `host:port`, or undefined if the partition has no leader. */
   readonly address: string | undefined;
   readonly topicId: string;
   readonly epoch: number;
 }
 
-/** Who leads each partition. A broker that is cut off tells old news, which must not replace a leader that works. Pure. */
+/** Partition leaders. Stale metadata from an isolated broker must not replace a working leader (KIP-320). Pure. */
 export class Leaders {
   readonly #byTopic = new Map<string, ReadonlyMap<number, Leader>>();
   readonly #failed = new WeakSet<Leader>();
@@ -25,14 +24,13 @@ export class Leaders {
     return this.#byTopic.get(topic)?.size ?? 0;
   }
 
-  /** The addresses of all leaders. */
   addresses(): ReadonlySet<string | undefined> {
     return new Set(
       this.#byTopic.values().flatMap((leaders) => leaders.values().map(({ address }) => address)),
     );
   }
 
-  /** Any answer may replace this leader. Epochs begin again when a topic is created again. */
+  /** Lets any response replace this leader, even with a lower epoch: leader epochs restart when a topic is recreated. */
   failed(leader: Leader): void {
     this.#failed.add(leader);
   }
@@ -46,7 +44,7 @@ export class Leaders {
           ?.entries()
           .filter(([, leader]) => leader.topicId === topicId),
       );
-      // A topic never loses partitions. Without an id it may be a new topic of the same name.
+      // A topic never loses partitions. But without a topic id, this may be a new topic with the same name.
       const leaders = new Map(topicId === NO_UUID ? [] : known);
       for (const { index, leaderId, leaderEpoch: epoch } of partitions) {
         const before = known.get(index);

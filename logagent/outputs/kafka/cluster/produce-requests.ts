@@ -14,14 +14,14 @@ import type { Broker, BrokerParts } from "./broker.ts";
 import { RequestLimit } from "./request-limit.ts";
 import { isCutForSize } from "./size-probe.ts";
 
-/** Requests to one broker that wait for their answer. */
+/** Like `max.in.flight.requests.per.connection`. */
 const REQUESTS_IN_FLIGHT_MAX = 5;
-/** What a request needs around the records of a batch and the name of its topic, at most. */
+/** Upper bound on a batch's request overhead, excluding its records and the topic name. */
 const AROUND_BATCH_BYTES = BATCH_HEADER_BYTES + 64;
 const TOPIC_BYTES_MAX = 249;
-/** The broker gives up on its replicas before the agent gives up on the broker. */
+/** `timeout_ms` as a fraction of our request timeout, so that the broker times out before the agent does. */
 const REPLICA_WAIT_SHARE = 0.75;
-/** One line that is cut off this often for its size is set aside. */
+/** A single line is dead-lettered after its size has caused this many connection resets. */
 const LINE_CUTS_MAX = 3;
 const CUT_OFF = "REQUEST_CUT_OFF";
 
@@ -37,7 +37,7 @@ interface Request {
   readonly bytes: number;
 }
 
-/** The Produce requests to one broker. Each has batches of many partitions, and is no larger than the broker takes. */
+/** Packs batches for many partitions into Produce requests to one broker, within the broker's request size limit. */
 export class ProduceRequests {
   readonly #broker: Broker;
   readonly #deps: SinkDeps;
@@ -61,15 +61,15 @@ export class ProduceRequests {
     return !this.#isProbing && this.#waiting.length + this.#inFlight.size === 0;
   }
 
-  /** The records of a larger batch do not fit into a request. */
+  /** The largest record payload that fits into a request. */
   get recordsBytesMax(): number {
     return this.#bytesMax - AROUND_BATCH_BYTES - TOPIC_BYTES_MAX;
   }
 
-  /** Resolves with the broker's verdict on a batch. Rejects with DeliveryError if there is none. */
+  /** Resolves with the partition's result. Rejects with DeliveryError if there is no response. */
   async send(address: PartitionAddress, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
     const bytes = batch.recordsBytes + address.topic.length + AROUND_BATCH_BYTES;
-    // One line gets its chances, because the true limit may be twice the one that was found.
+    // A single line is still attempted, because the real limit may be up to twice our estimate.
     if (
       bytes > this.#bytesMax &&
       (batch.ledger.lines > 1 || (this.#lineCuts.get(batch) ?? 0) >= LINE_CUTS_MAX)
@@ -97,7 +97,7 @@ export class ProduceRequests {
     const { clock } = this.#deps;
     this.#isSending = true;
     try {
-      // Batches that become ready in one turn of the event loop share a request.
+      // Batches that become ready in the same event loop turn share a request.
       await nextTurn();
       const throttledMs = this.#throttledUntilMs - clock.monotonicMs();
       if (throttledMs > 0) await sleepUnlessAborted(clock, throttledMs, this.#broker);
@@ -111,7 +111,7 @@ export class ProduceRequests {
     }
   }
 
-  /** Such a broker would close the connection, or call the batch corrupt. */
+  /** A broker without zstd support would close the connection or report the batch as corrupt. */
   #refuseZstd(): void {
     const { zstd = [], other = [] } = Object.groupBy(this.#waiting, ({ batch }) =>
       batch.compression === "zstd" ? "zstd" : "other",
@@ -121,7 +121,7 @@ export class ProduceRequests {
     this.#waiting = other;
   }
 
-  /** The first batch of each partition, as far as they fit. */
+  /** Takes the first waiting batch of each partition, up to the size limit. */
   #takeRequest(): Request {
     const bytesMax = this.#bytesMax;
     const partitions = new Set<string>();
@@ -167,13 +167,13 @@ export class ProduceRequests {
   #seal({ batches }: Request): ProduceRequest {
     return {
       timeoutMs: this.#replicaWaitMs,
-      // A transactional producer has connections of its own.
+      // A transactional producer has its own connections, so all batches here belong to the same transaction.
       transaction: batches[0]?.stamp.transaction,
       batches: batches.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) })),
     };
   }
 
-  /** The waiting batches fail too. On the next connection they would overtake those that were sent. */
+  /** Also fails the waiting batches, which would otherwise overtake the failed ones on the next connection. */
   async #failAll(cause: unknown): Promise<void> {
     const requests = [...this.#inFlight];
     this.#inFlight.clear();

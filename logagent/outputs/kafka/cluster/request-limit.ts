@@ -1,16 +1,16 @@
-/** Brokers take 100 MiB by default (socket.request.max.bytes). */
+/** The broker's default `socket.request.max.bytes` is 100 MiB. */
 export const REQUEST_BYTES_MAX = 8 * 1024 * 1024;
-/** A smaller request is not cut off for its size. */
+/** A smaller request is assumed never to exceed a broker's limit. */
 const REQUEST_BYTES_MIN = 16 * 1024;
-/** Cuts that are further apart have nothing to do with each other. */
+/** Resets that are further apart are treated as unrelated. */
 const CUTS_WITHIN_MS = 60_000;
-/** Then large requests are tried again, because the broker's limit may have been raised. */
+/** After this time large requests are tried again, in case the broker's limit was raised. */
 export const LIMIT_KEPT_MS = 3_600_000;
 
-/** The size of request that a broker takes. A broker gives no answer to a larger one: it closes the connection. Pure. */
+/** Estimates a broker's request size limit. A broker does not respond to a larger request; it closes the connection. */
 export class RequestLimit {
   #limit: { readonly bytes: number; readonly atMs: number } | undefined;
-  /** The last cut, and the largest request that has passed since. */
+  /** The time of the last reset, and the largest request that has succeeded since. */
   #cut = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
 
   bytesMax(nowMs: number): number {
@@ -24,14 +24,14 @@ export class RequestLimit {
     if (this.#limit !== undefined && bytes > this.#limit.bytes) this.#limit = { ...this.#limit, bytes };
   }
 
-  /** A connection was closed, and this was its largest request without an answer. True: its size may be the cause. */
+  /** Records a reset, with the size of the largest request in flight. Returns true if that size may be the cause. */
   cutOff(bytes: number, nowMs: number): boolean {
     const before = this.#cut;
     this.#cut = { atMs: nowMs, passedBytes: 0 };
     return nowMs - before.atMs < CUTS_WITHIN_MS && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
   }
 
-  /** The size was the cause. */
+  /** Call when a probe has confirmed that `bytes` is too large. */
   halve(bytes: number, nowMs: number): void {
     this.#limit = {
       bytes: Math.min(this.bytesMax(nowMs), Math.max(REQUEST_BYTES_MIN, bytes >>> 1)),

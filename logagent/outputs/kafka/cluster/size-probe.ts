@@ -4,14 +4,15 @@ import type { ProduceRequest } from "../protocol/produce.ts";
 import { produceApiFor } from "../protocol/produce.ts";
 import type { Broker } from "./broker.ts";
 
-/** No topic has this partition, or those right below it. */
+/** No topic has this partition or those just below it. */
 const NO_PARTITION = 0x7fff_ffff;
-/** One record without key, value and headers. */
+/** One record with an empty body: no key, value or headers. */
 const EMPTY_RECORD = Buffer.of(12, 0, 0, 0, 1, 1, 0);
 
 /**
- * Was a request cut off for its size? A tiny request has to pass, and one of the same size has to be cut off again. Both go to
- * partitions that do not exist. A wrong guess would repeat lines, because a broker that has written a batch does not know its halves.
+ * Probes whether a request's size caused a reset: a tiny request must succeed, and one of the same size must be reset
+ * again. Both go to nonexistent partitions. A wrong guess could duplicate lines, because a broker that has appended a
+ * batch does not recognize its halves as duplicates.
  */
 export async function isCutForSize(broker: Broker, { batches, timeoutMs }: ProduceRequest): Promise<boolean> {
   const harmless = batches.map((batch, at) => ({ ...batch, partition: NO_PARTITION - at }));

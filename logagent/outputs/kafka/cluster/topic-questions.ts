@@ -4,18 +4,18 @@ interface Waiting<Answer> {
   readonly reject: (error: unknown) => void;
 }
 
-/** A question that is asked about topics: those that come up in one turn, or while one is being answered, go together. */
+/** Coalesces per-topic lookups. Those made in one event loop turn, or during a pending request, share one request. */
 export class TopicQuestions<Answer> {
   readonly #ask: (topics: readonly string[]) => Promise<(topic: string) => Answer>;
   #waiting: Waiting<Answer>[] = [];
   #isAsking = false;
 
-  /** `ask` gets each topic once; what it resolves with gives the answer for a topic, or throws. */
+  /** `fetch` gets distinct topics. It resolves with a function that returns a topic's result or throws its error. */
   constructor(ask: (topics: readonly string[]) => Promise<(topic: string) => Answer>) {
     this.#ask = ask;
   }
 
-  /** Rejects with what asking, or the answer for the topic, throws. */
+  /** Rejects with the error of the request or of this topic. */
   about(topic: string): Promise<Answer> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ topic, resolve, reject });

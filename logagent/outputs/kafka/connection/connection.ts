@@ -11,7 +11,7 @@ import { commonVersion, decodeResponse, encodeRequest } from "../protocol/api.ts
 import { API_VERSIONS } from "../protocol/session.ts";
 import { FrameReader } from "./frame-reader.ts";
 
-/** The connection is checked for silence this often while it waits for answers. */
+/** Interval of the timeout check while requests are pending. */
 const WATCH_MS = 1_000;
 const ID_MAX = 0x7fff_ffff;
 
@@ -21,16 +21,16 @@ interface Pending extends PromiseWithResolvers<Buffer> {
 
 interface Options {
   readonly clock: Clock;
-  /** A request without an answer for this long ends the connection. */
+  /** The connection is closed if a request gets no response for this long. */
   readonly requestTimeoutMs: number;
   /** In UTF-8. */
   readonly clientId: Buffer;
   readonly onThrottle: (throttleTimeMs: number) => void;
 }
 
-/** Requests and their answers on one socket. An idle connection has no timer. Times are monotonic milliseconds. */
+/** Pipelined requests on one socket, matched by correlation id. No timer runs while idle. Times are monotonic. */
 export class KafkaConnection {
-  /** The connection is to be replaced then, because its login runs out. */
+  /** When to replace the connection, before its SASL session expires. */
   renewAtMs = Number.POSITIVE_INFINITY;
   readonly openedAtMs: number;
   readonly #socket: Socket;
@@ -40,7 +40,7 @@ export class KafkaConnection {
   readonly #ended = new AbortController();
   #versions: ReadonlyMap<number, VersionRange> = new Map([[API_VERSIONS.key, API_VERSIONS.versions]]);
   #lastId = 0;
-  /** A broker that throttles responds at once, and then reads nothing from the connection until this time (KIP-219). */
+  /** A throttling broker responds, then mutes the connection until this time (KIP-219). Timeouts count from then. */
   #mutedUntilMs = 0;
   #isWatching = false;
 
@@ -60,14 +60,14 @@ export class KafkaConnection {
     return !this.#ended.signal.aborted;
   }
 
-  /** Asks which versions the broker speaks. This is the first request. */
+  /** Sends ApiVersions. Must be the first request. */
   async negotiate(): Promise<void> {
     const { errorCode, byKey } = await this.request(API_VERSIONS, undefined);
     if (errorCode !== CODES.NONE) throw protocolError(errorCode, "it does not tell its versions");
     this.#versions = byKey;
   }
 
-  /** The newest version that both sides know. Throws DeliveryError if there is none. */
+  /** The highest version that both sides support. Throws DeliveryError if there is none. */
   versionOf(api: Api<never, unknown>): number {
     const theirs = this.#versions.get(api.key);
     const version = commonVersion(api.versions, theirs);
@@ -75,7 +75,7 @@ export class KafkaConnection {
     return version;
   }
 
-  /** Writes the request at once. Its buffers must not change until this settles. Rejects with the reason why the connection ended. */
+  /** Writes immediately. The request's buffers must not change until this settles. Rejects if the connection closes. */
   async request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
     this.#ended.signal.throwIfAborted();
     const version = this.versionOf(api);
@@ -94,14 +94,14 @@ export class KafkaConnection {
     return response;
   }
 
-  /** Closes it when all requests so far have their answers. */
+  /** Closes the connection once no request is pending. */
   async drain(): Promise<void> {
     while (this.#pending.size > 0)
       await Promise.allSettled(this.#pending.values().map(({ promise }) => promise));
     this.close(new CodedError("ECANCELED", "the connection was replaced"));
   }
 
-  /** Each waiting request rejects with `reason`. Idempotent. */
+  /** Rejects all pending requests with `reason`. Idempotent. */
   close(reason: unknown): void {
     this.#ended.abort(reason);
     this.#socket.destroy();
@@ -143,7 +143,7 @@ export class KafkaConnection {
   }
 }
 
-/** A broker does not tell its release, so the message gives the versions of the request. */
+/** Brokers don't report their release, so the message lists API versions. */
 function versionError(
   { name, versions }: Api<never, unknown>,
   theirs: VersionRange | undefined,

@@ -15,14 +15,14 @@ import type { Mechanism } from "./sasl.ts";
 import { logIn, mechanismOf } from "./sasl.ts";
 
 export const CONNECT_TIMEOUT_MS = 5_000;
-/** Load balancers forget an idle connection after a few minutes, and tell nobody. */
+/** Load balancers silently drop idle connections after a few minutes. */
 const KEEP_ALIVE_MS = 60_000;
-/** A connection is replaced when this share of its login's lifetime is over. */
+/** A connection is replaced after this fraction of its SASL session lifetime. */
 const SESSION_SHARE = 0.8;
 
 type DialerDeps = Pick<SinkDeps, "clock" | "observer" | "variables">;
 
-/** Makes connections that are ready for requests. TLS files and tokens are read again each time, so renewed ones are used. */
+/** Opens authenticated connections. TLS files and tokens are reread for each one, so renewals take effect. */
 export class Dialer {
   readonly requestTimeoutMs: number;
   readonly #options: KafkaOptions;
@@ -36,7 +36,7 @@ export class Dialer {
     this.#mechanism = mechanismOf(options, deps.clock);
   }
 
-  /** Connects, agrees on versions, logs in, and asks which cluster this is. The signal ends the connection, also later. */
+  /** Connects, negotiates versions, authenticates and fetches the cluster id. `signal` also closes the connection later. */
   async dial(
     address: HostPort,
     { signal }: { readonly signal: AbortSignal },
@@ -77,13 +77,13 @@ export class Dialer {
   }
 }
 
-/** Opens the TCP or TLS connection to a broker, for both Kafka sinks. */
+/** Opens a TCP or TLS socket to a broker. Used by both Kafka drivers. */
 export async function dialBroker(
   address: HostPort,
   options: KafkaOptions["tls"],
   { signal }: { readonly signal: AbortSignal },
 ): Promise<Socket> {
-  // Java brokers abort the handshake if SNI has an underscore, as the names of Docker Compose services often do.
+  // Java brokers abort the handshake if the SNI name has an underscore, as Docker Compose service names often do.
   const omitsServerName = address.host.includes("_");
   const tls = options.enabled
     ? { secureContext: clientContext(await readTlsFiles(options, tlsFileError)), omitsServerName }

@@ -2,19 +2,19 @@ import { CodedError } from "../../../../base/errors.ts";
 
 const SIZE_BYTES = 4;
 const ID_BYTES = 4;
-/** No answer to one of our requests comes near. */
+/** Far larger than any response to our requests. */
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 /** The first two bytes of a TLS alert. */
 const TLS_ALERT = 0x1503;
 
-/** Cuts the bytes of a connection into answers. */
+/** Splits a connection's byte stream into size-prefixed responses. */
 export class FrameReader {
-  /** The chunks of an unfinished frame. They are joined only once. */
+  /** The chunks of an incomplete frame. They are concatenated only once. */
   #chunks: Buffer[] = [];
   #bytes = 0;
   #wantedBytes = SIZE_BYTES;
 
-  /** Returns the answers that this chunk completes. Throws CodedError "EPROTO" if the other side does not speak Kafka. */
+  /** Returns the responses that this chunk completes. Throws CodedError "EPROTO" if the peer is not a Kafka broker. */
   push(chunk: Buffer): readonly { readonly id: number; readonly body: Buffer }[] {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
@@ -38,7 +38,7 @@ export class FrameReader {
   }
 }
 
-/** The length of the first frame, as far as these bytes tell it. */
+/** The bytes needed for the first frame, or for its size field if that is incomplete. */
 function frameBytes(bytes: Buffer): number {
   if (bytes.length < SIZE_BYTES) return SIZE_BYTES;
   const size = bytes.readInt32BE(0);

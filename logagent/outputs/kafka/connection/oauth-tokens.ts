@@ -14,9 +14,9 @@ import { rootCause, tlsFileError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
 
 const FETCH_TIMEOUT_MS = 10_000;
-/** Of a token file, and of an endpoint's answer. */
+/** Applies to a token file and to a token endpoint's response. */
 const TOKEN_BYTES_MAX = 256 * 1024;
-/** For an endpoint that tells no lifetime. */
+/** Used if the endpoint omits `expires_in`. */
 const LIFETIME_SECONDS_DEFAULT = 60;
 /** RFC 6750 §2.1. */
 const TOKEN = /^[\w.~+/-]+=*$/;
@@ -31,7 +31,7 @@ interface Options {
   readonly signal: AbortSignal;
 }
 
-/** Bearer tokens, from a file or from an endpoint. No message ever has a token in it. */
+/** Gets bearer tokens from a file or a token endpoint. Tokens never appear in error messages. */
 export class OauthTokens {
   readonly #options: KafkaOptions;
   readonly #clock: Clock;
@@ -43,7 +43,7 @@ export class OauthTokens {
     this.#clock = clock;
   }
 
-  /** A fetched token is used for half of its lifetime, and for all of it while the endpoint is away. Rejects with DeliveryError. */
+  /** Refreshes at half the lifetime, but uses a token until it expires if the endpoint fails. Rejects with DeliveryError. */
   async get(options: Options): Promise<string> {
     const { tokenFile, tokenUrl = "" } = this.#options.sasl;
     if (tokenFile !== undefined) return await readTokenFile(tokenFile);
@@ -61,7 +61,7 @@ export class OauthTokens {
     }
   }
 
-  /** A broker has refused the last token. */
+  /** Discards the cached token after a broker has rejected it. */
   refused(): void {
     this.#last = undefined;
   }
@@ -112,7 +112,7 @@ export async function readTokenFile(path: string): Promise<string> {
   }
 }
 
-/** The client credentials grant, RFC 6749 §4.4. A redirect is not followed: it would take the secret elsewhere. */
+/** The client credentials grant (RFC 6749 §4.4). Redirects are not followed, because they could leak the secret. */
 async function askEndpoint(
   url: URL,
   { sasl }: KafkaOptions,

@@ -9,7 +9,7 @@ import type { KafkaConnection } from "./connection.ts";
 import { OauthTokens } from "./oauth-tokens.ts";
 import { scram } from "./scram.ts";
 
-/** Sends one message of a login, and resolves with the broker's answer. */
+/** Sends one SASL message and resolves with the broker's response. */
 export type Exchange = (text: string) => Promise<string>;
 
 export interface Mechanism {
@@ -20,7 +20,7 @@ export interface Mechanism {
 /** Separates the fields of an OAUTHBEARER message (RFC 7628). */
 const SEPARATOR = "\x01";
 
-/** Undefined: the options ask for no login. */
+/** Returns undefined if SASL is off. */
 export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | undefined {
   const { mechanism, username, password, extensions = [] } = options.sasl;
   const name = mechanism.toUpperCase();
@@ -44,7 +44,7 @@ export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | un
   }
 }
 
-/** Resolves with the lifetime of the login in milliseconds; 0 is for ever. */
+/** Resolves with the session lifetime in milliseconds. 0 means unlimited. */
 export async function logIn(
   connection: KafkaConnection,
   mechanism: Mechanism,

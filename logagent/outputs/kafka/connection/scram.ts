@@ -2,21 +2,21 @@ import { createHmac, hash, pbkdf2 } from "node:crypto";
 import { promisify } from "node:util";
 import { loginError } from "../kafka-errors.ts";
 
-/** RFC 7677 sets the least. The most keeps a wrong answer from taking a thread for minutes. */
+/** The minimum is from RFC 7677. The maximum keeps a bad challenge from occupying a thread for minutes. */
 const ITERATIONS = { min: 4096, max: 1_000_000 };
 const KEY_BYTES = { sha256: 32, sha512: 64 };
-/** No channel binding, and no other identity. */
+/** No channel binding and no authzid. */
 const GS2_HEADER = "n,,";
 
 interface ScramLogin {
   readonly digest: keyof typeof KEY_BYTES;
   readonly username: string;
-  /** Kafka takes its UTF-8 as it is, without SASLprep. */
+  /** Kafka uses the raw UTF-8, without SASLprep. */
   readonly password: string;
   readonly nonce: string;
 }
 
-/** The client's side of RFC 5802. Rejects with DeliveryError, also if the broker does not prove that it knows the password. */
+/** A SCRAM client (RFC 5802). Rejects with DeliveryError, including when the server signature is wrong. */
 export async function scram(
   exchange: (text: string) => Promise<string>,
   { digest, username, password, nonce }: ScramLogin,

@@ -5,34 +5,34 @@ export interface VersionRange {
   readonly max: number;
 }
 
-/** One kind of request, in all versions that the agent speaks. The fields are those of Kafka's `common/message/<name>Request.json`. */
+/** The codec of one Kafka API, for all versions that we support. Fields follow `common/message/<name>Request.json`. */
 export interface Api<Request, Response> {
   readonly name: string;
   readonly key: number;
   readonly versions: VersionRange;
-  /** The first flexible version. Absent: none of ours is flexible. */
+  /** The first flexible version (KIP-482). Absent if we support none. */
   readonly flexibleFrom?: number;
-  /** The header of the answer has no tags, also in a flexible version. */
+  /** The response header has no tagged fields, even in flexible versions. */
   readonly hasPlainHeader?: boolean;
   write(writer: WireWriter, request: Request, version: number): void;
   read(reader: WireReader, version: number): Response;
 }
 
-/** The newest version that both sides know. Undefined: there is none. */
+/** The highest version that both sides support, if any. */
 export function commonVersion(ours: VersionRange, theirs: VersionRange | undefined): number | undefined {
   if (theirs === undefined) return undefined;
   const version = Math.min(ours.max, theirs.max);
   return version >= Math.max(ours.min, theirs.min) ? version : undefined;
 }
 
-/** The frame of a request, as buffers that are written one after another. */
+/** Returns the request frame as buffers to write in order. */
 export function encodeRequest<Request>(
   api: Api<Request, unknown>,
   request: Request,
   { version, id, clientId }: { readonly version: number; readonly id: number; readonly clientId: Buffer },
 ): readonly Buffer[] {
   const writer = new WireWriter(layoutOf(api, version));
-  // The client id has the old kind of length in all versions.
+  // The client id has an int16 length even in flexible versions.
   writer.int32(0).int16(api.key).int16(version).int32(id).int16(clientId.length).raw(clientId).tags();
   api.write(writer, request, version);
   const parts = writer.tags().finish();
@@ -40,7 +40,7 @@ export function encodeRequest<Request>(
   return parts;
 }
 
-/** `body` is all behind the correlation id. Throws CodedError "EKAFKAFRAME". */
+/** `body` is everything after the correlation id. Throws CodedError "EKAFKAFRAME". */
 export function decodeResponse<Response>(
   api: Api<never, Response>,
   body: Buffer,

@@ -7,7 +7,7 @@ const READ_UNCOMMITTED = 0;
 const READ_COMMITTED = 1;
 const EDGES = { start: -2n, end: -1n };
 
-/** An edge of one partition. Its end is the high watermark, which lies behind open transactions too. */
+/** Gets a partition's log start offset or high watermark. The high watermark includes open transactions. */
 export const LIST_OFFSETS: Api<
   SendTarget & { readonly edge: keyof typeof EDGES },
   { readonly errorCode: number; readonly offset: number }
@@ -23,11 +23,11 @@ export const LIST_OFFSETS: Api<
   },
   read(reader) {
     reader.throttleTime();
-    reader.skip(4); // count of topics
+    reader.skip(4); // topic count
     reader.string(); // name
-    reader.skip(8); // count of partitions, index
+    reader.skip(8); // partition count, partition index
     const errorCode = reader.int16();
-    reader.int64(); // time stamp
+    reader.int64(); // timestamp
     return { errorCode, offset: Number(reader.int64()) };
   },
 };
@@ -38,9 +38,9 @@ export interface AbortedTransaction {
 }
 
 export interface Fetched {
-  /** Record batches. The last one may be cut short. */
+  /** Record batches. The last one may be truncated. */
   readonly batches: Buffer;
-  /** Those that reach into the batches. */
+  /** The aborted transactions that overlap these batches. */
   readonly aborted: readonly AbortedTransaction[];
 }
 
@@ -56,24 +56,24 @@ export const FETCH: Api<
   versions: { min: 4, max: 10 },
   write(writer, { topic, partition, offset, bytesMax, waitMs }, version) {
     writer.int32(CONSUMER).int32(waitMs).int32(1).int32(bytesMax).int8(READ_COMMITTED);
-    if (version >= 7) writer.int32(0).int32(-1); // no session
+    if (version >= 7) writer.int32(0).int32(-1); // session id and epoch: no session
     writer.int32(1).string(topic).int32(1).int32(partition);
     if (version >= 9) writer.int32(NO_LEADER_EPOCH);
     writer.int64(BigInt(offset));
-    if (version >= 5) writer.int64(-1n); // start of a follower's log
+    if (version >= 5) writer.int64(-1n); // log start offset (followers only)
     writer.int32(bytesMax);
-    if (version >= 7) writer.int32(0); // no topics to forget
+    if (version >= 7) writer.int32(0); // forgotten topics
   },
   read(reader, version) {
     reader.throttleTime();
     const requestCode = version >= 7 ? reader.int16() : 0;
-    if (version >= 7) reader.int32(); // session
-    // A broker that throttles answers without topics.
+    if (version >= 7) reader.int32(); // session id
+    // A throttled response has no topics.
     if (reader.int32() <= 0) return { ...NOTHING, errorCode: requestCode };
     reader.string(); // name
-    reader.skip(8); // count of partitions, index
+    reader.skip(8); // partition count, partition index
     const errorCode = reader.int16();
-    reader.skip(version >= 5 ? 24 : 16); // high watermark, last stable offset, start of the log
+    reader.skip(version >= 5 ? 24 : 16); // high watermark, last stable offset, log start offset
     const aborted = reader.structs(() => ({
       producerId: reader.int64(),
       firstOffset: Number(reader.int64()),

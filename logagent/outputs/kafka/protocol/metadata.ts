@@ -4,7 +4,7 @@ import { NO_UUID, type WireReader } from "./wire.ts";
 
 export interface MetadataResponse {
   readonly errorCode: number;
-  /** Empty: the broker tells none. */
+  /** Empty if the broker reports none. */
   readonly clusterId: string;
   /** By node id. */
   readonly nodes: ReadonlyMap<number, HostPort>;
@@ -17,23 +17,22 @@ export interface TopicAnswer {
   readonly name: string;
   readonly id: string;
   readonly partitions: readonly PartitionAnswer[];
-  /** A bit for each of Kafka's AclOperation codes. Absent: they were not asked for, or the broker does not tell. */
+  /** A bit field of AclOperation codes. Absent if it was not requested or the broker does not report it. */
   readonly rights?: number;
 }
 
 interface PartitionAnswer {
   readonly index: number;
   readonly leaderId: number;
-  /** It grows with each new leader. -1: the broker does not tell. */
+  /** Increases with each leader change. -1 if the broker does not report it. */
   readonly leaderEpoch: number;
   readonly replicas: number;
   readonly inSync: number;
 }
 
-/** What stands in the place of rights that are not told. */
 const NO_RIGHTS_TOLD = -0x8000_0000;
 
-/** Asks about topics by name. Before version 4 the question alone could create them. */
+/** Version 4 is the first that can turn off automatic topic creation. */
 export const METADATA: Api<readonly string[], MetadataResponse> = {
   name: "Metadata",
   key: 3,
@@ -56,7 +55,7 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   },
 };
 
-/** The same, with our rights on each topic (KIP-430). */
+/** Metadata with each topic's authorized operations (KIP-430). */
 export const METADATA_WITH_RIGHTS: typeof METADATA = {
   ...METADATA,
   write: requestWriter({ asksRights: true }),
@@ -65,9 +64,9 @@ export const METADATA_WITH_RIGHTS: typeof METADATA = {
 function requestWriter({ asksRights }: { readonly asksRights: boolean }): (typeof METADATA)["write"] {
   return (writer, topics, version) => {
     writer.structs(topics, (name) => (version >= 10 ? writer.uuid(NO_UUID) : writer).string(name));
-    writer.boolean(false); // create missing topics
-    if (version >= 8 && version <= 10) writer.boolean(false); // tell our rights on the cluster
-    if (version >= 8) writer.boolean(asksRights); // and on the topics
+    writer.boolean(false); // allow auto topic creation
+    if (version >= 8 && version <= 10) writer.boolean(false); // include cluster authorized operations
+    if (version >= 8) writer.boolean(asksRights); // include topic authorized operations
   };
 }
 
@@ -89,6 +88,6 @@ function readPartition(reader: WireReader, version: number): PartitionAnswer {
   const leaderEpoch = version >= 7 ? reader.int32() : -1;
   const replicas = nodes().length;
   const inSync = nodes().length;
-  if (version >= 5) nodes(); // offline
+  if (version >= 5) nodes(); // offline replicas
   return { index, leaderId, leaderEpoch, replicas, inSync };
 }

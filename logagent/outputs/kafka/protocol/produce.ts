@@ -4,11 +4,11 @@ import type { WireReader } from "./wire.ts";
 import { NO_UUID } from "./wire.ts";
 
 const ACKS_ALL = -1;
-/** From this version on, a request names its topics by their ids (KIP-516). */
+/** The first version that identifies topics by id (KIP-516). */
 const TOPIC_IDS_FROM = 13;
-/** From this version on, a request in a transaction asks for transaction version 2 (KIP-890). */
+/** From this version on, a transactional request opts into transaction version 2 (KIP-890). */
 export const ADDS_PARTITIONS_FROM = 12;
-/** KIP-110. */
+/** The first version that allows zstd (KIP-110). */
 export const ZSTD_FROM = 7;
 
 export interface PartitionAddress {
@@ -21,23 +21,22 @@ export interface ProduceRequest {
   /** How long the broker waits for its replicas. */
   readonly timeoutMs: number;
   readonly transaction?: TransactionMark | undefined;
-  /** One for each partition at most. The parts are the header and the records. */
+  /** At most one per partition. `parts` are the batch header and the records. */
   readonly batches: readonly (PartitionAddress & { readonly parts: readonly Buffer[] })[];
 }
 
-/** What became of one partition's batch. */
 export interface PartitionResult {
   readonly errorCode: number;
   readonly errorMessage: string;
-  /** Why single records were refused, by their index in the batch (KIP-467). */
+  /** Reasons for rejected records, by index in the batch (KIP-467). */
   readonly recordErrors: ReadonlyMap<number, string>;
-  /** The broker may be older than Kafka 2.4, which brought these and INVALID_RECORD. */
+  /** The broker may predate Kafka 2.4, which added record errors and INVALID_RECORD. */
   readonly mayBeOld?: boolean;
 }
 
 export interface ProduceResponse {
   resultOf(address: PartitionAddress): PartitionResult | undefined;
-  /** How long the broker asks to be left alone. */
+  /** How long the client should wait before its next request (KIP-219). */
   readonly throttleTimeMs: number;
 }
 
@@ -68,7 +67,10 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
   },
 };
 
-/** If the id of a topic is not known, only the versions with names will do. */
+/**
+ * Restricts the Produce versions to those that match the transaction version, and that use names if a topic id is
+ * unknown.
+ */
 export function produceApiFor(
   batches: readonly PartitionAddress[],
   transaction?: TransactionMark,

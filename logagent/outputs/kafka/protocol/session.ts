@@ -1,9 +1,9 @@
 import type { Api, VersionRange } from "./api.ts";
 
-/** The timeout of a transaction where there is none, as the Java client fills it in. */
+/** The transaction timeout that the Java client sends for a producer without transactions. */
 const NO_TRANSACTION_MS = 0x7fff_ffff;
 
-/** Every broker since 0.10 answers version 0, also before a login. */
+/** Every broker since 0.10 supports version 0, even before authentication. */
 export const API_VERSIONS: Api<
   undefined,
   { readonly errorCode: number; readonly byKey: ReadonlyMap<number, VersionRange> }
@@ -31,7 +31,7 @@ export const SASL_HANDSHAKE: Api<
   read: (reader) => ({ errorCode: reader.int16(), mechanisms: reader.array(() => reader.string()) }),
 };
 
-/** `sessionMs` is how long the login lasts; 0 is for ever (KIP-368). */
+/** `sessionMs` is the session lifetime; 0 means unlimited (KIP-368). */
 export const SASL_AUTHENTICATE: Api<
   string,
   {
@@ -54,7 +54,7 @@ export const SASL_AUTHENTICATE: Api<
   }),
 };
 
-/** For a producer without transactions (KIP-98). Kafka 4.1 marks version 6 as unstable. */
+/** For an idempotent producer without transactions (KIP-98). Kafka 4.1 marks version 6 as unstable. */
 export const INIT_PRODUCER_ID: Api<
   undefined,
   { readonly errorCode: number; readonly producerId: bigint; readonly epoch: number }
@@ -65,7 +65,7 @@ export const INIT_PRODUCER_ID: Api<
   flexibleFrom: 2,
   write(writer, _request, version) {
     writer.string(null).int32(NO_TRANSACTION_MS);
-    if (version >= 3) writer.int64(-1n).int16(-1); // no earlier id and epoch
+    if (version >= 3) writer.int64(-1n).int16(-1); // no current producer id and epoch
   },
   read(reader) {
     reader.throttleTime();

@@ -3,12 +3,12 @@ import type { WireReader } from "./wire.ts";
 
 const RESOURCE_TOPIC = 2;
 const CREATE_TIMEOUT_MS = 10_000;
-/** Before Kafka 2.4 a request can't ask for the brokers' defaults (KIP-464). */
+/** Before Kafka 2.4, a request can't use the brokers' defaults (KIP-464). */
 const WITHOUT_DEFAULTS = { partitions: 1, replicasMax: 3 };
 /** The first version of CreateTopics whose response has the replication factor. */
 export const TELLS_REPLICAS_FROM = 5;
 
-/** Answers with the values by topic and key. A topic that may not be read has none. */
+/** Returns the values by topic and key. A topic without the DescribeConfigs permission has none. */
 export const DESCRIBE_CONFIGS: Api<
   { readonly topics: readonly string[]; readonly keys: readonly string[] },
   ReadonlyMap<string, ReadonlyMap<string, string>>
@@ -32,21 +32,21 @@ export const DESCRIBE_CONFIGS: Api<
       reader.structs(() => {
         reader.int16(); // error code
         reader.string(); // error message
-        reader.skip(1); // kind of resource
+        reader.skip(1); // resource type
         return [reader.string(), new Map(reader.structs(() => readSetting(reader, version)))] as const;
       }),
     );
   },
 };
 
-/** What a new topic has in the place of the brokers' defaults. */
+/** Overrides the brokers' defaults for a new topic. */
 export interface TopicShape {
   readonly partitions?: number;
   readonly replicas?: number | undefined;
   readonly configs?: Readonly<Record<string, string>>;
 }
 
-/** Creates one topic, or with `validateOnly` only checks that it could. `brokers` is their number. */
+/** Creates one topic, or with `validateOnly` checks that it could. `brokers` is the number of live brokers. */
 export const CREATE_TOPICS: Api<
   TopicShape & { readonly topic: string; readonly brokers: number; readonly validateOnly?: boolean },
   {
@@ -74,7 +74,7 @@ export const CREATE_TOPICS: Api<
   },
   read(reader, version) {
     reader.throttleTime();
-    reader.skip(version >= 5 ? 1 : 4); // count of topics
+    reader.skip(version >= 5 ? 1 : 4); // topic count
     reader.string(); // name
     const result = { errorCode: reader.int16(), errorMessage: reader.string() };
     if (version < TELLS_REPLICAS_FROM) return result;

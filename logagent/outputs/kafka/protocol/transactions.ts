@@ -5,10 +5,10 @@ import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";
 
 const KEY_OF_TRANSACTION = 1;
 const FINALIZED_FEATURES_TAG = 2;
-/** From this version on, EndTxn asks for transaction version 2 (KIP-890). */
+/** From this version on, EndTxn opts into transaction version 2 (KIP-890). */
 const NEW_EPOCH_FROM = 5;
 
-/** A producer as its coordinator knows it. `id` is the transactional id. */
+/** A producer id and epoch with their transactional id (`id`). */
 export interface Transactor extends ProducerIdentity {
   readonly id: string;
 }
@@ -17,29 +17,29 @@ export interface Coded {
   readonly errorCode: number;
 }
 
-/** The level of each feature that the cluster has finalized (KIP-584). */
+/** ApiVersions v3, which returns the level of each finalized feature (KIP-584). */
 export const FEATURES: Api<undefined, ReadonlyMap<string, number>> = {
   ...API_VERSIONS,
   versions: { min: 3, max: 3 },
   flexibleFrom: 3,
   hasPlainHeader: true,
-  write: (writer) => writer.string("logagent").string("unknown"), // name and version of the client
+  write: (writer) => writer.string("logagent").string("unknown"), // client software name and version
   read(reader) {
     if (reader.int16() !== 0) return new Map();
-    reader.structs(() => reader.skip(6)); // versions of the requests
+    reader.structs(() => reader.skip(6)); // API keys
     reader.throttleTime();
     const finalized = reader.taggedFields().get(FINALIZED_FEATURES_TAG);
     return new Map(
       finalized?.structs(() => {
         const feature = [finalized.string(), finalized.int16()] as const;
-        finalized.int16(); // lowest level
+        finalized.int16(); // min version level
         return feature;
       }),
     );
   },
 };
 
-/** Asks which broker coordinates a transactional id. */
+/** Finds the transaction coordinator for a transactional id. */
 export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
   name: "FindCoordinator",
   key: 10,
@@ -55,7 +55,7 @@ export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
   },
 };
 
-/** Takes the next epoch of a transactional id, whoever has the present one. */
+/** InitProducerId with a transactional id. It bumps the epoch, which fences the current producer. */
 export const INIT_TRANSACTIONS: Api<
   { readonly id: string; readonly timeoutMs: number },
   Coded & ProducerIdentity
@@ -63,11 +63,11 @@ export const INIT_TRANSACTIONS: Api<
   ...INIT_PRODUCER_ID,
   write(writer, { id, timeoutMs }, version) {
     writer.string(id).int32(timeoutMs);
-    if (version >= 3) writer.int64(-1n).int16(-1); // no earlier id and epoch
+    if (version >= 3) writer.int64(-1n).int16(-1); // no current producer id and epoch
   },
 };
 
-/** Answers with a code for each partition. Later versions are for brokers. */
+/** Returns an error code per partition. Versions above 3 are for brokers only. */
 export const ADD_PARTITIONS: Api<
   Transactor & { readonly targets: readonly SendTarget[] },
   readonly (SendTarget & Coded)[]
@@ -93,7 +93,7 @@ export const ADD_PARTITIONS: Api<
   },
 };
 
-/** Before transaction version 2. */
+/** EndTxn for transaction version 1. */
 export const END_TRANSACTION: Api<
   Transactor & { readonly isCommit: boolean },
   Coded & { readonly next?: ProducerIdentity }
@@ -112,7 +112,7 @@ export const END_TRANSACTION: Api<
   },
 };
 
-/** The answer has the identity for the next transaction. */
+/** EndTxn for transaction version 2. The response has the producer id and epoch for the next transaction. */
 export const END_TRANSACTION_2: typeof END_TRANSACTION = {
   ...END_TRANSACTION,
   versions: { min: NEW_EPOCH_FROM, max: NEW_EPOCH_FROM },

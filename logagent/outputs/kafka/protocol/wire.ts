@@ -1,13 +1,13 @@
 import { CodedError } from "../../../../base/errors.ts";
 import { writeUnsignedVarint } from "./varint.ts";
 
-/** The id of a topic where there is none. */
+/** The zero UUID, for a topic whose id is unknown. */
 export const NO_UUID = "0".repeat(32);
 const UUID_BYTES = 16;
 const VARINT_BYTES_MAX = 5;
 const PAGE_BYTES = 512;
 
-/** Writes the fields of a request. A flexible version has compact lengths, and tags at the end of each structure (KIP-482). */
+/** Encodes request fields. Flexible versions use compact lengths and end each struct with tagged fields (KIP-482). */
 export class WireWriter {
   readonly #isFlexible: boolean;
   readonly #parts: Buffer[] = [];
@@ -60,7 +60,7 @@ export class WireWriter {
     return this;
   }
 
-  /** Copies bytes without a length. */
+  /** Copies bytes without a length prefix. */
   raw(bytes: Buffer): this {
     const page = this.#room(bytes.length);
     this.#at += bytes.copy(page, this.#at);
@@ -84,7 +84,7 @@ export class WireWriter {
     return this.#isFlexible ? this.int8(0) : this;
   }
 
-  /** All that was written, in order. */
+  /** Returns everything written so far, in order. */
   finish(): readonly Buffer[] {
     if (this.#at > 0) this.#parts.push(this.#page.subarray(0, this.#at));
     this.#page = this.#page.subarray(this.#at);
@@ -106,7 +106,7 @@ export class WireWriter {
   }
 }
 
-/** Reads the fields of a response. Each method throws CodedError "EKAFKAFRAME" if the response is cut short. */
+/** Decodes response fields. Every method throws CodedError "EKAFKAFRAME" if the response is truncated. */
 export class WireReader {
   /** Set by {@link throttleTime}. */
   throttleTimeMs = 0;
@@ -127,7 +127,7 @@ export class WireReader {
     return this.#bytes.readInt32BE(this.skip(4));
   }
 
-  /** Reads `throttle_time_ms`, and keeps it for the connection. */
+  /** Reads `throttle_time_ms` and saves it for the connection. */
   throttleTime(): number {
     this.throttleTimeMs = this.int32();
     return this.throttleTimeMs;
@@ -141,7 +141,7 @@ export class WireReader {
     return this.#take(UUID_BYTES).toString("hex");
   }
 
-  /** A null reads as an empty text. */
+  /** Null is returned as an empty string. */
   string(): string {
     return this.#take(this.#isFlexible ? this.#length() : Math.max(0, this.int16())).toString();
   }
@@ -171,7 +171,7 @@ export class WireReader {
     }
   }
 
-  /** Like `tags`, but it keeps the fields, by their tags. */
+  /** Like `tags`, but returns a reader for each tagged field instead of skipping it. */
   taggedFields(): ReadonlyMap<number, WireReader> {
     const fields = new Map<number, WireReader>();
     for (let left = this.#isFlexible ? this.#varint() : 0; left > 0; left--)

@@ -12,17 +12,17 @@ import type { PositionWrite } from "../../transactional-port.ts";
 import type { Fetched } from "../protocol/fetch.ts";
 import { keyAndValueOf, readRecords } from "./decoded-records.ts";
 
-/** Places in the header of a record batch (message format v2). */
+/** Field offsets in a record batch header (message format v2). */
 const AT = { length: 8, magic: 16, checksum: 17, lastOffsetDelta: 23, producerId: 43 };
 const MAGIC = 2;
 const CODEC_BITS = 0b111;
 const CONTROL_BIT = 0x20;
-/** The key of a control record has a version and this type. */
+/** The control record type of an abort marker. It follows the version in the record's key. */
 const ABORT_MARKER = 0;
 
 /**
- * The keyed records of one answer that a `read_committed` consumer sees, as views of it, and the offset behind its last whole batch.
- * Throws CodedError "EKAFKABATCH" for a batch that can't be read.
+ * Returns the keyed records of a Fetch response that a `read_committed` consumer sees, without copying them, and the
+ * offset after the last complete batch. Throws CodedError "EKAFKABATCH" for an unreadable batch.
  */
 export async function committedRecords(
   fetched: Fetched,
@@ -41,7 +41,7 @@ export async function committedRecords(
     const producerId = batch.readBigInt64BE(AT.producerId);
     const isAborted = (attributes & TRANSACTIONAL_BIT) !== 0 && aborting.has(producerId);
     if ((attributes & CONTROL_BIT) !== 0) {
-      // Compaction may leave a control batch without its record.
+      // Compaction can leave a control batch empty.
       const [marker] = isAborted ? await recordsOf(batch) : [];
       if (marker?.key?.readInt16BE(2) === ABORT_MARKER) aborting.delete(producerId);
     } else if (!isAborted) {

@@ -2,17 +2,17 @@ import { varintBytes, varlong, writeVarint } from "../protocol/varint.ts";
 import { field } from "./header-template.ts";
 import { RECORD_OVERHEAD_BYTES_MAX } from "./record-batch.ts";
 
-/** One encoded record, taken apart. The buffers are views. This is the slow way, for batches that a broker has refused. */
+/** A decoded record, whose buffers are views. Decoding is the slow path, for rejected batches and positions. */
 export interface RecordFields {
   readonly timestampDelta: number;
-  /** Both with their lengths. */
+  /** Including both length prefixes. */
   readonly keyAndValue: Buffer;
   readonly value: Buffer;
   readonly headerCount: number;
   readonly headers: Buffer;
 }
 
-/** Reads what `RecordBatchEncoder` wrote. */
+/** Decodes uncompressed records, such as those from `RecordBatchEncoder`. */
 export function readRecords(records: Buffer): RecordFields[] {
   const all: RecordFields[] = [];
   const cursor = new RecordCursor(records);
@@ -32,13 +32,13 @@ export function readRecords(records: Buffer): RecordFields[] {
   return all;
 }
 
-/** Undefined stands for Kafka's null. */
+/** Kafka's null becomes undefined. */
 export function keyAndValueOf({ keyAndValue }: RecordFields): Record<"key" | "value", Buffer | undefined> {
   const cursor = new RecordCursor(keyAndValue);
   return { key: cursor.sized(), value: cursor.sized() };
 }
 
-/** Encodes records into a new buffer. Their offset deltas begin at 0. */
+/** Encodes records into a new buffer, with offset deltas from 0. */
 export function writeRecords(records: readonly RecordFields[]): Buffer {
   const target = Buffer.allocUnsafe(
     records.reduce(

@@ -6,28 +6,28 @@ import { writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */
 const DIGITS_MAX = 16;
-/** Of the header `part`, at most: its name, its value, and both their lengths. */
+/** Maximum encoded size of the `part` header. */
 export const PART_HEADER_BYTES_MAX = 1 + 4 + 1 + 2 * DIGITS_MAX + 1;
 
-/** Of the headers `stream` and `time`, at most. */
+/** Maximum encoded size of the `stream` and `time` headers. */
 export const STAMP_HEADERS_BYTES_MAX = 1 + 6 + 1 + 6 + 1 + 4 + 1 + 35;
-/** More than the length of any time. */
+/** Exceeds the length of any timestamp, so that cache indexes are unique. */
 const TIME_LENGTHS = 64;
 
-/** Encoded bytes, one character each. To join strings costs less than to make small buffers. */
+/** Encoded bytes, one per character. Concatenating strings is cheaper than allocating small buffers. */
 type Latin1 = string;
 
 /**
- * The headers `ip`, `path` and `pos` of a file's records, encoded but for the digits of the offset, which stand last. A prefix
- * exists for each number of digits, since the length of `pos` stands before it.
+ * A file's `ip`, `path` and `pos` headers, pre-encoded except for the offset digits at the end of `pos`. The prefix
+ * depends on the number of digits, because it includes the length of `pos`.
  */
 export class HeaderTemplate {
   readonly file: ShippedFile;
-  /** Upper bound of the headers' bytes. */
+  /** Upper bound on the encoded size. */
   readonly bytesMax: number;
   readonly #ipAndPath: Latin1;
   #prefix: { readonly digits: number; readonly bytes: Buffer } | undefined;
-  /** Only for containers, which need them for each record. */
+  /** Cache for container logs, which need these prefixes for every record. */
   #stamped: Map<number, Buffer> | undefined;
   #position: { readonly digits: number; readonly bytes: Buffer } | undefined;
 
@@ -37,19 +37,19 @@ export class HeaderTemplate {
     this.bytesMax = this.#head([]).length + this.#positionOf(DIGITS_MAX).length + DIGITS_MAX;
   }
 
-  /** Everything before an offset of `digits` digits: the count of headers, `ip`, `path`, and `pos` up to its colon. */
+  /** Everything before an offset of `digits` digits: the header count, `ip`, `path`, and `pos` up to its colon. */
   prefix(digits: number): Buffer {
     if (this.#prefix?.digits !== digits)
       this.#prefix = { digits, bytes: bytesOf(this.#head([]) + this.#positionOf(digits)) };
     return this.#prefix.bytes;
   }
 
-  /** The same with the header `part` among them. */
+  /** Like {@link prefix}, with a `part` header. */
   prefixOfPart(digits: number, mark: PartMark): Buffer {
     return bytesOf(this.#head([partOf(mark)]) + this.#positionOf(digits));
   }
 
-  /** Of a container's record, everything before its time, which has so many bytes. Behind the time stands {@link position}. */
+  /** For a container record: everything before the value of `time`, which is followed by {@link position}. */
   stamped(stream: number, timeLength: number, mark?: PartMark): Buffer {
     if (mark !== undefined) return this.#stampedHead(stream, timeLength, [partOf(mark)]);
     const index = stream * TIME_LENGTHS + timeLength;
@@ -62,7 +62,7 @@ export class HeaderTemplate {
     return head;
   }
 
-  /** `pos` up to its colon, before an offset of `digits` digits. */
+  /** The `pos` header up to its colon, for an offset of `digits` digits. */
   position(digits: number): Buffer {
     if (this.#position?.digits !== digits)
       this.#position = { digits, bytes: bytesOf(this.#positionOf(digits)) };
@@ -82,18 +82,18 @@ export class HeaderTemplate {
     return bytesOf(this.#head([...part, ...stamps]));
   }
 
-  /** The count of headers, `ip`, `path`, and the other headers. `pos` comes behind. */
+  /** The header count, `ip`, `path` and `others`. The count includes `pos`, which follows. */
   #head(others: readonly Latin1[]): Latin1 {
     return varint(3 + others.length) + this.#ipAndPath + others.join("");
   }
 }
 
-/** All headers of a part, where the others are off. */
+/** The headers of a part when the standard headers are turned off. */
 export function onlyPartHeader(mark: PartMark): Buffer {
   return bytesOf(varint(1) + partOf(mark));
 }
 
-/** A text with its length, as the name and the value of a header have it. */
+/** A length-prefixed string, as used for header keys and values. */
 export function field(value: string): Buffer {
   return bytesOf(withLength(value));
 }

@@ -12,7 +12,6 @@ import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "
 import { RECORD_OVERHEAD_BYTES_MAX, RecordBatchEncoder } from "./record-batch.ts";
 import type { RecordBuffers } from "./record-buffers.ts";
 
-/** Records that are complete. */
 interface PreparedRecords {
   readonly bytes: Buffer;
   readonly compression: Compression;
@@ -22,7 +21,7 @@ interface PreparedRecords {
   readonly retimes?: number;
 }
 
-/** A record batch on its way: gathered, compressed, and sealed each time it is sent. */
+/** A record batch. It is filled, compressed once, and gets a new batch header for each send. */
 export class KafkaBatch implements TimedBatch {
   readonly ledger: BatchLedger;
   readonly #compression: Compression;
@@ -73,17 +72,16 @@ export class KafkaBatch implements TimedBatch {
     });
   }
 
-  /** Of the prepared records. */
+  /** Valid after `prepare()`, like the getters below. */
   get count(): number {
     return this.#records().count;
   }
 
-  /** Size of the prepared records. */
   get recordsBytes(): number {
     return this.#records().bytes.length;
   }
 
-  /** Of the prepared records. Those that do not shrink are not compressed. */
+  /** "none" if compression did not shrink the records. */
   get compression(): Compression {
     return this.#records().compression;
   }
@@ -96,7 +94,7 @@ export class KafkaBatch implements TimedBatch {
     return this.#records().retimes ?? 0;
   }
 
-  /** Header and records, as they go into a request. The batch's memory. */
+  /** The header and records for a Produce request. The batch still owns the memory. */
   seal(stamp: ProducerStamp): readonly [header: Buffer, records: Buffer] {
     const { bytes, ...rest } = this.#records();
     return [sealBatchHeader({ records: bytes, ...rest, stamp }), bytes];
@@ -148,7 +146,7 @@ export class KafkaBatch implements TimedBatch {
     return readRecords(compression === "none" ? copy : await decompress(copy, compression));
   }
 
-  /** A prepared batch with changed records. `baseMs` is the time that their deltas count from. */
+  /** A prepared copy with transformed records. Their timestamp deltas are relative to `baseMs`. */
   async #copy(
     change: (records: readonly RecordFields[]) => readonly RecordFields[],
     {
@@ -176,7 +174,7 @@ export class KafkaBatch implements TimedBatch {
   }
 }
 
-/** Keeps the header template of the file that was asked for last. A template for each of thousands of files would cost more than it saves. */
+/** Caches the last file's header template only. Caching one for each of thousands of files would cost more than it saves. */
 export class HeaderTemplates {
   #last: HeaderTemplate | undefined;
 
@@ -185,7 +183,7 @@ export class HeaderTemplates {
     return this.#last;
   }
 
-  /** Memory that a line takes beyond value and key, at most. */
+  /** Upper bound on a line's encoded size beyond its key and value. */
   lineOverheadBytes(delivery: Delivery): number {
     const headersBytes = delivery.headers ? this.of(delivery.file).bytesMax : 0;
     const { parts, stamps } = delivery.spans;
@@ -195,7 +193,6 @@ export class HeaderTemplates {
   }
 }
 
-/** Makes an empty batch. */
 export function newKafkaBatch(
   shared: { readonly compression: Compression; readonly templates: HeaderTemplates },
   options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers },

@@ -6,11 +6,11 @@ import { writeRecords } from "./decoded-records.ts";
 import { HeaderTemplates, KafkaBatch } from "./kafka-batch.ts";
 import { RECORD_OVERHEAD_BYTES_MAX } from "./record-batch.ts";
 
-/** A broker takes a record without a time whatever its limits are. So a wrong clock does not stop the positions. */
+/** Timestamp limits don't apply to a record without a timestamp, so a wrong clock can't block the positions. */
 const NO_TIMESTAMP = -1;
 const EMPTY = Buffer.alloc(0);
 
-/** Prepared batches with the changes in their order. Only a single record makes one larger than `recordsBytesMax`. */
+/** Encodes the changes, in order, as prepared batches. Only a single large record can exceed `recordsBytesMax`. */
 export function positionBatches(changes: readonly PositionWrite[], recordsBytesMax: number): KafkaBatch[] {
   const groups: RecordFields[][] = [];
   let room = 0;

@@ -8,15 +8,16 @@ import type { HeaderTemplate } from "./header-template.ts";
 import type { RecordBuffers } from "./record-buffers.ts";
 import { RecordHeaders } from "./record-headers.ts";
 
-/** What a record without headers takes beyond its value, at most: length, attributes, two deltas, key, value length, header count. */
+/** Maximum overhead of a record: length, attributes, both deltas, null key, value length and header count. */
 export const RECORD_OVERHEAD_BYTES_MAX = 5 + 1 + 8 + 5 + 1 + 5 + 1;
 
 /**
- * The records of a batch (message format v2, KIP-98), encoded straight out of the chunks that lines were found in: no object
- * and no string for a line. The size of each record is known before it is written, so nothing is ever moved.
+ * Encodes records (message format v2, KIP-98) directly from the read chunks, with no object or string per line. Each
+ * record's size is computed before it is written, so no bytes have to be moved.
  *
- *     record: length varint · attributes 0 · timestamp delta varlong · offset delta varint · key length varint (-1: none) · key ·
- *             value length varint · value · header count varint · (key length varint · key · value length varint · value)*
+ *     record: length varint · attributes 0 · timestamp delta varlong · offset delta varint ·
+ *             key length varint (-1: null) · key · value length varint · value · header count varint · headers
+ *     header: key length varint · key · value length varint · value
  */
 export class RecordBatchEncoder {
   readonly #recordsBytesMax: number;
@@ -28,7 +29,7 @@ export class RecordBatchEncoder {
   #maxTimestampMs = 0;
   #lastDelta = NO_DELTA;
 
-  /** The buffer grows up to `recordsBytesMax`; beyond it only for a single record that is larger. */
+  /** The buffer grows up to `recordsBytesMax`, or beyond that for a single oversized record. */
   constructor(options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers }) {
     this.#recordsBytesMax = options.recordsBytesMax;
     this.#buffers = options.buffers;
@@ -47,15 +48,12 @@ export class RecordBatchEncoder {
     return this.#maxTimestampMs;
   }
 
-  /** The encoded records. The encoder's memory: valid until `release()`. */
+  /** A view of the encoder's buffer, valid until `release()`. */
   get records(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /**
-   * Encodes lines of the delivery from line `first` on, as many as fit; returns the index behind the last. An empty batch takes at
-   * least one.
-   */
+  /** Encodes as many lines from `first` as fit, at least one if empty. Returns the index after the last one. */
   append(delivery: Delivery, template: HeaderTemplate | undefined, first: number): number {
     const { spans } = delivery;
     const headers = new RecordHeaders(spans, { template, first });
@@ -68,7 +66,7 @@ export class RecordBatchEncoder {
     const key = Buffer.allocUnsafe(keyBytes(keyOf(spans, first)));
     writeKey(key, 0, keyOf(spans, first));
     let next = first;
-    // The plain code takes the line that a run stops at. It grows the buffer, and knows when the batch is full.
+    // The scalar encoder handles the line where a SIMD run stops. It grows the buffer and detects a full batch.
     while (
       next < spans.count &&
       this.#appendEach(spans, { headers, delta, first: next, end: next + 1 }) > next
@@ -88,7 +86,7 @@ export class RecordBatchEncoder {
     return next;
   }
 
-  /** The plain encoder, for the lines [first, end). */
+  /** The scalar encoder, for the lines [first, end). */
   #appendEach(
     spans: LineSpans,
     {
@@ -137,7 +135,7 @@ export class RecordBatchEncoder {
     return next;
   }
 
-  /** Holds a copy of the compressed records in their place, and returns it. It is valid until `release()`. */
+  /** Replaces the records with a copy of their compressed form. The result is valid until `release()`. */
   replaceWith(packed: Buffer): Buffer {
     this.release();
     this.#buffer = this.#buffers.acquire(packed.length);
@@ -145,7 +143,7 @@ export class RecordBatchEncoder {
     return this.records;
   }
 
-  /** Gives the memory back. Idempotent. */
+  /** Returns the buffer to the pool. Idempotent. */
   release(): void {
     if (this.#buffer.length > 0) this.#buffers.release(this.#buffer);
     this.#buffer = EMPTY;
@@ -163,7 +161,7 @@ export class RecordBatchEncoder {
     return this.#lastDelta.bytes;
   }
 
-  /** At least `needed`, and up to `wanted` when the batch may become that large. */
+  /** Grows to at least `needed`, and to `wanted` if the batch limit allows. */
   #grow(size: { readonly used: number; readonly needed: number; readonly wanted: number }): Buffer {
     const { used, needed, wanted } = size;
     const generous = Math.min(this.#recordsBytesMax, Math.max(wanted, this.#buffer.length * 2, FIRST_BYTES));
@@ -175,9 +173,9 @@ export class RecordBatchEncoder {
   }
 }
 
-/** For fewer lines, WebAssembly costs more than it saves. */
+/** With fewer lines, calling WebAssembly costs more than it saves. */
 const RUN_LINES_MIN = 32;
-/** More lines mostly follow the first ones. */
+/** The initial buffer size. More lines usually follow the first ones. */
 const FIRST_BYTES = 16 * 1024;
 const NO_DELTA = { ms: 0, bytes: Buffer.alloc(1) };
 const NO_ATTRIBUTES = Buffer.alloc(1);
@@ -189,7 +187,7 @@ function keyOf({ keys }: LineSpans, record: number): Uint8Array | undefined {
   return keys === undefined || keys instanceof Uint8Array ? keys : keys[record];
 }
 
-/** Of the key and its length. */
+/** Including the length prefix. */
 function keyBytes(key: Uint8Array | undefined): number {
   return key === undefined ? 1 : varintBytes(key.length) + key.length;
 }

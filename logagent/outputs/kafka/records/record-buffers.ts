@@ -3,16 +3,16 @@ import { returnSlot, takeSlot } from "../../../pipeline/encode/slots.ts";
 
 const SMALLEST_BYTES = 1024;
 const STEP_BYTES = 1024 * 1024;
-/** Memory kept for the next user, so that the kernel need not clear fresh pages for every batch: so much at most. */
+/** Limit of the pool. Reusing buffers spares the kernel from zeroing fresh pages for every batch. */
 const SPARE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Buffers for batches: sizes are powers of two up to 1 MiB, above that whole MiB. */
+/** A pool of batch buffers. Sizes are powers of two up to 1 MiB, and whole MiB above that. */
 export class RecordBuffers {
   readonly #spares = new Map<number, Buffer[]>();
   #spareBytes = 0;
   #spareBytesMax = SPARE_BYTES_MAX;
 
-  /** A buffer of at least `bytes`; its content is arbitrary. It may be a slot, so it must be released. */
+  /** Returns an uninitialized buffer of at least `bytes`. It may be a WebAssembly slot, so it must be released. */
   acquire(bytes: number): Buffer {
     const capacity = capacityFor(bytes);
     const slot = takeSlot("batch", capacity);
@@ -23,14 +23,14 @@ export class RecordBuffers {
     return spare;
   }
 
-  /** Keeps no more than `bytes` for later users from now on, and gives back what is kept. */
+  /** Sets the pool's limit and empties the pool. */
   limitSpares(bytes: number): void {
     this.#spareBytesMax = Math.min(bytes, SPARE_BYTES_MAX);
     this.#spares.clear();
     this.#spareBytes = 0;
   }
 
-  /** Takes back a buffer that nobody reads or writes any more. */
+  /** The buffer must no longer be in use. */
   release(buffer: Buffer): void {
     const capacity = buffer.length;
     invariant(capacity === capacityFor(capacity), `a buffer of ${capacity} bytes was acquired here`);

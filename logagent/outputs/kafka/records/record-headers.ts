@@ -4,11 +4,11 @@ import { copyBytes } from "../../copy-bytes.ts";
 import { type HeaderTemplate, onlyPartHeader } from "./header-template.ts";
 
 const DIGIT_0 = 48;
-/** A count of 0. */
+/** A header count of 0. */
 const NO_HEADERS = Buffer.alloc(1);
 const NOTHING = Buffer.alloc(0);
 
-/** The headers of the records of a delivery, one record after another: no object for a line that is no part of one. */
+/** A cursor that encodes the headers of a delivery's records. It allocates only for parts of split lines. */
 export class RecordHeaders {
   readonly #template: HeaderTemplate | undefined;
   readonly #base: number;
@@ -17,19 +17,19 @@ export class RecordHeaders {
   readonly #stamps: RuntimeStamps | undefined;
   #nextPart: number;
   #markedRecord: number;
-  /** Of the record, in the file. */
+  /** File offset of the current record. */
   #position = 0;
   #digits = 0;
-  /** From here on positions have more digits. */
+  /** The first offset that needs more digits. */
   #digitsLimit = 0;
   #usualPrefix: Buffer = NO_HEADERS;
   #prefix: Buffer = NO_HEADERS;
-  /** Of a container's record, what stands before its time, and the time. */
+  /** For a container record: the encoded bytes before its timestamp, and the timestamp's place in the chunk. */
   #stamped: Buffer = NOTHING;
   #time = 0;
   #timeLength = 0;
 
-  /** `first`: the record that is moved to first. */
+  /** `first` is the first record that will be passed to `moveTo`. */
   constructor(
     spans: LineSpans,
     options: { readonly template: HeaderTemplate | undefined; readonly first: number },
@@ -45,22 +45,22 @@ export class RecordHeaders {
     this.#markedRecord = this.#parts[this.#nextPart]?.record ?? -1;
   }
 
-  /** Of the record that was moved to, with their count. */
+  /** Encoded size of the current record's headers, including their count. */
   get bytes(): number {
     return this.#stamped.length + this.#timeLength + this.#prefix.length + this.#digits;
   }
 
-  /** Do the records differ only in the digits of their positions? Then `moveTo` may skip some. */
+  /** Whether the records' headers differ only in the offset digits. If so, `moveTo` may skip records. */
   get areAlike(): boolean {
     return this.#parts.length === 0 && this.#stamps === undefined;
   }
 
-  /** Of the record that was moved to, if they are alike. */
+  /** The current record's header prefix and digit count. Meaningful only if `areUniform`. */
   get form(): { readonly headers: Buffer; readonly digits: number } {
     return { headers: this.#prefix, digits: this.#digits };
   }
 
-  /** Each record once, in order. */
+  /** Call once for each record, in order. */
   moveTo(record: number): void {
     if (this.#template !== undefined) this.#moveTo(this.#base + this.#positions[record]!, this.#template);
     const mark = record === this.#markedRecord ? this.#nextMark() : undefined;
@@ -71,7 +71,7 @@ export class RecordHeaders {
     this.#prefix = mark === undefined ? this.#usualPrefix : this.#prefixOfPart(mark);
   }
 
-  /** Writes them at `target[at]`; returns the position behind. */
+  /** Writes the current record's headers at `target[at]`, and returns the end position. */
   write(target: Uint8Array, at: number): number {
     let next = at;
     if (this.#stamps !== undefined && this.#timeLength > 0) {
@@ -90,7 +90,7 @@ export class RecordHeaders {
     this.#usualPrefix = template.prefix(this.#digits);
   }
 
-  /** Of a record that no runtime wrote there is no time, and the headers are those of any file. */
+  /** A line that is not in a runtime's format has no timestamp, and gets the headers of a plain file. */
   #stamp(record: number, stamps: RuntimeStamps, template: HeaderTemplate, mark: PartMark | undefined): void {
     this.#timeLength = stamps.timeLengths[record]!;
     this.#time = stamps.timeStarts[record]!;
@@ -117,11 +117,11 @@ function digitsOf(value: number): number {
   return digits;
 }
 
-/** Writes the decimal digits of `value` so that they end before `end`; returns `end`. */
+/** Writes `value` in decimal, ending just before `end`. Returns `end`. */
 function writeDigits(target: Uint8Array, end: number, value: number): number {
   let at = end;
   let rest = value;
-  // Beyond 31 bits a division is one of doubles, so it is done once for nine digits.
+  // Above 31 bits division needs doubles, so divide once and handle the low nine digits as an int32.
   if (value > 0x7fff_ffff) {
     const high = Math.floor(value / 1e9);
     let low = value - high * 1e9;

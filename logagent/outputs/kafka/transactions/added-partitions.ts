@@ -14,7 +14,7 @@ export function keyOf({ topic, partition }: SendTarget): string {
   return `${topic}/${partition}`;
 }
 
-/** The partitions of one transaction before version 2. The coordinator has to know each before it gets a batch. */
+/** Sends AddPartitionsToTxn for one transaction. In version 1, a partition must be added before its first batch. */
 export class AddedPartitions {
   readonly #coordinator: Coordinator;
   readonly #transactor: Transactor;
@@ -26,7 +26,7 @@ export class AddedPartitions {
     this.#transactor = transactor;
   }
 
-  /** Partitions that are named at one time share a request. */
+  /** Calls in the same tick share a request. */
   async add(target: SendTarget): Promise<void> {
     const key = keyOf(target);
     while (!this.#added.has(key)) {
@@ -34,7 +34,7 @@ export class AddedPartitions {
       this.#gathered.targets.push(target);
       const codes = await this.#gathered.codes;
       const code = codes.get(key) ?? CODES.UNKNOWN_SERVER_ERROR;
-      // Another partition was refused. The next request is without it.
+      // Another partition was rejected. Retry without it.
       if (code === CODES.OPERATION_NOT_ATTEMPTED && codes.values().some((other) => other !== code)) continue;
       this.#coordinator.check(
         code,
@@ -44,7 +44,7 @@ export class AddedPartitions {
     }
   }
 
-  /** Adds a partition, known or not. It resolves only if the epoch is still ours, and then the transaction is open. */
+  /** Adds a partition even if it was added before. Success proves that our epoch is current and the transaction is open. */
   async confirm(target: SendTarget): Promise<void> {
     const [code = CODES.INVALID_TXN_STATE] = (await this.#request([target])).values();
     this.#coordinator.check(code, "Cannot abort a transaction");

@@ -18,11 +18,11 @@ import {
 } from "../protocol/transactions.ts";
 import { coordinatorError } from "./transaction-errors.ts";
 
-/** The broker that coordinates our transactional id. Each method makes one attempt, and rejects with DeliveryError or ProducerLost. */
+/** A client of our transaction coordinator. Methods make one attempt, and reject with DeliveryError or ProducerLost. */
 export class Coordinator {
   readonly #cluster: Cluster;
   readonly #options: TransactionLogOptions;
-  /** `host:port`. Undefined: it is looked up first. */
+  /** `host:port`, or undefined if FindCoordinator is needed first. */
   #address: string | undefined;
   #lastAsked: Broker | undefined;
 
@@ -31,7 +31,7 @@ export class Coordinator {
     this.#options = options;
   }
 
-  /** Has the cluster finalized transaction version 2 (KIP-890)? */
+  /** Whether the cluster has finalized transaction version 2 (KIP-890). */
   hasVersion2(): Promise<boolean> {
     return this.#ask(async (connection) => {
       if (!speaks(connection, FEATURES) || !speaks(connection, END_TRANSACTION_2)) return false;
@@ -39,23 +39,23 @@ export class Coordinator {
     });
   }
 
-  /** Fences whoever has the present epoch. While it aborts an open transaction, the answer is CONCURRENT_TRANSACTIONS. */
+  /** Bumps the epoch, fencing the current producer. Fails with CONCURRENT_TRANSACTIONS while its transaction is aborted. */
   async nextEpoch(): Promise<ProducerIdentity> {
     const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
     this.check(errorCode, `Cannot take the transactional id ${this.#options.id}`);
     return identity;
   }
 
-  /** Pass each code of the answer to `check`. */
+  /** The caller must pass each error code of the response to `check`. */
   request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
     return this.#ask((connection) => connection.request(api, request));
   }
 
-  /** Throws the error that a code stands for. */
+  /** Throws unless `code` is NONE. */
   check(code: number, what: string): void {
     if (code === CODES.NONE) return;
     if (code !== CODES.CONCURRENT_TRANSACTIONS) this.#address = undefined;
-    // A renewed certificate or token may have the right.
+    // A renewed certificate or token may have the permission.
     if (code === CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) this.#lastAsked?.renew();
     throw coordinatorError(code, what, this.#options);
   }

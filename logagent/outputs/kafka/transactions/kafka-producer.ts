@@ -20,7 +20,7 @@ import { explained, withRemedy } from "./transaction-errors.ts";
 
 export interface ProducerParts {
   readonly destination: KafkaDestination;
-  /** The one that gave the epoch. */
+  /** The cluster that issued the producer id. */
   readonly cluster: Cluster;
   readonly coordinator: Coordinator;
   readonly epochs: ProducerEpoch;
@@ -33,14 +33,14 @@ interface OpenTransaction {
   /** By `keyOf`. */
   readonly lanes: Map<string, PartitionLane>;
   readonly partitions: AddedPartitions;
-  /** A partition may hold more than was confirmed, or its numbers differ from ours. Only a new epoch mends that. */
+  /** A partition may hold unacknowledged batches, or its sequence may differ from ours. Only an epoch bump fixes that. */
   isInDoubt: boolean;
 }
 
-/** A transactional producer (KIP-98, KIP-890), from its fence until it is lost. */
+/** A transactional producer (KIP-98, KIP-890), from InitProducerId until it is lost. */
 export class KafkaProducer implements Producer {
   readonly #parts: ProducerParts;
-  /** The next number of each partition in the present epoch, by `keyOf`. */
+  /** Each partition's next sequence in the current epoch, by `keyOf`. */
   readonly #sequences = new Map<string, number>();
   #open: OpenTransaction | undefined;
   #lost: ProducerLost | undefined;
@@ -82,7 +82,7 @@ export class KafkaProducer implements Producer {
       open.lanes.values().every((lane) => lane.isComplete),
       "a transaction is committed after all its batches are confirmed",
     );
-    // The partitions have every batch, so they drop a late repeat.
+    // Every batch was appended, so a delayed retry is dropped as a duplicate.
     open.isInDoubt = false;
     await this.#orLose(
       this.#end(open, () => this.#parts.epochs.commit(signal)),
@@ -95,13 +95,13 @@ export class KafkaProducer implements Producer {
     this.#requireAlive();
   }
 
-  /** Ends the producer. Its open transaction is aborted if that can be done, because it would hold up readers until it times out. */
+  /** Closes the producer and tries to abort its open transaction, which would block consumers until it times out. */
   async retire({ signal }: Abortable): Promise<void> {
     this.#lose(new ProducerLost("ECANCELED", "The transactional producer has ended"));
     await this.abort({ signal }).catch(() => signal.throwIfAborted());
   }
 
-  /** False: only `retire` is left. */
+  /** If false, only `retire` may be called. */
   get isAlive(): boolean {
     return this.#lost === undefined;
   }
@@ -126,7 +126,7 @@ export class KafkaProducer implements Producer {
     try {
       await end();
     } catch (error) {
-      // The transaction is no longer ours to end.
+      // We were fenced or have expired, so the transaction is no longer ours to end.
       if (error instanceof ProducerLost) this.#open = undefined;
       throw error;
     }
@@ -203,7 +203,7 @@ export class KafkaProducer implements Producer {
     const { cluster, epochs } = this.#parts;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);
-    // A transaction can't end while one of its partitions has no leader. So such a one is not added.
+    // A transaction can't complete while one of its partitions has no leader, so don't add such a partition.
     if (!epochs.isVersion2) {
       if (cluster.leaderOf(target)?.address === undefined) throw noLeader(cluster, target);
       await open.partitions.add(target);

@@ -15,18 +15,18 @@ import { missingRights, PositionsTopic } from "./positions-topic.ts";
 import { ProducerEpoch } from "./producer-epoch.ts";
 import { withRemedy } from "./transaction-errors.ts";
 
-/** A coordinator creates its log, or aborts the former transaction, within this time. */
+/** Time for the coordinator to create `__transaction_state` or to abort the previous transaction. */
 const FENCE_PATIENCE_MS = 5_000;
-/** It is only ever written in a transaction that is aborted. */
+/** Only ever written in a transaction that is then aborted. */
 const PROBE = { key: Buffer.from("logagent-probe"), value: undefined };
 
-/** Kafka's transactions, through connections of their own. It connects to nothing before its first use. */
+/** Kafka with transactions. It has its own connections, which are opened on first use. */
 export class KafkaTransactionLog extends KafkaDestination implements TransactionLog {
   readonly #options: TransactionLogOptions;
   readonly #brokers: readonly string[];
   readonly #deps: SinkDeps;
   #producer: KafkaProducer | undefined;
-  /** Where the positions ended after the last fencing. It is kept until they are read. */
+  /** The end offset of the positions topic after the last fencing. Kept until the positions are read. */
   #fencedAt: { readonly positions: PositionsTopic; readonly end: number } | undefined;
 
   constructor(kafka: KafkaOptions, options: TransactionLogOptions, deps: SinkDeps) {
@@ -73,7 +73,7 @@ export class KafkaTransactionLog extends KafkaDestination implements Transaction
       deps,
     });
     this.#producer = producer;
-    // A leader that was deposed still answers readers, from a log without the last commits. But it can't confirm a write.
+    // A deposed leader still serves reads, from a log without the latest commits. But it can't acknowledge a write.
     try {
       await producer.put([PROBE]);
       const reader = new PositionsReader({ cluster, target: positions.target, deps, signal });

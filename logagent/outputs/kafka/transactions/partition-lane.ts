@@ -6,16 +6,16 @@ import { isPassing, Patience } from "./patience.ts";
 
 /** A broker knows the last five batches of a producer again. */
 const IN_FLIGHT_MAX = 5;
-/** All other topics wait for the transaction, so a partition in trouble gets no more time. */
+/** All other topics wait for the transaction, so a failing partition is retried only this long. */
 const PATIENCE_MS = 2_000;
 const SEQUENCES = 2 ** 31;
 
 export interface LaneHost {
   readonly deps: SinkDeps;
-  /** Makes the partition ready for batches. `after` is why the last attempt failed. */
+  /** Makes the partition ready for a send. `after` is the error of the previous attempt. */
   enter(after: DeliveryError | undefined): Promise<void>;
   produce(batch: Batch, baseSequence: number): Promise<void>;
-  /** The partition may hold a batch that is not counted, or may yet get one. */
+  /** The partition may hold an unacknowledged batch, or may still receive one. */
   onDoubt(): void;
 }
 
@@ -24,11 +24,11 @@ interface Waiting extends PromiseWithResolvers<void> {
   readonly records: number;
 }
 
-/** The batches of one partition in one transaction. They are numbered, sent and repeated in order. */
+/** Assigns sequences to one partition's batches in one transaction, and sends and retries them in order. */
 export class PartitionLane {
-  /** Of the first record that is not confirmed. */
+  /** Sequence of the first unacknowledged record. */
   sequence: number;
-  /** Resolves when no batch waits. */
+  /** Resolves when no batch is queued or in flight. */
   idle: Promise<void> = Promise.resolve();
   readonly #target: SendTarget;
   readonly #host: LaneHost;
@@ -54,7 +54,7 @@ export class PartitionLane {
     return waiting.promise;
   }
 
-  /** Batches that are not on their way are skipped. */
+  /** Batches that are not in flight yet are rejected as skipped. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -82,7 +82,7 @@ export class PartitionLane {
 
   /** Rejects with the error of the first batch that fails. */
   async #sendRound(): Promise<void> {
-    // A broker that does not know the producer takes any number. So the second batch could overtake a first one that is refused.
+    // A broker with no state for the producer accepts any sequence, so a second batch could overtake a rejected first.
     const round = this.#waiting.slice(0, this.#hasConfirmed ? IN_FLIGHT_MAX : 1);
     let next = this.sequence;
     const results = await Promise.allSettled(

@@ -2,10 +2,10 @@ import { backoffMs } from "../../../../base/async/backoff.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 
-/** The markers of the last transaction take a few milliseconds, so the first retries come soon. */
+/** The previous transaction's markers take a few milliseconds, so the first retries come quickly. */
 const RETRY = { baseMs: 4, maxMs: 500 };
 
-/** Paces the attempts at one thing. There is always a second attempt, because the first may have hung on a dead connection. */
+/** Retries with backoff until a deadline, and at least once: the first attempt may have hung on a dead connection. */
 export class Patience {
   readonly #deps: SinkDeps;
   readonly #untilMs: number;
@@ -16,7 +16,7 @@ export class Patience {
     this.#untilMs = deps.clock.monotonicMs() + forMs;
   }
 
-  /** Waits for the next attempt. False: there is none. */
+  /** Sleeps for the backoff and returns true, or returns false if the deadline has passed. */
   async mayRetry(signal?: AbortSignal): Promise<boolean> {
     const { clock, random } = this.#deps;
     if (this.#retries > 0 && clock.monotonicMs() >= this.#untilMs) return false;
@@ -24,7 +24,7 @@ export class Patience {
     return true;
   }
 
-  /** Repeats an attempt while it fails for a passing reason. */
+  /** Repeats `attempt` while it fails with a retriable error. */
   async insist<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     for (;;) {
       signal.throwIfAborted();
@@ -37,7 +37,6 @@ export class Patience {
   }
 }
 
-/** Another attempt may succeed without a person. */
 export function isPassing(error: unknown): error is DeliveryError {
   return error instanceof DeliveryError && error.remedy === "again" && error.code !== "ESINKCLOSED";
 }

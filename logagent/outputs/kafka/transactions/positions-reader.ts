@@ -16,12 +16,12 @@ import { missingRights } from "./positions-topic.ts";
 
 const FETCH_BYTES_MAX = 1024 * 1024;
 const FETCH_WAIT_MS = 200;
-/** For a leader that moves. */
+/** Allows for a leader change. */
 const PATIENCE_MS = 5_000;
-/** A read that does not advance for so long fails, so that the status tells why. */
+/** A read that makes no progress for this long fails, so that the status shows the reason. */
 const STALLED_MS = 10_000;
 
-/** Reads the partition of the positions. Methods reject with DeliveryError. */
+/** A minimal `read_committed` consumer of the positions partition. Methods reject with DeliveryError. */
 export class PositionsReader {
   readonly #cluster: Cluster;
   readonly #target: SendTarget;
@@ -46,10 +46,10 @@ export class PositionsReader {
     return (await this.#askLeader(LIST_OFFSETS, { ...this.#target, edge })).offset;
   }
 
-  /** The last committed value of each key with the prefix. The log is known to reach `endMin`. */
+  /** Returns the last committed value of each key with the prefix. The log is known to reach offset `endMin`. */
   async read(prefix: Uint8Array, endMin: number): Promise<readonly Position[]> {
     const { clock } = this.#deps;
-    // The last stable offset would not do: an open transaction of another agent hides our commits behind it (KAFKA-10167).
+    // Not the last stable offset: another agent's open transaction would hide our later commits (KAFKA-10167).
     const end = await this.offsetOf("end");
     if (end < endMin) {
       this.#cluster.doubtLeader(this.#target);
@@ -62,7 +62,7 @@ export class PositionsReader {
       const { changes, nextOffset = offset } = await this.#decode(await this.#askLeader(FETCH, request));
       for (const { key, value } of changes) {
         if (Buffer.compare(key.subarray(0, prefix.length), prefix) !== 0) continue;
-        // The copies let go of the answer.
+        // Copy, so that the response buffer can be collected.
         const name = Buffer.from(key).toString("latin1");
         if (value === undefined) found.delete(name);
         else found.set(name, { key: Buffer.from(key), value: Buffer.from(value) });

@@ -9,11 +9,11 @@ import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
 import { Patience } from "./patience.ts";
 
 const REQUIRED = { "cleanup.policy": "compact" };
-/** The newest segment is never compacted, and each start reads all of it. */
+/** Segments are small because the active one is never compacted, and every start reads all of it. */
 const WANTED = { ...REQUIRED, "segment.bytes": String(16 * 1024 * 1024), "compression.type": "producer" };
-/** As for Kafka's own transaction log. `default.replication.factor` is 1 unless somebody has changed it. */
+/** The same as for `__transaction_state`. The brokers' `default.replication.factor` is often left at 1. */
 const REPLICAS_WANTED = 3;
-/** Hosted clusters allow only some settings, and a small cluster has too few brokers. */
+/** Managed clusters restrict topic configs, and a small cluster has too few brokers. */
 const SHAPE_REFUSED: readonly (string | undefined)[] = [
   "POLICY_VIOLATION",
   "INVALID_CONFIG",
@@ -22,23 +22,23 @@ const SHAPE_REFUSED: readonly (string | undefined)[] = [
 const KEYS = ["cleanup.policy", "compression.type", "max.message.bytes", "min.insync.replicas"];
 const UNREADABLE_COMPRESSIONS: readonly string[] = ["snappy", "lz4"];
 const BATCH_BYTES_MAX = 256 * 1024;
-/** The brokers hear of a new topic within this time. */
+/** Time for a new topic's metadata to propagate. */
 const NEW_TOPIC_MS = 5_000;
 const GONE: readonly (string | undefined)[] = ["UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"];
 
 export interface PositionsTopicParts {
   readonly cluster: Cluster;
   readonly topic: string;
-  /** For the commands in messages. */
+  /** For the commands suggested in error messages. */
   readonly brokers: readonly string[];
   readonly deps: SinkDeps;
 }
 
-/** The positions topic as it was found: it exists, and keeps the last value of each key for ever. */
+/** The positions topic, verified to exist and to retain the last value of each key indefinitely. */
 export class PositionsTopic {
   readonly target: SendTarget;
   readonly recordsBytesMax: number;
-  /** Explains NOT_ENOUGH_REPLICAS, if the topic can never have enough. */
+  /** Explains NOT_ENOUGH_REPLICAS if the replication factor is below `min.insync.replicas`. */
   readonly replicaError: DeliveryError | undefined;
   readonly #cluster: Cluster;
   readonly #topicId: string | undefined;
@@ -55,7 +55,7 @@ export class PositionsTopic {
     this.#topicId = cluster.leaderOf(this.target)?.topicId;
   }
 
-  /** Creates the topic if it is missing. Rejects with DeliveryError, whose message has the cure. */
+  /** Creates the topic if it is missing. Rejects with a DeliveryError whose message includes the fix. */
   static async open(parts: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
     const { cluster, topic, deps } = parts;
     let metadata: TopicMetadata;
@@ -77,12 +77,12 @@ export class PositionsTopic {
     );
   }
 
-  /** False: another topic has its name now. */
+  /** False if the topic was deleted and recreated. */
   get isCurrent(): boolean {
     return this.#cluster.leaderOf(this.target)?.topicId === this.#topicId;
   }
 
-  /** After a write, which may have failed: has the topic gone, and all positions with it? */
+  /** Call after each write. Returns an error if the topic, and with it all positions, was deleted. */
   lossAfter(failure: unknown): ProducerLost | undefined {
     if (this.isCurrent && !GONE.includes(errorCode(failure))) return undefined;
     return new ProducerLost(
@@ -92,7 +92,7 @@ export class PositionsTopic {
   }
 }
 
-/** A broker does not tell which right is missing. */
+/** The broker does not say which permission is missing, so the message lists them all. */
 export function missingRights(topic: string): DeliveryError {
   return new DeliveryError(
     "TOPIC_AUTHORIZATION_FAILED",
@@ -129,8 +129,8 @@ async function create(parts: PositionsTopicParts): Promise<void> {
 }
 
 /**
- * Tries 3 replicas, then 2, then the brokers' default. The count of live brokers is no guide: Kafka also places replicas on a broker
- * that is restarting.
+ * Tries 3 replicas, then 2, then the brokers' default. The live broker count is no guide, because Kafka also assigns
+ * replicas to a broker that is restarting.
  */
 async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promise<void> {
   const byDefault = (await cluster.defaultReplicas(topic)) ?? 1;
@@ -150,7 +150,7 @@ async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promi
   throw refusal;
 }
 
-/** The leader is asked, because another broker may not have heard of a new topic. */
+/** Queries the leader, because other brokers may not know a new topic yet. */
 async function settingsOf({ cluster, topic }: PositionsTopicParts): Promise<ReadonlyMap<string, string>> {
   const found = await cluster.ask(
     (connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys: KEYS }),
@@ -195,7 +195,7 @@ function tooFewReplicas(
   );
 }
 
-/** The brackets of an IPv6 address are a pattern for a shell. */
+/** Quotes the server list if it has an IPv6 address, because a shell would treat the brackets as a glob. */
 function command(tool: string, { brokers, topic }: PositionsTopicParts, words: string): string {
   const servers = brokers.join(",");
   return `kafka-${tool}.sh --bootstrap-server=${servers.includes("[") ? `'${servers}'` : servers} --topic=${topic} ${words}`;

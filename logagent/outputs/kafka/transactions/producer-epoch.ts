@@ -7,22 +7,22 @@ import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts"
 import type { Coordinator } from "./coordinator.ts";
 import { Patience } from "./patience.ts";
 
-/** So long a silent coordinator is asked again. Then the producer is lost, and the positions tell the outcome. */
+/** How long EndTxn is retried. After that the producer is lost, and the positions topic shows the outcome. */
 const END_PATIENCE_MS = 15_000;
-/** The coordinator keeps this epoch for fencing. Nothing can fence or time out a transaction that uses it. */
+/** The coordinator reserves this epoch for fencing. A transaction that uses it can't be fenced or timed out. */
 const EPOCH_RESERVED = 0x7fff;
 
 type Ending = Transactor & { readonly isCommit: boolean };
 
-/** The producer's identity, and the ways in which a transaction ends. Methods reject with DeliveryError or ProducerLost. */
+/** Holds the producer id and epoch, and ends transactions. Methods reject with DeliveryError or ProducerLost. */
 export class ProducerEpoch {
   readonly isVersion2: boolean;
-  /** An EndTxn of the present epoch may still be on its way. It would end the next transaction in its middle (KAFKA-17754). */
+  /** An EndTxn of the current epoch may still be in flight. It would end the next transaction midway (KAFKA-17754). */
   hasStrayEnd = false;
   readonly #coordinator: Coordinator;
   readonly #deps: SinkDeps;
   #current: Transactor;
-  /** The last EndTxn of version 2, while its markers may not be written. */
+  /** The last EndTxn of version 2, while its transaction markers may be unwritten. */
   #unsettled: Ending | undefined;
 
   constructor(
@@ -35,14 +35,14 @@ export class ProducerEpoch {
     this.isVersion2 = parts.isVersion2;
   }
 
-  /** It is another object for each epoch. */
+  /** A new object for each epoch. */
   get current(): Transactor {
     return this.#current;
   }
 
   /**
-   * The epoch must not be used. Brokers with KAFKA-20090 return the reserved one for the abort of a transaction that has timed out at
-   * epoch 32766. InitProducerId then assigns a new producer id.
+   * The current epoch must not be used. Brokers with KAFKA-20090 return the reserved epoch when they abort a
+   * transaction that timed out at epoch 32766. InitProducerId then assigns a new producer id.
    */
   get isExhausted(): boolean {
     return this.#current.epoch === EPOCH_RESERVED;
@@ -54,21 +54,22 @@ export class ProducerEpoch {
 
   async abort(signal: AbortSignal): Promise<void> {
     await this.#insist(async () => {
-      // The coordinator calls a producer fenced that aborts before the last markers are written.
+      // An abort before the previous transaction's markers are written would fail with PRODUCER_FENCED.
       await this.#requireMarkers();
       await this.#end(false);
     }, signal);
   }
 
   /**
-   * Aborts before version 2, where a batch may still be on its way. The markers of a plain abort have the old epoch, so a late
-   * batch would hang, or be committed with the next transaction (KAFKA-14053). Fencing ourselves gives them a new one.
+   * Aborts in transaction version 1 while a batch may still be in flight. A plain abort writes markers with the old
+   * epoch, so a delayed batch would cause a hanging transaction or be committed with the next one (KAFKA-14053).
+   * Fencing ourselves bumps the epoch in the markers.
    */
   async abortByFencing(confirmOpen: () => Promise<void>, signal: AbortSignal): Promise<void> {
     await this.#insist(confirmOpen, signal);
     const { id, producerId, epoch } = this.#current;
     const next = await this.#insist(() => this.#coordinator.nextEpoch(), signal);
-    // One epoch goes to the abort, and one to us. Any further one may have been a successor's.
+    // The abort uses one epoch and we get the next. Any further bump may have come from a successor.
     if (next.producerId !== producerId || next.epoch !== epoch + 2)
       throw new ProducerLost(
         "PRODUCER_FENCED",
@@ -77,7 +78,7 @@ export class ProducerEpoch {
     this.#current = { id, ...next };
   }
 
-  /** A repeat of the last EndTxn changes nothing. Its answer is CONCURRENT_TRANSACTIONS until the markers are written. */
+  /** Repeating the last EndTxn is harmless, and fails with CONCURRENT_TRANSACTIONS until its markers are written. */
   async #requireMarkers(): Promise<void> {
     if (this.#unsettled === undefined) return;
     const { errorCode } = await this.#coordinator.request(END_TRANSACTION_2, this.#unsettled);
@@ -96,7 +97,7 @@ export class ProducerEpoch {
       });
     // No partition was added, so there is nothing to abort.
     if (errorCode === CODES.INVALID_TXN_STATE && !isCommit && !this.isVersion2) return;
-    // In version 2 the abort after a timeout has this answer, because it takes just one epoch.
+    // In version 2 this follows a transaction timeout, because the coordinator's abort bumps the epoch by only one.
     const isAborted = errorCode === CODES.INVALID_TXN_STATE;
     this.#coordinator.check(
       isAborted ? CODES.PRODUCER_FENCED : errorCode,

@@ -11,14 +11,14 @@ interface Meaning {
   readonly why: (options: TransactionLogOptions) => string;
 }
 
-/** The code does not tell the two causes apart. The session finds out afterwards, and says so if it has a successor. */
+/** The code does not distinguish a timeout from a successor. The session finds out afterwards and reports a successor. */
 const FENCED: Meaning = {
   remedy: "lost",
   why: ({ id, timeoutMs }) =>
     `the brokers have ended this producer. They do so when its transaction is open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms, as in an outage or a pause. They also do so when another agent has taken the transactional id ${id}`,
 };
 
-/** Codes that mean something else in a transaction than for a plain producer. */
+/** Error codes that a transactional producer handles differently from an idempotent one. */
 const MEANINGS: Readonly<Record<string, Meaning>> = {
   PRODUCER_FENCED: FENCED,
   INVALID_PRODUCER_EPOCH: FENCED,
@@ -49,7 +49,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
   TRANSACTION_COORDINATOR_FENCED: { remedy: "again", why: () => "the coordinator has moved" },
 } satisfies Partial<Record<ErrorName, Meaning>>;
 
-/** The error for a code in an answer of the coordinator. */
+/** Converts the error code of a coordinator's response. */
 export function coordinatorError(
   code: number,
   what: string,
@@ -58,7 +58,7 @@ export function coordinatorError(
   return explained(outcomeOf(code).name, what, options) ?? protocolError(code, what);
 }
 
-/** Undefined: the code means the same as without transactions. */
+/** Returns undefined if the code has no special meaning in a transaction. */
 export function explained(
   name: string,
   what: string,
@@ -71,7 +71,6 @@ export function explained(
   return new DeliveryError(name, message, { remedy: meaning.remedy, mayBeWritten: false });
 }
 
-/** The same failure with another remedy. */
 export function withRemedy(error: DeliveryError | ProducerLost, remedy: "again" | "wait"): DeliveryError {
   return new DeliveryError(error.code, error.message, { remedy, isTopicStale: true, cause: error });
 }
