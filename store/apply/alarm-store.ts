@@ -1,7 +1,7 @@
 import type { Backend } from "../backend/port.ts";
 import { AlarmMember, AlarmType } from "../proto/gen/rpc.ts";
 
-/** The alarms that are raised, by member, in the backend's bucket "alarm" (etcd api/v3alarm). */
+/** The active alarms, stored in the bucket "alarm" (etcd api/v3alarm). */
 export class AlarmStore {
   readonly #backend: Backend;
   #alarms: readonly AlarmMember[];
@@ -12,7 +12,7 @@ export class AlarmStore {
     this.#alarms = Array.from(pairs, ({ key }) => AlarmMember.decode(key));
   }
 
-  /** Those of a type; type NONE asks for all. */
+  /** Type NONE lists all alarms. */
   list(type: AlarmType): readonly AlarmMember[] {
     return type === AlarmType.NONE ? this.#alarms : this.#alarms.filter(({ alarm }) => alarm === type);
   }
@@ -30,7 +30,7 @@ export class AlarmStore {
     return member;
   }
 
-  /** The alarm that was raised; undefined when none was. */
+  /** Returns the removed alarm, or undefined if it wasn't active. */
   deactivate(member: AlarmMember): AlarmMember | undefined {
     const raised = this.#find(member);
     if (raised === undefined) return undefined;

@@ -6,7 +6,7 @@ import type { EntryId } from "../raft/types.ts";
 const INDEX_KEY = "consistent_index";
 const TERM_KEY = "term";
 
-/** Which Raft entry the backend's data goes up to. Recorded with every entry, so that any commit holds both or neither. */
+/** The last applied entry (etcd's consistent index). Written with each entry, so it commits atomically with the data. */
 export class AppliedIndex {
   readonly #backend: Backend;
   #index: number;

@@ -7,10 +7,10 @@ import { decodeEntry } from "./plain-put.ts";
 import { applyRequest, type StateParts } from "./request-applier.ts";
 import type { Applied } from "./types.ts";
 
-/** A request that nobody waits for, or none at all. */
+/** Marks an entry that no request waits for. */
 export const NO_REQUEST_ID = 0n;
 
-/** Carries out the request in an entry. Returns its outcome, or the steps that lead to it. Throws CodedError EUNKNOWNENTRY. */
+/** Applies the request in an entry. Returns the outcome, or a generator for it. Throws CodedError EUNKNOWNENTRY. */
 export function applyData(entry: Entry, parts: StateParts): Applied | Generator<undefined, Applied> {
   if (entry.data.length === 0) return done(NO_REQUEST_ID, parts);
   const { header, request } = decodeEntry(entry.data);
@@ -33,7 +33,7 @@ export function done(requestId: bigint, { store }: StateParts, response: Uint8Ar
   return { requestId, outcome: { kind: "done", revision: store.revision, response } };
 }
 
-/** Throws an error that is no StoreError. */
+/** Rethrows anything but a StoreError. */
 export function refused(requestId: bigint, { store }: StateParts, error: unknown): Applied {
   if (!(error instanceof StoreError)) throw error;
   return { requestId, outcome: { kind: "refused", revision: store.revision, error } };

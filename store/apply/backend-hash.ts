@@ -2,10 +2,7 @@ import { crc32c } from "@node-rs/crc32";
 import { type Backend, BUCKETS } from "../backend/port.ts";
 import { visitBucket } from "../backend/visit-bucket.ts";
 
-/**
- * What is in `meta` and differs between members that hold the same state: the file's own format and log, how far this member
- * is in the log, and how far it is with dropping what was compacted.
- */
+/** Keys in `meta` that can differ between members with the same replicated state. */
 const OWN_META: ReadonlySet<string> = new Set([
   "formatVersion",
   "log_id",
@@ -14,13 +11,13 @@ const OWN_META: ReadonlySet<string> = new Set([
   "finishedCompactRev",
 ]);
 
-/** Members of the first release do not have these. While they are empty, old and new members give the same hash. */
+/** Buckets that older releases lack. They are skipped while empty, so that mixed versions compute the same hash. */
 const LATER_BUCKETS: ReadonlySet<string> = new Set(["authUsers", "authRoles"]);
 
 /**
- * The hash of `key` goes on over every other bucket, in steps: CRC-32C of each one's name and pairs, as etcd's
- * Maintenance.Hash does (backend.go Hash). Of members that have applied the same entries it is the same; over writes that
- * are applied meanwhile it is of no use.
+ * Extends the hash of the "key" bucket with the name and pairs of every other bucket (CRC-32C, like etcd's
+ * Maintenance.Hash). Members at the same applied index agree. The result is meaningless if entries are applied
+ * meanwhile.
  */
 export function* hashBuckets(
   backend: Pick<Backend, "range">,

@@ -2,8 +2,8 @@ import type { Permit } from "../auth/permit.ts";
 import type { PlainPut, RaftRequest } from "./types.ts";
 
 /**
- * Throws StoreError unless the proposer of an entry may ask for it now. Every member decides the same, because rights change by
- * the same log. A new kind of entry does not compile until it has a case here.
+ * Throws StoreError unless the proposer is authorized for the request. All members agree, because permissions change
+ * through the same log. The switch is exhaustive, so a new request type won't compile without a case.
  */
 export function checkRights(request: RaftRequest | PlainPut, permit: Permit): void {
   switch (request.$case) {
@@ -42,7 +42,7 @@ export function checkRights(request: RaftRequest | PlainPut, permit: Permit): vo
     case "authRoleRevokePermission":
       permit.checkRoot();
       break;
-    // No client can propose these.
+    // Clients can't propose these directly.
     case "authenticate":
     case "leaseCheckpoint":
     case "clusterMemberAttrSet":

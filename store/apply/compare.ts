@@ -7,8 +7,8 @@ const TARGET = Compare_CompareTarget;
 const RESULT = Compare_CompareResult;
 
 /**
- * Whether a comparison holds at a revision, which is kept, for every key of its range (etcd txn.applyCompare); in steps. With
- * no key there, counters and lease compare as 0, and a comparison of the value fails.
+ * Whether a comparison holds for every key of its range at a pinned revision (etcd txn.applyCompare). If the range is
+ * empty, the counters and the lease compare as 0, and a value comparison fails.
  */
 export function* holds(compare: Compare, store: MvccStore, revision: number): Generator<undefined, boolean> {
   let keys = 0;
@@ -25,7 +25,7 @@ export function* holds(compare: Compare, store: MvccStore, revision: number): Ge
 
 const ABSENT = { createRevision: 0, modRevision: 0, version: 0 };
 
-/** Below, at or above zero as what is stored is below, at or above what is asked. */
+/** Three-way comparison of the stored field with the expected one. */
 function difference(compare: Compare, facts: Omit<KeyFacts, "record"> & Partial<KeyFacts>): number {
   const { targetUnion } = compare;
   switch (compare.target) {
@@ -45,7 +45,7 @@ function difference(compare: Compare, facts: Omit<KeyFacts, "record"> & Partial<
       return stored < asked ? -1 : stored > asked ? 1 : 0;
     }
     default:
-      // A target nobody knows compares as equal, as in etcd.
+      // As in etcd, an unknown target compares as equal.
       return 0;
   }
 }

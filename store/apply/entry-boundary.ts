@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
 
-/** Tells whether an entry is being applied, which takes many turns of the event loop when it is large. */
+/** Tracks whether an entry is partly applied. A large entry spans many event loop turns. */
 export class EntryBoundary {
   #place: "between" | "inside" | "broken" = "between";
   #waiting: PromiseWithResolvers<void> | undefined;
@@ -19,7 +19,7 @@ export class EntryBoundary {
     this.#waiting = undefined;
   }
 
-  /** The entry will not be finished: there is no way back to a boundary. */
+  /** Marks the current entry as abandoned. The state is permanently inconsistent afterwards. */
   breakOff(): void {
     this.#place = "broken";
     this.#waiting?.reject(brokenOff());
@@ -27,8 +27,8 @@ export class EntryBoundary {
   }
 
   /**
-   * Resolves at the end of the entry that is being applied; another one may have begun when the caller goes on. Rejects with
-   * CodedError EHALFENTRY when it will not end.
+   * Resolves when the current entry is fully applied, although another may start before the caller resumes. Rejects
+   * with CodedError EHALFENTRY if the entry is abandoned.
    */
   next(): Promise<void> {
     if (this.#place === "broken") return Promise.reject(brokenOff());

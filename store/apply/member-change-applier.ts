@@ -10,14 +10,14 @@ import type { ConfChange } from "../raft/conf-change.ts";
 import type { ConfState } from "../raft/types.ts";
 import type { Configure } from "./types.ts";
 
-/** `refusal` undefined: it took effect. `requestId` 0n: nobody waits. */
+/** `error` is undefined if the change took effect. `requestId` is 0n if no request waits for it. */
 export interface AppliedChange {
   readonly requestId: bigint;
   readonly response: Uint8Array;
   readonly refusal: StoreError | undefined;
 }
 
-/** Decides which changes of the configuration take effect, and keeps what comes of them (etcd applyConfChange). */
+/** Validates and applies configuration changes, and persists the result (etcd applyConfChange). */
 export class MemberChangeApplier {
   readonly #backend: Backend;
   readonly #table: MemberTable;
@@ -33,7 +33,7 @@ export class MemberChangeApplier {
     return this.#confState;
   }
 
-  /** A change that says nothing of members concerns the configuration alone, and takes effect. */
+  /** A change without member details affects only the Raft configuration, and isn't validated here. */
   apply(confChange: ConfChange, configure: Configure): AppliedChange {
     const carried = fromConfChange(confChange);
     if (carried === undefined) {
@@ -48,7 +48,7 @@ export class MemberChangeApplier {
     return { requestId, response: this.#response(change), refusal: undefined };
   }
 
-  /** The configuration of a cluster of one that did not keep it. */
+  /** Creates the membership records of a legacy single-member backend. */
   adopt(member: Member): void {
     this.#table.apply({ kind: "add", member, learnersMax: 0 });
     this.#keep({ ...this.#confState, voters: [member.id] });
@@ -59,7 +59,7 @@ export class MemberChangeApplier {
     writeConfState(this.#backend, confState);
   }
 
-  /** The list after the change; of an addition also the new member, as it was proposed. */
+  /** Encodes the resulting member list and, for an addition, the new member as proposed. */
   #response(change: MemberChange): Buffer {
     const members = this.#table.members.map(toMessage);
     if (change.kind !== "add") return MemberRemoveResponse.encode({ header: undefined, members }).finish();

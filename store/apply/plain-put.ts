@@ -5,14 +5,14 @@ import type { PlainPut, RaftRequest } from "./types.ts";
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
-/** Of InternalRaftRequest.put, and the two bytes of InternalRaftRequest.header. */
+/** The tags of InternalRaftRequest.put and InternalRaftRequest.header (two bytes). */
 const PUT_TAG = 0x22;
 const HEADER_TAG = 0xa206;
 const HEADER_START = 3;
 
 /**
- * Most puts are plain, and need no decoding. Undefined says nothing about the bytes: they are for the generated decoder, as is
- * a put of 16 KiB or more.
+ * Fast path that locates the key and value of a put without decoding it. Returns undefined if the bytes need the
+ * generated decoder, as for any other field or a put of 16 KiB or more.
  */
 export function findPlainPut(request: Uint8Array, start = 0): PlainPut | undefined {
   const bytes = asBuffer(request);
@@ -27,7 +27,7 @@ export function findPlainPut(request: Uint8Array, start = 0): PlainPut | undefin
   };
 }
 
-/** Decodes a log entry like InternalRaftRequest.decode(), but leaves a plain put in its bytes. */
+/** Like InternalRaftRequest.decode(), but returns a plain put undecoded. */
 export function decodeEntry(data: Uint8Array): {
   readonly header: RequestHeader | undefined;
   readonly request?: RaftRequest | PlainPut | undefined;
@@ -45,7 +45,7 @@ export function decodeEntry(data: Uint8Array): {
   return { header: RequestHeader.decode(reader, headerBytes), request };
 }
 
-/** -1 unless the field has this tag, a length of one or two bytes, and content. */
+/** Returns -1 unless the field has this tag, a one- or two-byte length, and non-empty content. */
 function fieldEnd(bytes: Uint8Array, at: number, tag: number): number {
   if (at + 2 >= bytes.length || bytes[at] !== tag) return -1;
   const low = bytes[at + 1]!;

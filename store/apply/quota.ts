@@ -4,11 +4,11 @@ import type { PlainPut, RaftRequest } from "./types.ts";
 /** etcd storage/quota.go DefaultQuotaBytes. */
 export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 
-/** Estimated cost of a key's and of a lease's record beside the request's own bytes (etcd storage/quota.go). */
+/** Estimated storage overhead per key and per lease (etcd storage/quota.go). */
 const KEY_OVERHEAD_BYTES = 256;
 const LEASE_OVERHEAD_BYTES = 64;
 
-/** What a request may add to the backend, in bytes; 0 when it adds nothing. */
+/** Estimates how many bytes a request may add to the backend. */
 export function requestCostBytes(request: RaftRequest | PlainPut): number {
   switch (request.$case) {
     case "plainPut":
@@ -26,7 +26,7 @@ export function requestCostBytes(request: RaftRequest | PlainPut): number {
   }
 }
 
-/** That of the dearer branch. */
+/** The cost of the more expensive branch. */
 function txnCostBytes(request: TxnRequest): number {
   return Math.max(opsCostBytes(request.success), opsCostBytes(request.failure));
 }

@@ -29,7 +29,7 @@ import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encodin
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";
 import type { PlainPut, RaftRequest } from "./types.ts";
 
-/** What the requests of the log act on. */
+/** The components that requests are applied to. */
 export interface StateParts {
   readonly store: MvccStore;
   readonly lessor: ReplicatedLessor;
@@ -39,13 +39,13 @@ export interface StateParts {
   readonly hub: MvccWatchHub;
 }
 
-/** A marshalled response, or the steps that lead to it. */
+/** A marshalled response, or a generator for it. */
 type Response = Buffer | Generator<undefined, Buffer>;
 
 /**
- * Carries out one request of the log, in steps, and gives its marshalled response without the header (etcd etcdserver/apply).
- * A put that nobody watches needs no steps.
- * Throws StoreError, and has then changed nothing. The watch hub is told of what changed before it returns.
+ * Applies one request, notifies watchers, and returns the marshalled response without its header (etcd
+ * etcdserver/apply). A put allocates no generator if there are no synced watchers. If it throws StoreError, nothing has
+ * changed.
  */
 export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, parts: StateParts): Response {
   refuseUnderAlarm(request, parts.alarms);
@@ -94,10 +94,10 @@ const NEVER_REFUSED: ReadonlySet<(RaftRequest | PlainPut)["$case"]> = new Set([
   "clusterMemberAttrSet",
 ]);
 
-/** CORRUPT refuses what reads or writes keys; NOSPACE what could add a byte (etcd apply/corrupt.go, capped.go). */
+/** CORRUPT blocks key and lease requests. NOSPACE blocks those that use space (etcd apply/corrupt.go, capped.go). */
 function refuseUnderAlarm(request: RaftRequest | PlainPut, alarms: AlarmStore): void {
   if (alarms.list(AlarmType.NONE).length === 0 || NEVER_REFUSED.has(request.$case)) return;
-  // Who wants to clear an alarm has to log in first.
+  // An operator has to log in to disarm an alarm.
   if (request.$case.startsWith("auth")) return;
   if (alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
   if (alarms.has(AlarmType.NOSPACE) && requestCostBytes(request) > 0) throw new StoreError("NoSpace");
@@ -143,7 +143,7 @@ function applyLeaseGrant({ ID, TTL }: LeaseGrantRequest, { lessor }: StateParts)
   return LeaseGrantResponse.encode({ header: undefined, ID, TTL: grantedTtlSeconds, error: "" }).finish();
 }
 
-/** The lease and its keys go together, the keys in order, at one revision. */
+/** Deletes the lease and all its keys in one revision, in key order. */
 function* applyLeaseRevoke(id: bigint, parts: StateParts): Generator<undefined, Buffer> {
   const keys = yield* parts.lessor.beginRevoke(id);
   yield* write(parts, (txn) => txn.deleteKeys(keys));
@@ -180,8 +180,8 @@ function encodeAlarms(alarms: ReturnType<AlarmStore["list"]>): Buffer {
 }
 
 /**
- * One write transaction. What it is refused for has been checked: a change cannot be taken back, and the next transaction
- * would take its revision a second time.
+ * Runs a write transaction. The request must already be validated: there is no rollback, so after a failure the next
+ * transaction would reuse the revision.
  */
 function* write<T>(
   parts: StateParts,
@@ -198,7 +198,7 @@ function* write<T>(
   }
 }
 
-/** Its changes are the newest revision, and are told to the watchers. */
+/** Publishes the transaction's revision and notifies watchers. */
 function endWrite(txn: WriteTxn, { store, hub }: StateParts): Generator<undefined, void> {
   return hub.notify(store.endWrite(txn));
 }

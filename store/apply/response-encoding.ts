@@ -3,15 +3,15 @@ import { BinaryWriter } from "../proto/binary-writer.ts";
 import { encodeMessages, encodeMessagesBetween } from "../proto/encode-messages.ts";
 
 /**
- * Response messages with stored records spliced in, which are marshalled already. The header is field 1 of each; inside a
- * transaction's answer it carries the revision alone, and `headerRevision` undefined leaves it out.
+ * Encodes a RangeResponse around records that are already marshalled. In this file, `headerRevision` is the only header
+ * field, as inside a TxnResponse, and undefined omits the header.
  */
 export function encodeRangeResponse(answer: RangeAnswer, headerRevision: number | undefined): Buffer {
   const head = beginResponse(headerRevision).finish();
   return Buffer.concat([head, encodeMessages(KVS_TAG, answer.kvs), rangeTail(answer)]);
 }
 
-/** A whole RangeResponse behind its marshalled header field, in steps. */
+/** Encodes a complete RangeResponse after the marshalled header field, yielding periodically. */
 export function encodeRangeResponseBehind(
   header: Uint8Array,
   answer: RangeAnswer,
@@ -27,7 +27,7 @@ function rangeTail({ more, count }: RangeAnswer): Buffer {
   return tail.finish();
 }
 
-/** rpc.proto PutResponse; `previous`: what was there, when asked for. */
+/** `previous` is the marshalled prev_kv, if requested. */
 export function encodePutResponse(
   previous: Uint8Array | undefined,
   headerRevision: number | undefined,
@@ -37,7 +37,6 @@ export function encodePutResponse(
   return writer.finish();
 }
 
-/** rpc.proto DeleteRangeResponse. */
 export function encodeDeleteRangeResponse(
   answer: { readonly deleted: number; readonly previous: readonly Uint8Array[] },
   headerRevision: number | undefined,
@@ -48,13 +47,13 @@ export function encodeDeleteRangeResponse(
   return writer.finish();
 }
 
-/** One answer of a transaction: a marshalled response and which member of ResponseOp's oneof it is. */
+/** One marshalled response within a transaction, and its case in the ResponseOp oneof. */
 export interface OpResponse {
   readonly kind: keyof typeof RESPONSE_OP_TAGS;
   readonly response: Uint8Array;
 }
 
-/** rpc.proto TxnResponse. A nested one has an empty header, as in etcd: `headerRevision` 0. */
+/** As in etcd, a nested TxnResponse has an empty header: pass 0 as `headerRevision`. */
 export function encodeTxnResponse(
   answer: { readonly succeeded: boolean; readonly responses: readonly OpResponse[] },
   headerRevision: number | undefined,
@@ -77,7 +76,7 @@ const DELETED_TAG = 0x10;
 const PREV_KVS_TAG = 0x1a;
 const SUCCEEDED_TAG = 0x10;
 const RESPONSES_TAG = 0x1a;
-/** Of the most common answer. */
+/** Precomputed for the most common response. */
 const TAIL_OF_ONE_KEY = Buffer.from([COUNT_TAG, 1]);
 const RESPONSE_OP_TAGS = { range: 0x0a, put: 0x12, deleteRange: 0x1a, txn: 0x22 } as const;
 

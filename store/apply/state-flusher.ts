@@ -1,7 +1,7 @@
 import type { Backend } from "../backend/port.ts";
 import type { EntryBoundary } from "./entry-boundary.ts";
 
-/** Makes the state durable, whole entries at a time. */
+/** Commits the backend, but only between entries. */
 export class StateFlusher {
   readonly #backend: Pick<Backend, "commit">;
   readonly #boundary: EntryBoundary;
@@ -21,12 +21,12 @@ export class StateFlusher {
     this.#flushedIndex = options.appliedIndex();
   }
 
-  /** Index of the last entry that a finished commit covers. */
+  /** The applied index of the last completed commit. */
   get flushedIndex(): number {
     return this.#flushedIndex;
   }
 
-  /** Calls made while one is under way share the next one. */
+  /** Calls made during a flush share the next one. */
   flush(): Promise<void> {
     if (this.#flushing === undefined) return this.#flushNow();
     this.#next ??= this.#flushing.then(() => {
@@ -36,17 +36,17 @@ export class StateFlusher {
     return this.#next;
   }
 
-  /** Waits for those that were asked for. */
+  /** Waits for all requested flushes. */
   async settled(): Promise<void> {
     while (this.#flushing !== undefined) await (this.#next ?? this.#flushing);
   }
 
-  /** The backend's content was replaced, durably. */
+  /** Call this after a snapshot has durably replaced the backend's content. */
   replaced(): void {
     this.#flushedIndex = this.#appliedIndex();
   }
 
-  /** A rejected flush stays in the way of the next ones: what the file holds is unknown. */
+  /** A failed flush stays in #flushing and fails all later ones, because the file's state is unknown. */
   #flushNow(): Promise<void> {
     this.#flushing = this.#commit().then((index) => {
       this.#flushedIndex = index;

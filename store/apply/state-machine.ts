@@ -37,8 +37,8 @@ import type {
 } from "./types.ts";
 
 /**
- * Opens the state that a backend holds: reads leases and alarms and rebuilds the index, which takes some two seconds per
- * million records and holds the event loop: before serving. Throws CodedError when the backend's content is not understood.
+ * Loads the state from a backend. Rebuilding the index blocks the event loop for about two seconds per million records,
+ * so call this before serving. Throws CodedError if the content is invalid.
  */
 export function openStateMachine(options: StateMachineOptions): OpenedStateMachine {
   const { backend } = options;
@@ -62,7 +62,7 @@ class MvccStateMachine implements StateMachine {
   #parts: StateParts;
   #applied: AppliedIndex;
   #configuration: MemberChangeApplier;
-  /** Until the snapshot is the state; for ever, when that failed. */
+  /** Set during a snapshot install, and permanently if that fails. */
   #installing: Promise<void> | undefined;
   readonly #boundary = new EntryBoundary();
   readonly #flusher: StateFlusher;
@@ -213,7 +213,7 @@ class MvccStateMachine implements StateMachine {
   install(path: string, run: RunSteps): Promise<void> {
     invariant(this.#installing === undefined, "one snapshot is installed at a time");
     invariant(this.#boundary.isBetweenEntries, "no snapshot takes the place of an entry's half");
-    // Before the first wait: whatever reads is told now, and not when the file is half gone.
+    // Abort reads synchronously, before the file is replaced under them.
     this.#parts.store.endReads();
     this.#installing = this.#install(path, run);
     return this.#installing;
@@ -227,7 +227,7 @@ class MvccStateMachine implements StateMachine {
     const logId = readLogId(this.#backend);
     await this.#backend.install(path);
     if (logId !== undefined) writeLogId(this.#backend, logId);
-    // The new rights count before anybody can see the new keys.
+    // Load the new permissions before the new keys become readable.
     auth.reload();
     await run(lessor.reload());
     await run(store.reload());
@@ -240,7 +240,7 @@ class MvccStateMachine implements StateMachine {
     this.#installing = undefined;
   }
 
-  /** What is read in no time. */
+  /** Reloads the components that are small enough to read synchronously. */
   #reloadSmallParts(): void {
     const backend = this.#backend;
     this.#parts = { ...this.#parts, alarms: new AlarmStore(backend), members: new MemberTable(backend) };

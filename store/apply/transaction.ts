@@ -20,12 +20,12 @@ import {
   type OpResponse,
 } from "./response-encoding.ts";
 
-/** The leases that exist, as a put has to know them. */
+/** Checks whether a lease exists. */
 export interface LeaseLookup {
   lookup(id: bigint): unknown;
 }
 
-/** A transaction whose comparisons are decided: the operations that will run. */
+/** The branch of a transaction that its comparisons selected. */
 export interface TxnPlan {
   readonly succeeded: boolean;
   readonly ops: readonly PlannedOp[];
@@ -37,7 +37,7 @@ type PlannedOp =
   | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest }
   | { readonly kind: "txn"; readonly plan: TxnPlan };
 
-/** Decides every comparison, nested ones too, at `revision`, the one before the transaction (etcd txn.compareToPath); in steps. */
+/** Evaluates all comparisons, including nested ones, at the revision before the transaction (etcd txn.compareToPath). */
 export function* planTxn(
   request: TxnRequest,
   store: MvccStore,
@@ -56,7 +56,7 @@ export function* planTxn(
   return { succeeded, ops };
 }
 
-/** An operation of no known kind gives no answer; validation keeps it away. */
+/** Skips an unknown operation, which validation normally rejects. */
 function* planOp(
   { request }: RequestOp,
   store: MvccStore,
@@ -77,8 +77,8 @@ function* planOp(
 }
 
 /**
- * Throws what an operation of the plan would be refused for, before the first one writes (etcd txn.checkTxn): Compacted,
- * FutureRev, LeaseNotFound, KeyNotFound.
+ * Validates the whole plan before its first write (etcd txn.checkTxn). Throws Compacted, FutureRev, LeaseNotFound or
+ * KeyNotFound.
  */
 export function checkPlan(plan: TxnPlan, store: MvccStore, leases: LeaseLookup): void {
   for (const op of plan.ops) {
@@ -100,7 +100,7 @@ export function checkPlan(plan: TxnPlan, store: MvccStore, leases: LeaseLookup):
   }
 }
 
-/** Throws LeaseNotFound for a lease that is not there, KeyNotFound when there is nothing to keep a value or lease of. */
+/** Throws LeaseNotFound, or KeyNotFound if ignore_value or ignore_lease is set for a missing key. */
 export function checkPutAgainstState(request: PutRequest, store: MvccStore, leases: LeaseLookup): void {
   if (request.lease !== 0n && leases.lookup(request.lease) === undefined) {
     throw new StoreError("LeaseNotFound");
@@ -110,7 +110,7 @@ export function checkPutAgainstState(request: PutRequest, store: MvccStore, leas
   if (store.recordAt(key, store.revision) === undefined) throw new StoreError("KeyNotFound");
 }
 
-/** Runs a checked plan inside a write transaction, in steps, and gives its marshalled TxnResponse. */
+/** Runs a validated plan in a write transaction, and returns the marshalled TxnResponse. */
 export function* runPlan(
   plan: TxnPlan,
   store: MvccStore,
@@ -147,7 +147,7 @@ function* runOp(op: PlannedOp, store: MvccStore, txn: WriteTxn): Generator<undef
   }
 }
 
-/** Runs a checked plan that only reads, in steps, all at one revision. */
+/** Runs a validated read-only plan at a single revision. */
 export function* readPlan(
   plan: TxnPlan,
   store: MvccStore,
@@ -166,7 +166,7 @@ export function* readPlan(
   return encodeTxnResponse({ succeeded: plan.succeeded, responses }, headerRevision);
 }
 
-/** Puts; returns the record that was there when the request asks for it. */
+/** Returns the previous record if prev_kv is set. */
 export function runPut(request: PutRequest, store: MvccStore, txn: WriteTxn): Uint8Array | undefined {
   if (!request.prevKv && !request.ignoreValue && !request.ignoreLease) {
     txn.put(request.key, request.value, request.lease);
@@ -182,7 +182,7 @@ export function runPut(request: PutRequest, store: MvccStore, txn: WriteTxn): Ui
   return request.prevKv ? previous : undefined;
 }
 
-/** Deletes, in steps; gives how many keys there were, and their records when the request asks for them. */
+/** Returns the number of deleted keys, and their records if prev_kv is set. */
 export function* runDeleteRange(
   { key, rangeEnd, prevKv }: DeleteRangeRequest,
   store: MvccStore,

@@ -12,105 +12,98 @@ import type { ConfState, Entry } from "../raft/types.ts";
 import type { WatchHub } from "../watch/types.ts";
 
 /**
- * The replicated state machine: entries in, answers out. The same entries give the same state on every member, bit for
- * bit; no clock, no randomness. Backed by MVCC, leases and a backend; its applied index commits with its data.
+ * The replicated state machine. It is deterministic: the same entries produce the same state on every member, and the
+ * applied index commits atomically with the data. Long operations are generators that yield after each bounded step, so
+ * that they don't block the event loop.
  */
 export interface StateMachine {
-  /** Index of the last entry applied (in memory); survives a restart up to what the backend committed. */
+  /** The index of the last entry applied in memory. After a restart it falls back to `flushedIndex`. */
   readonly appliedIndex: number;
   /** Term of that entry. */
   readonly appliedTerm: number;
-  /** Applied index that a finished backend commit covers: the WAL may be cut below it. */
+  /** The applied index of the last completed backend commit. The WAL can be purged up to it. */
   readonly flushedIndex: number;
-  /** MVCC revision; 1 in an empty store. */
+  /** The MVCC revision, 1 in an empty store. */
   readonly revision: number;
-  /** Who votes and who listens as of the applied index; nobody, before the entries that name the first members. */
+  /** The Raft configuration as of the applied index. Empty until the bootstrap entries are applied. */
   readonly confState: ConfState;
-  /** Who belongs to the cluster, ascending by id. */
+  /** Sorted by id. */
   readonly members: readonly Member[];
-  /** Ids of those that belong to it no longer, and never will again. */
+  /** The ids of removed members, which can never rejoin. */
   readonly removedMembers: ReadonlySet<bigint>;
-  /** Users and roles. It stays the same object when a snapshot is installed. */
+  /** The same object across snapshot installs. */
   readonly auth: AuthView;
   /**
-   * Applies the next entry (`entry.index === appliedIndex + 1`). Never throws for bad input: that is an answer. A
-   * "confChange" that takes effect goes to `configure` first, the core's applyConfChange. A generator, because a deletion of
-   * a million keys must not hold the event loop: it yields between bounded steps. Reads go on meanwhile, without the entry;
-   * a flush waits for its end; the next entry comes after it. One that is given up (`return()`) leaves a state that can only
-   * be opened anew.
+   * Applies the next entry (`entry.index === appliedIndex + 1`). An invalid request yields a "refused" outcome instead
+   * of throwing. An accepted "confChange" is passed to `configure` first. Between steps, reads see the state before the
+   * entry, and flushes wait. If the generator is abandoned with `return()`, the state must be reopened.
    */
   apply(entry: Entry, configure: Configure): Generator<undefined, Applied>;
   /**
-   * Names the one member of a backend that was written when clusters had one and did not name it; otherwise nothing. To be
-   * called before anything is applied.
+   * Adds the membership records to a format version 1 backend, and is a no-op otherwise. Call it before applying
+   * anything.
    */
   adoptLoneMember(member: Member): void;
   /**
-   * A read at the applied state (linearizable only after a read index). A generator, because a large answer must not
-   * hold the event loop: it yields between bounded steps, and the driver decides when to go on. All steps read one
-   * revision; compaction waits for it, so the driver must finish it or call its `return()`. Throws StoreError
-   * (Compacted, FutureRev, Corrupt). The header is left empty for the server to fill.
+   * Reads the applied state, which is linearizable only after a read index. The read pins its revision against
+   * compaction, so the caller must finish the generator or call its `return()`. Throws StoreError Compacted, FutureRev
+   * or Corrupt.
    */
   range(request: RangeRequest): Generator<undefined, EncodedRange>;
-  /**
-   * A read-only transaction (validate.ts, isReadOnly), in steps like `range`; gives the marshalled TxnResponse without its
-   * header.
-   */
+  /** Runs a read-only transaction like `range`. Returns the marshalled TxnResponse without its header. */
   readTxn(
     request: TxnRequest,
   ): Generator<undefined, { readonly revision: number; readonly response: Buffer }>;
-  /** HashKV of this member (rpc.proto HashKVRequest), in steps like `range`; 0: at the newest revision. */
+  /** Computes HashKV, with the same rules as `range`. Revision 0 means the latest. */
   hashKv(revision: number): Generator<undefined, KvHash>;
-  /** A hash of the whole state (backend-hash.ts), in steps like `range`. */
+  /** Hashes the whole state (backend-hash.ts), with the same rules as `range`. */
   hash(): Generator<undefined, number>;
-  /** Revision of the last compaction; -1 when there was none (as etcd tells it in HashKVResponse). */
+  /** The revision of the last compaction, or -1 (as in etcd's HashKVResponse). */
   readonly compactRevision: number;
-  /** What the last few compactions that were carried out here hashed, each at its own revision; the newest last. */
+  /** Hashes of the recent compactions on this member, oldest first. */
   readonly compactionHashes: readonly KvHash[];
-  /** Alarms that are raised, by member id. */
+  /** The active alarms, sorted by member id. */
   readonly alarms: readonly AlarmMember[];
   /**
-   * False when the request would grow the backend over its quota: then the server proposes the alarm NOSPACE for this
-   * member and answers NoSpace. Asked before proposing, because sizes differ between members; what apply itself refuses
-   * is decided by the replicated alarm alone.
+   * Returns false if the request would exceed the backend quota, in which case the server raises NOSPACE and responds
+   * with NoSpace. Checked before proposing, because file sizes differ between members. Apply depends only on the
+   * replicated alarm.
    */
   hasRoom(request: RaftRequest | PlainPut): boolean;
-  /** Figures of the backend file for Status, in bytes (StatusResponse.dbSize, dbSizeInUse, dbSizeQuota). */
+  /** Backend sizes for StatusResponse: dbSize, dbSizeInUse and dbSizeQuota. */
   size(): { readonly totalBytes: number; readonly inUseBytes: number; readonly quotaBytes: number };
-  /** The part of compaction that is not replicated: deletes a bounded number of old records; false when none is left. */
+  /** Does one step of the local, physical compaction. Returns whether work remains. */
   compactStep(): boolean;
-  /** Makes what is applied durable in the backend and advances `flushedIndex`. Calls made meanwhile share the next one. */
+  /** Commits the applied state and advances `flushedIndex`. Calls made during a flush share the next one. */
   flush(): Promise<void>;
   /**
-   * Puts a received snapshot (a file that a backend's `copy` made) in the place of all state, durably; what is served from
-   * this state stays the same objects. It is ahead of what was applied. Reads that are under way, and those that are asked
-   * for meanwhile, throw StoreError InstallingSnapshot; nothing may be applied; watchers wait, and catch up afterwards from
-   * where they are. Long parts go through `run`. Afterwards there may be compaction to do. A rejection is final.
+   * Durably replaces the state with the snapshot file at `path`, which must be ahead of the applied index. The watch
+   * hub and the lessor stay valid. Meanwhile reads throw StoreError InstallingSnapshot, nothing may be applied, and
+   * watchers pause. `run` drives the long steps. Compaction work may remain afterwards. A rejection is fatal.
    */
   install(path: string, run: RunSteps): Promise<void>;
 }
 
-/** Makes a change of the configuration take effect, and gives the configuration from then on. */
+/** Applies a change to the Raft core, and returns the new configuration. */
 export type Configure = (change: ConfChange) => ConfState;
 
-/** What an entry of the log asks for. */
+/** The request in a log entry. */
 export type RaftRequest = NonNullable<InternalRaftRequest["request"]>;
 
-/** Range's answer with the records still marshalled, for the server to splice behind a header (rpc.proto RangeResponse). */
+/** A range result whose records are still marshalled, for the server to splice into a RangeResponse. */
 export interface EncodedRange extends RangeAnswer {
   readonly revision: number;
 }
 
-/** What applying one entry gave. `requestId` finds the waiting call (0n: nobody waits). */
+/** The result of applying an entry. `requestId` identifies the waiting request, or is 0n. */
 export interface Applied {
   readonly requestId: bigint;
   readonly outcome: ApplyOutcome;
 }
 
 /**
- * `response` is the marshalled response message of the call with its header left out (put: PutResponse, txn:
- * TxnResponse, …; of a change of the members: MemberAddResponse, …); the server puts the header in front. `revision` is
- * the store's after the entry.
+ * `response` is the marshalled response message (PutResponse, MemberAddResponse, …) without its header, which the
+ * server prepends. `revision` is the store's revision after the entry.
  */
 export type ApplyOutcome =
   | { readonly kind: "done"; readonly revision: number; readonly response: Uint8Array }
@@ -124,22 +117,22 @@ export interface KvHash {
 }
 
 export interface StateMachineOptions {
-  /** Open; stays the caller's to close, after the last flush. */
+  /** Must be open. The caller closes it after the last flush. */
   readonly backend: Backend;
-  /** etcd `--quota-backend-bytes`: 0 is 2 GiB, below 0 no limit. Held against the bytes in use. */
+  /** etcd's `--quota-backend-bytes`, compared with the bytes in use. 0 means 2 GiB, and negative means unlimited. */
   readonly quotaBytes: number;
-  /** Shorter TTLs are raised to it (etcd: 1.5 election timeouts, rounded up to whole seconds; 2 by default). */
+  /** Shorter TTLs are raised to this (etcd: 1.5 election timeouts, rounded up; 2 seconds by default). */
   readonly minLeaseTtlSeconds: number;
 }
 
-/** One member's state and what is served from it, opened together because they share the index and the backend. */
+/** These are opened together because they share the index and the backend. */
 export interface OpenedStateMachine {
   readonly state: StateMachine;
   readonly watchHub: WatchHub;
   readonly lessor: Lessor;
 }
 
-/** Where key and value lie in a PutRequest that has both and nothing else. The value ends with the bytes. */
+/** Offsets into an encoded PutRequest that has only a key and a value. The value extends to the end of `bytes`. */
 export interface PlainPut {
   readonly $case: "plainPut";
   readonly bytes: Buffer;

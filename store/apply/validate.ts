@@ -13,7 +13,7 @@ import { type Interval, RangeTree } from "../watch/range-tree.ts";
 const SORT_ORDER_MAX = 2;
 const SORT_TARGET_MAX = 4;
 
-/** What a request must be before it is proposed or read, as etcd's v3rpc/key.go checks it. Throws StoreError. */
+/** Stateless request validation, as in etcd's v3rpc/key.go. Throws StoreError EmptyKey, InvalidSortOption. */
 export function checkRange(request: RangeRequest): void {
   if (request.key.length === 0) throw new StoreError("EmptyKey");
   const order: number = request.sortOrder;
@@ -36,9 +36,9 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
 }
 
 /**
- * Throws StoreError: TooManyOps when one of the three lists has more than `opsMax` entries (what a nested transaction may
- * have is what its parent left), DuplicateKey when two puts, or a put and a delete, could meet on one key; and what
- * the other checks throw for its operations. An operation of no known kind is KeyNotFound, as in etcd.
+ * Validates a transaction and its operations. Throws StoreError TooManyOps if a list exceeds `opsMax` (a nested
+ * transaction gets what its parent didn't use), and DuplicateKey if a put overlaps another put or a delete. As in etcd,
+ * an unknown operation is KeyNotFound.
  */
 export function checkTxn(request: TxnRequest, opsMax: number): void {
   checkOps(request, opsMax);
@@ -46,7 +46,7 @@ export function checkTxn(request: TxnRequest, opsMax: number): void {
   collectWrites(request.failure);
 }
 
-/** True for a transaction without a write in any branch, nested ones included: served as a read, never proposed. */
+/** Whether no branch writes, including nested ones. Such a transaction is served as a read, without a proposal. */
 export function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isReadOnlyOp) && request.failure.every(isReadOnlyOp);
 }
@@ -83,16 +83,16 @@ function checkOp({ request }: RequestOp, opsMax: number): void {
   }
 }
 
-/** Keys that a list of operations may put, and ranges that it may delete; nested transactions included. */
+/** The keys that operations may put and the ranges that they may delete, including in nested transactions. */
 interface Writes {
   readonly puts: Set<string>;
   readonly deletes: DeletedRanges;
 }
 
 /**
- * The writes of a list of operations; throws DuplicateKey where they meet. Deletes may overlap one another. A nested
- * transaction's two branches exclude each other and may put the same key. As in etcd, a delete is held against puts of
- * its own level and below and of later operations, not against an earlier sibling's.
+ * Throws DuplicateKey on overlapping writes. Deletes may overlap each other, and the two branches of a nested
+ * transaction may put the same key. As in etcd, a nested delete isn't checked against the puts of an earlier sibling
+ * transaction.
  */
 function collectWrites(ops: readonly RequestOp[]): Writes {
   const deletes = new DeletedRanges();
@@ -129,9 +129,9 @@ class DeletedRanges {
 
   add(key: Uint8Array, rangeEnd: Uint8Array): void {
     const { start, end, single } = keyRange(key, rangeEnd);
-    // etcd reads "\0", "to the last key", as an end below the start here: such a delete meets no put.
+    // etcd compares the end "\0" literally here, so an open-ended delete never conflicts with a put.
     if (!single && end === undefined) return;
-    // A single key is the range up to the next possible key.
+    // Represent a single key as [key, key + "\0").
     this.#add({ start, end: single ? `${start}\0` : end });
   }
 

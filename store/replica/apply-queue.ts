@@ -2,7 +2,7 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { Applied, Configure, StateMachine } from "../apply/types.ts";
 import type { Entry } from "../raft/types.ts";
 
-/** Committed entries on their way into the state, in stretches that leave the event loop to others; a large one takes several. */
+/** Applies committed entries in time slices, so that the event loop stays responsive. A large entry spans several. */
 export class ApplyQueue {
   readonly #state: Pick<StateMachine, "apply">;
   readonly #clock: Clock;
@@ -10,12 +10,12 @@ export class ApplyQueue {
   readonly #configure: Configure;
   readonly #onApplied: (applied: Applied) => void;
   #rounds: (readonly Entry[])[] = [];
-  /** Entries of the first round that were begun. */
+  /** How many entries of the first batch have been started. */
   #begun = 0;
-  /** The one that is being applied. */
+  /** The entry being applied. */
   #current: { readonly steps: Generator<undefined, Applied>; readonly bytes: number } | undefined;
 
-  /** A stretch ends with the step that takes it over `applyMs`. `configure` tells the core of a change that takes effect. */
+  /** A slice ends with the first step that exceeds `applyMs`. `configure` passes accepted changes to the Raft core. */
   constructor(options: {
     readonly state: Pick<StateMachine, "apply">;
     readonly clock: Clock;
@@ -34,14 +34,14 @@ export class ApplyQueue {
     return this.#rounds.length === 0 && this.#current === undefined;
   }
 
-  /** Takes a round's entries; the core bounds how much is handed out and not applied. */
+  /** Unbounded here, because the Raft core limits the outstanding bytes. */
   add(entries: readonly Entry[]): void {
     if (entries.length > 0) this.#rounds.push(entries);
   }
 
   /**
-   * Applies a stretch; returns the bytes of data that the entries that it finished carried. An entry that an earlier stretch
-   * began ends it: a flush has to find the state between two entries, and under long ones no other stretch need end there.
+   * Applies one time slice, and returns the payload bytes of the completed entries. Stops after finishing an entry from
+   * an earlier slice. Otherwise a run of large entries could starve flushes, which need an entry boundary.
    */
   applySome(): number {
     const isBegun = this.#current !== undefined;
@@ -60,7 +60,7 @@ export class ApplyQueue {
     return bytes;
   }
 
-  /** Forgets what is not applied, and gives up the entry at hand: the state can't be used any more. */
+  /** Drops the queue and abandons the current entry. The state machine is unusable afterwards. */
   abandon(): void {
     this.#current?.steps.return(undefined as never);
     this.#current = undefined;

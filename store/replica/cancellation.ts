@@ -1,4 +1,4 @@
-/** Somebody who waits, and may give up. */
+/** A caller that can cancel its request. */
 export interface Waits {
   readonly signal: AbortSignal;
 }
@@ -8,21 +8,21 @@ export interface CancelListener {
 }
 
 /**
- * A caller that makes its AbortSignal only when somebody asks for it. A signal with a listener costs a tenth of a put, and
- * a kilobyte of an idle watch. The static methods take any caller, and need no signal for the first listener of this one.
- * `signal` is a getter, so a spread does not copy it.
+ * A lazy AbortController. A real signal with a listener costs a tenth of a put, and a kilobyte per idle watch. The
+ * static methods accept any Cancellable, and create no signal for the first listener of a Cancellation. `signal` is a
+ * getter, so a spread doesn't copy it.
  */
 export class Cancellation implements Waits {
   #reason: unknown;
   #listener: CancelListener | undefined;
   #controller: AbortController | undefined;
 
-  /** Undefined while the caller has not given up. */
+  /** Returns undefined unless the caller has cancelled. */
   static reasonOf(caller: Waits): unknown {
     return #reason in caller ? caller.#reason : caller.signal.reason;
   }
 
-  /** The listener hears nothing if the caller has given up already. */
+  /** The listener isn't called if the caller has already cancelled. */
   static listen(caller: Waits, listener: CancelListener): void {
     if (#listener in caller && caller.#listener === undefined) caller.#listener = listener;
     else caller.signal.addEventListener("abort", listener);
@@ -43,7 +43,7 @@ export class Cancellation implements Waits {
     return this.#controller.signal;
   }
 
-  /** The first reason counts. It must not be undefined. */
+  /** Only the first call has an effect. `reason` must not be undefined. */
   cancel(reason: unknown): void {
     if (this.#reason !== undefined) return;
     this.#reason = reason;

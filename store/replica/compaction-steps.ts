@@ -2,49 +2,47 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { StoreError } from "../proto/errors.ts";
 import { PendingCall } from "./pending-call.ts";
 
-/** After this much work a compaction rests twice as long as it has worked, up to a limit. */
+/** After WORK_MS of work, compaction sleeps for SLEEP_FACTOR times the time that it worked, up to SLEEP_MS_MAX. */
 const WORK_MS = 1;
 const REST_FACTOR = 2;
 const REST_MS_MAX = 10;
 
 interface Pace {
   readonly clock: Clock;
-  /** The next step is due. */
+  /** Called when the next step is due. */
   readonly onRested: () => void;
 }
 
 /**
- * Drives the compaction of history from turn to turn: old records go, a step a turn, while calls are served; and knows when
- * all are gone. That of the log, which has nothing to do with it, is the Flusher's.
- * All members compact at the same time. Without rests, a put would wait for a step at each of its hops.
+ * Runs MVCC compaction in the background, one step per loop iteration. (Flusher compacts the Raft log.) It sleeps
+ * between steps because all members compact at once, and a put would otherwise wait for a step at every hop.
  */
 export class CompactionSteps {
   readonly #step: () => boolean;
   readonly #waiting = new Set<PendingCall<void>>();
-  /** A restart may have interrupted one. */
+  /** Initially true, because a restart may have interrupted a compaction. */
   #mayHaveWork = true;
   #isHeld = false;
   readonly #pace: Pace;
   #workedMs = 0;
   #isResting = false;
 
-  /** `step` does a bounded part; false when nothing is left. */
+  /** `step` does a bounded amount of work, and returns whether more remains. */
   constructor(step: () => boolean, pace: Pace) {
     this.#step = step;
     this.#pace = pace;
   }
 
-  /** Something was applied, which may have been a compaction. */
+  /** Call this after applying entries, any of which may have scheduled a compaction. */
   applied(): void {
     this.#mayHaveWork = true;
   }
 
-  /** There may be work that can be done now. */
   get isDue(): boolean {
     return this.#mayHaveWork && !this.#isHeld && !this.#isResting;
   }
 
-  /** Runs work that replaces the state: no step is done meanwhile, and the new state may have records to drop. */
+  /** Pauses compaction during a snapshot install. The new state may have an unfinished compaction. */
   async holding(work: () => Promise<void>): Promise<void> {
     this.#isHeld = true;
     try {
@@ -55,7 +53,7 @@ export class CompactionSteps {
     }
   }
 
-  /** Does a step; true when there is more to do. */
+  /** Returns whether work remains. */
   step(): boolean {
     const { clock } = this.#pace;
     const startMs = clock.monotonicMs();
@@ -66,7 +64,7 @@ export class CompactionSteps {
     return this.#mayHaveWork;
   }
 
-  /** Resolves when nothing is left to drop; rejects with the signal's reason. */
+  /** Resolves when no compaction work remains. Rejects with the signal's reason. */
   done({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     if (!this.#mayHaveWork) return Promise.resolve();
     if (signal.aborted) return Promise.reject(signal.reason);

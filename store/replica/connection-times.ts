@@ -1,19 +1,18 @@
-/** Since when each member can be reached, as far as the ticks of the election clock see. */
+/** Tracks how long each peer has been connected, sampled at every Raft tick. */
 export class ConnectionTimes {
   readonly #isActive: (id: bigint) => boolean;
-  /** When it was last seen to be away; a member that never was is not in here. */
+  /** When each peer was last seen offline, if ever. */
   readonly #awayMs = new Map<bigint, number>();
 
   constructor(isActive: (id: bigint) => boolean) {
     this.#isActive = isActive;
   }
 
-  /** To be called at each tick, with the members that there are. */
   tick(ids: Iterable<bigint>, nowMs: number): void {
     for (const id of ids) if (!this.#isActive(id)) this.#awayMs.set(id, nowMs);
   }
 
-  /** No tick from then on has seen it away. */
+  /** Whether the peer is connected now, and was at every tick since `sinceMs`. */
   isConnectedSince(id: bigint, sinceMs: number): boolean {
     return this.#isActive(id) && (this.#awayMs.get(id) ?? Number.NEGATIVE_INFINITY) < sinceMs;
   }

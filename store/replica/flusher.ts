@@ -3,8 +3,8 @@ import type { RaftCore } from "../raft/types.ts";
 import type { Wal } from "../wal/wal.ts";
 
 /**
- * Makes applied state durable in the background, by bytes and by time, and then lets go of the log below it: log and
- * WAL are cut only below an applied index that is flushed.
+ * Flushes the applied state in the background, triggered by size or age. Then compacts the Raft log and purges the WAL,
+ * never beyond the flushed index.
  */
 export class Flusher {
   readonly #state: Pick<StateMachine, "flush" | "flushedIndex">;
@@ -12,7 +12,7 @@ export class Flusher {
   readonly #wal: Pick<Wal, "cut">;
   readonly #limits: FlushLimits;
   readonly #onError: (error: unknown) => void;
-  /** When the oldest change that no flush covers was made; undefined: there is none. */
+  /** The time of the oldest unflushed change, if any. */
   #dirtySinceMs: number | undefined;
   #dirtyBytes = 0;
   #flushingBytes = 0;
@@ -33,18 +33,18 @@ export class Flusher {
     this.#onError = options.onError;
   }
 
-  /** The state changed; `bytes` is what the entries carried. */
+  /** Records a state change. `bytes` is the payload size of the applied entries. */
   changed(bytes: number, nowMs: number): void {
     this.#dirtySinceMs ??= nowMs;
     this.#dirtyBytes += bytes;
   }
 
-  /** True while more is applied and not flushed than the limit: the log in memory must not outgrow a slow backend. */
+  /** Whether unflushed bytes exceed the limit. This is the backpressure that bounds memory if the backend is slow. */
   get isBehind(): boolean {
     return this.#dirtyBytes + this.#flushingBytes > this.#limits.unflushedBytes;
   }
 
-  /** Begins a flush when one is due and none is under way. */
+  /** Starts a flush if one is due and none is running. */
   flushIfDue(nowMs: number): void {
     if (this.#isHeld || this.#flushing !== undefined || this.#dirtySinceMs === undefined) return;
     const isDue =
@@ -62,13 +62,13 @@ export class Flusher {
     );
   }
 
-  /** Waits for the flush that is under way, then makes everything durable. */
+  /** Waits for the running flush, then flushes the rest. */
   async flushAll(): Promise<void> {
     await this.#flushing;
     await this.#flush();
   }
 
-  /** Runs work during which log and state are replaced: the flush that is under way ends before, and none begins. */
+  /** Waits for the running flush, then runs `work` (a snapshot install) with flushing paused. */
   async holding(work: () => Promise<void>): Promise<void> {
     this.#isHeld = true;
     try {
@@ -79,7 +79,7 @@ export class Flusher {
     }
   }
 
-  /** Resolves when no flush is under way; its error has gone to `onError`. */
+  /** Waits for the running flush. Its error goes to `onError`. */
   async settled(): Promise<void> {
     await this.#flushing;
   }
@@ -87,20 +87,20 @@ export class Flusher {
   async #flush(): Promise<void> {
     await this.#state.flush();
     const { keptEntries: entries, keptBytes: bytes } = this.#limits;
-    // A snapshot is in the state before the core is told so.
+    // After a snapshot install, flushedIndex is briefly ahead of the Raft core's applied index.
     const index = Math.min(this.#state.flushedIndex, this.#core.status.applied);
     await this.#wal.cut(this.#core.compact(index, { entries, bytes }));
   }
 }
 
 export interface FlushLimits {
-  /** Bytes of applied entries after which a flush begins. */
+  /** A flush starts after this many payload bytes are applied. */
   readonly flushBytes: number;
-  /** Age of the oldest unflushed change after which one begins, checked every tick. */
+  /** A flush also starts when the oldest unflushed change reaches this age. Checked every tick. */
   readonly flushMs: number;
-  /** Bytes of entries that may be applied and not flushed before proposals are refused. */
+  /** Proposals are rejected above this many applied but unflushed bytes. */
   readonly unflushedBytes: number;
-  /** Entries, and bytes of them, that stay in the log though they are flushed, for followers that lag (etcd SnapshotCatchUpEntries). */
+  /** Flushed entries, and their bytes, to retain in the log for slow followers (etcd SnapshotCatchUpEntries). */
   readonly keptEntries: number;
   readonly keptBytes: number;
 }

@@ -5,13 +5,13 @@ import { NONE, type RaftCore, type SoftState } from "../raft/types.ts";
 import { ConnectionTimes } from "./connection-times.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
 
-/** Who leads, as far as calls wait for it: transfers, and what a timeout is put down to. */
+/** Tracks leader changes, runs leadership transfers, and classifies request timeouts. */
 export class Leadership {
   readonly #core: RaftCore;
   readonly #clock: Clock;
   readonly #limits: Pick<ReplicaLimits, "tickMs" | "electionTicks">;
   #leader = NONE;
-  /** When this member last saw a leader take over. */
+  /** When this member last saw a new leader. */
   #electedMs = Number.NEGATIVE_INFINITY;
   readonly #listeners = new Set<(state: SoftState) => void>();
   readonly #connections: ConnectionTimes;
@@ -41,15 +41,15 @@ export class Leadership {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Nobody else can lead a cluster of one: to wait for the next tick would only delay its start. */
+  /** A sole voter campaigns immediately, instead of waiting for the next tick. */
   membersChanged(): void {
     const { voters, votersOutgoing } = this.#core.confState;
     if (voters.length === 1 && votersOutgoing.length === 0) this.#core.campaign();
   }
 
   /**
-   * What a call that has waited in vain is told: a change of leaders takes with it what the old one had, and a lost connection
-   * what was on it (etcd server.go parseProposeCtxErr).
+   * Returns the error for a timed-out request that started at `sinceMs`, with a leader change or a lost connection as
+   * the likely cause (etcd server.go parseProposeCtxErr).
    */
   timeoutSince(sinceMs: number): StoreError {
     const lostMs = this.#electedMs - 2 * this.#electionMs;
@@ -57,7 +57,7 @@ export class Leadership {
     return new StoreError(this.#isConnectedSince(sinceMs) ? "Timeout" : "TimeoutConnectionLost");
   }
 
-  /** With the leader; a leader with a quorum. */
+  /** Whether a follower stayed connected to the leader, or the leader to a quorum. */
   #isConnectedSince(sinceMs: number): boolean {
     const { id, leader } = this.#core.status;
     if (leader === NONE) return true;
@@ -69,7 +69,7 @@ export class Leadership {
     return connected.length > voters.length / 2;
   }
 
-  /** Resolves when `to` leads; rejects with StoreError TimeoutLeaderTransfer after an election timeout, as the core gives up then. */
+  /** Resolves when `to` is the leader. Rejects with TimeoutLeaderTransfer after an election timeout, when Raft gives up. */
   async reached(to: bigint, { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const deadlineMs = this.#clock.monotonicMs() + this.#electionMs;
     while (this.#core.status.leader !== to) {
@@ -78,7 +78,7 @@ export class Leadership {
     }
   }
 
-  /** A leader that is no voter any more leads only until somebody else can. */
+  /** Samples the connections. A leader that is no longer a voter also tries to transfer leadership. */
   tick(): void {
     const { role, id, transferee } = this.#core.status;
     const others = this.#core.confState.voters.filter((voter) => voter !== id);
@@ -88,16 +88,16 @@ export class Leadership {
     if (successor !== undefined) this.#core.transferLeader(successor);
   }
 
-  /** A leader that leaves lets another one lead, so that nobody waits out an election timeout. Never throws. */
+  /** Transfers leadership before shutdown, which saves the cluster an election timeout. Never throws. */
   async handOver(): Promise<void> {
     const successor = this.#core.status.role === "leader" ? this.#successor() : undefined;
     if (successor === undefined) return;
     this.#core.transferLeader(successor);
-    // It may be slow, or gone: then the others elect by themselves.
+    // If the successor is slow or offline, the others hold a normal election.
     await this.reached(successor, { signal: new AbortController().signal }).catch(() => undefined);
   }
 
-  /** Of the voters that are heard of, the one with the longest log. */
+  /** Returns the active voter with the highest match index. */
   #successor(): bigint | undefined {
     const { id } = this.#core.status;
     const others = [...this.#core.progress()].filter(

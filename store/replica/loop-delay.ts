@@ -1,4 +1,4 @@
-/** How late the event loop was for a replica's ticks, in milliseconds: work that holds it makes heartbeats late. */
+/** Event loop lag, measured at the Raft ticks. Lag delays heartbeats. */
 export class LoopDelay {
   #lastMs = 0;
   #maxMs = 0;
@@ -8,12 +8,12 @@ export class LoopDelay {
     this.#maxMs = Math.max(this.#maxMs, this.#lastMs);
   }
 
-  /** At the last tick. */
+  /** The lag at the last tick. */
   get lastMs(): number {
     return this.#lastMs;
   }
 
-  /** The longest since the last call, which it begins anew: one reader scrapes it. */
+  /** Returns and resets the maximum, so there can be only one reader. */
   takeMaxMs(): number {
     const maxMs = this.#maxMs;
     this.#maxMs = 0;

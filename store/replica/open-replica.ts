@@ -23,8 +23,8 @@ import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "./replica-limits.ts"
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 
 /**
- * etcd's server, with the pre-vote that it has on by default. A leader that is removed goes on, until the others know of it
- * and another one leads: would it step down at once, the last of them could wait for its vote for ever.
+ * As in etcd's server. A removed leader keeps leading until it has transferred leadership. If it stepped down at once,
+ * a member that hasn't learned of the removal could wait for its vote forever.
  */
 const POLICY: RaftPolicy = {
   preVote: true,
@@ -36,37 +36,37 @@ const POLICY: RaftPolicy = {
 
 export interface ReplicaOptions<State extends DrivenState> {
   readonly disk: Disk;
-  /** Of the WAL; made when absent. One process at a time, which is the caller's to see to (base/folder-lock). */
+  /** The WAL folder, created if missing. The caller must hold the data folder's lock. */
   readonly folder: string;
   readonly clock: Clock;
   readonly later?: Later;
   readonly random: Random;
   readonly logger: Logger;
-  /** For a new log. An existing one keeps the ids it was made with (as etcd does), and the replica has those. `memberId` 0n: there is one. */
+  /** Used only for a new WAL. As in etcd, an existing one keeps its ids. `memberId` may be 0n if the WAL exists. */
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** What the log of a new cluster begins with, the same on each of its members; empty for one that joins a cluster. */
+  /** The bootstrap entries of a new cluster, identical on all members. Empty when joining a cluster. */
   readonly firstEntries: readonly Entry[];
   /**
-   * Given for a log that is to go on without the other members: all of it is committed, and behind it the changes of the
-   * configuration that this gives for the entries behind the state.
+   * Set for --force-new-cluster. Given the unapplied entries, returns the configuration changes to append. The whole
+   * log then counts as committed.
    */
   readonly force?: (unapplied: readonly Entry[], identity: WalIdentity) => readonly Uint8Array[];
-  /** As the backend holds it; what the log has behind its applied index is applied again. */
+  /** Loaded from the backend. Log entries after its applied index are replayed. */
   readonly state: State;
   readonly snapshots: SnapshotStore;
-  /** Makes the way to the other members; what comes from them goes to `handler`. */
+  /** Creates the peer transport, which passes incoming messages to `handler`. */
   readonly connect: (handler: PeerHandler, identity: WalIdentity) => PeerTransport;
-  /** The table of members may have changed. */
+  /** Called when the membership may have changed. */
   readonly onMembers?: () => void;
-  /** Called once when a write or a sync has failed: the process must end, everything is rejected with Stopped. */
+  /** Called once if a write or sync fails. All requests are rejected with Stopped, and the process must exit. */
   readonly onFatal: (error: unknown) => void;
   readonly limits?: Partial<ReplicaLimits>;
-  /** Of the log that the backend belongs to; undefined while it belongs to none. */
+  /** The WAL id recorded in the backend, if any. */
   readonly logId?: bigint | undefined;
-  /** Told the log's id before the first entry is applied, to be noted in the backend with it. */
+  /** Called with the WAL's id before the first entry is applied, so that the backend can record it. */
   readonly onLogId?: (logId: bigint, identity: WalIdentity) => void;
-  /** Makes the consensus core; absent: {@link Raft}. */
+  /** Defaults to {@link RawNode}. */
   readonly createCore?: CreateCore;
 }
 
@@ -75,9 +75,8 @@ export type CreateCore = (start: RaftStart, options: RaftOptions) => RaftCore;
 const createRaft: CreateCore = (start, options) => new Raft(start, options);
 
 /**
- * Opens the WAL and starts a member. A sole voter is awaited until it serves: it leads, and every entry of its log is
- * applied; a member among others is not, it may have to wait for them. With a whole {@link StateMachine} the result is a
- * {@link Replica}. The caller closes it before the state's backend. Throws WalError.
+ * Opens the WAL and starts a member. For a sole voter, waits until it is the leader and has applied its whole log. With
+ * a full {@link StateMachine}, the result is a {@link Replica}. Close it before the backend. Throws WalError.
  */
 export async function openReplica<State extends DrivenState>(
   options: ReplicaOptions<State>,
@@ -87,7 +86,7 @@ export async function openReplica<State extends DrivenState>(
   const asked = { clusterId: options.clusterId, memberId: options.memberId };
   const after = { index: state.appliedIndex, term: state.appliedTerm };
   const { segmentBytes, keptEntries: entries, keptBytes: bytes } = limits;
-  // So that a follower that lagged before this start needs no snapshot after it.
+  // Load some applied entries too, so that a slow follower needs no snapshot after this restart.
   const keep = { entries, bytes };
   const opened = await Wal.open({ ...options, identity: asked, after, keep, segmentBytes });
   const { wal, identity } = opened;
@@ -130,7 +129,7 @@ export async function openReplica<State extends DrivenState>(
   }
 }
 
-/** A new log begins with the entries of its cluster, as if a leader of the first term had committed them (etcd bootstrap). */
+/** Seeds a new log with the bootstrap entries, as if they were committed in term 1 (etcd raft Bootstrap). */
 async function begin<State extends DrivenState>(
   options: ReplicaOptions<State>,
   opened: OpenedWal,
@@ -138,7 +137,7 @@ async function begin<State extends DrivenState>(
   const { firstEntries, state, clusterId } = options;
   const { wal, identity, hardState, entries, compacted } = opened;
   const isNew = hardState.term === 0 && entries.length === 0 && state.appliedIndex === 0;
-  // A folder that was made for another cluster joins that one, whatever this start asks for.
+  // A WAL that was created for another cluster gets no bootstrap entries, and rejoins that cluster.
   if (!isNew && options.force !== undefined) return forced(options, opened, options.force);
   if (!isNew || firstEntries.length === 0 || identity.clusterId !== clusterId) {
     return { hardState, entries, compacted };
@@ -149,8 +148,8 @@ async function begin<State extends DrivenState>(
 }
 
 /**
- * All of its log counts as committed: what is not known to be so may have been acknowledged by the members that are lost (etcd
- * drops it). The changes are in a term of their own, so that no member that comes back has an entry of the same index and term.
+ * Treats the whole log as committed, because the lost members may have committed its tail (etcd discards it). The
+ * changes get a new term, so that a returning member can't have a different entry with the same index and term.
  */
 async function forced<State extends DrivenState>(
   { state, logger }: ReplicaOptions<State>,
@@ -185,7 +184,7 @@ function isSoleVoter<State extends DrivenState>(
   return state.appliedIndex === 0 ? firstEntries.length === 1 : voters.length === 1 && voters[0] === memberId;
 }
 
-/** A read that waits for the leader's first own entry waits for everything before it, however long the log is. */
+/** A read index waits for the new leader's no-op entry, and so for the whole log. Retries because replay can be slow. */
 async function serving(loop: ReadyLoop<DrivenState>): Promise<void> {
   const { signal } = new AbortController();
   for (;;) {

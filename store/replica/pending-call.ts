@@ -1,6 +1,6 @@
 import { type CancelListener, Cancellation, type Waits } from "./cancellation.ts";
 
-/** A caller that waits for a value until a deadline, or until it gives up. It is settled once, and later tries do nothing. */
+/** A request that waits for a result until its deadline or cancellation. Only the first settlement counts. */
 export class PendingCall<T> implements CancelListener {
   readonly promise: Promise<T>;
   /** On the monotonic clock. */
@@ -10,13 +10,13 @@ export class PendingCall<T> implements CancelListener {
   #resolve: ((value: T) => void) | undefined;
   #reject: ((reason: unknown) => void) | undefined;
 
-  /** `onAbort` runs when the caller gives up, so that the owner forgets the call. */
+  /** `onAbort` runs when the caller cancels, so that the owner can drop the call. */
   constructor(options: {
     readonly deadlineMs: number;
     readonly caller: Waits;
     readonly onAbort?: () => void;
   }) {
-    // V8 compiles this form inline, and not Promise.withResolvers().
+    // V8 inlines this form, but not Promise.withResolvers().
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;

@@ -7,7 +7,7 @@ import type { Wal, WalIdentity } from "../wal/wal.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 
-/** What the loop needs of a state machine. */
+/** The part of the state machine that the loop uses. */
 export type DrivenState = Pick<
   StateMachine,
   "appliedIndex" | "appliedTerm" | "flushedIndex" | "confState" | "apply" | "compactStep" | "flush"
@@ -24,8 +24,8 @@ export interface ReadyLoopOptions<State extends DrivenState> {
   readonly later: Later;
   readonly logger: Logger;
   readonly limits: ReplicaLimits;
-  /** The configuration, or the table of members, may have changed. */
+  /** Called when the configuration or the membership may have changed. */
   readonly onMembers: () => void;
-  /** Called once, when nothing can be promised any more (a failed write or sync): the process must end. */
+  /** Called once on an unrecoverable error, such as a failed write or sync. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }

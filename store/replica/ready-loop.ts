@@ -22,8 +22,9 @@ import { WaitingCalls } from "./waiting-calls.ts";
 import { WalWriter } from "./wal-writer.ts";
 
 /**
- * Drives the consensus core (etcd server/etcdserver/raft.go and server.go): proposals of an event-loop turn go into one
- * WAL write; while it is under way the next gathers; what is committed is applied in stretches, and then answered.
+ * Drives the Raft core (etcd server/etcdserver/raft.go and server.go). The proposals of one event loop turn share a WAL
+ * write, and the next batch accumulates while it runs. Committed entries are applied in time slices, which resolves
+ * their requests.
  */
 export class ReadyLoop<State extends DrivenState>
   implements Omit<Replica, "state">, PeerHandler, AsyncDisposable
@@ -151,7 +152,7 @@ export class ReadyLoop<State extends DrivenState>
     return this.#core.progress();
   }
 
-  /** Why the replica has failed; undefined while it has not. */
+  /** The fatal error, or undefined if the replica hasn't failed. */
   get failure(): unknown {
     return this.#shutdown.failure;
   }
@@ -197,7 +198,7 @@ export class ReadyLoop<State extends DrivenState>
     const { snapshot } = message;
     await this.#snapshots.receive(snapshot, body);
     this.receive(message);
-    // Its sender leads no longer: nothing will install it.
+    // Raft ignored the snapshot, for example because its sender is no longer the leader.
     if (this.#core.status.commit < snapshot.index) await this.#snapshots.forget(snapshot);
   }
 
@@ -207,8 +208,8 @@ export class ReadyLoop<State extends DrivenState>
   }
 
   /**
-   * Accepts nothing more (Stopped), hands leadership over, lets what was accepted finish, flushes the state and closes the
-   * WAL; the state's backend stays its owner's. Idempotent.
+   * Rejects new requests with Stopped, drains accepted ones, transfers leadership, flushes the state and closes the
+   * WAL. Doesn't close the backend. Idempotent.
    */
   close(): Promise<void> {
     if (this.#shutdown.isRunning) this.#schedule();
@@ -219,7 +220,7 @@ export class ReadyLoop<State extends DrivenState>
     return this.close();
   }
 
-  /** A turn after the event loop has taken in what is there, so that one write carries all of it. */
+  /** Schedules an iteration after the pending I/O callbacks, so that their proposals share one write. */
   #schedule(): void {
     if (this.#turnIsDue) return;
     this.#turnIsDue = true;
@@ -235,7 +236,7 @@ export class ReadyLoop<State extends DrivenState>
       this.#calls.give();
       this.#rounds.run(persisted);
       this.#calls.appliedTo(this.#core.status.applied);
-      // The disk works while this thread applies.
+      // Applying overlaps with the WAL write that was just started.
       this.#apply();
       this.#compact();
       this.#flusher.flushIfDue(this.#options.clock.monotonicMs());
@@ -246,7 +247,7 @@ export class ReadyLoop<State extends DrivenState>
     }
   }
 
-  /** Applies for {@link ReplicaLimits.applyMs} at most; the rest waits for the next turn. */
+  /** Applies for about {@link ReplicaLimits.applyMs}, and leaves the rest for the next iteration. */
   #apply(): void {
     if (this.#toApply.isEmpty) return;
     const startMs = this.#options.clock.monotonicMs();

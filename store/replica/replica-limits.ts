@@ -3,22 +3,22 @@ import type { FlushLimits } from "./flusher.ts";
 
 const MIB = 1024 * 1024;
 
-/** Every bound and period of a replica. */
+/** All limits and intervals of a replica. */
 export interface ReplicaLimits extends RaftLimits, FlushLimits {
-  /** Period of the election clock (etcd `--heartbeat-interval`). */
+  /** The Raft tick interval (etcd `--heartbeat-interval`). */
   readonly tickMs: number;
-  /** How long a call may wait (etcd: 5 s and two election timeouts). */
+  /** etcd uses 5 s plus two election timeouts. */
   readonly requestTimeoutMs: number;
-  /** Committed entries that may wait to be applied before proposals are refused (etcd v3_server.go). */
+  /** Proposals are rejected above this many committed but unapplied entries (etcd v3_server.go). */
   readonly unappliedEntries: number;
-  /** Calls of propose, and of readIndex, that wait. */
+  /** Outstanding `propose` calls, and outstanding `readIndex` calls. */
   readonly waitingProposals: number;
   readonly waitingReads: number;
-  /** A question for a read index that has no answer for this long is asked again (etcd: 500 ms). */
+  /** An unanswered ReadIndex request is retried after this long (etcd: 500 ms). */
   readonly readRetryMs: number;
-  /** Bytes of entries in one batch of the WAL, after which it takes no more rounds. */
+  /** A soft limit on the payload bytes in one WAL batch. */
   readonly writeBytes: number;
-  /** Longest stretch of applying before other work gets its turn. */
+  /** The length of an apply time slice. */
   readonly applyMs: number;
   /** Size of a WAL segment. */
   readonly segmentBytes: number;

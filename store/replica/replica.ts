@@ -6,51 +6,44 @@ import type { RaftStatus, SoftState } from "../raft/types.ts";
 export interface ProposeOptions {
   readonly signal: AbortSignal;
   /**
-   * Only into the log of this member, and only while it leads in this term: otherwise NotLeader. Without it a proposal goes to
-   * whoever leads.
+   * If set, fails with NotLeader unless this member is the leader in this term. Otherwise the proposal is forwarded to
+   * the current leader.
    */
   readonly leaderTerm?: number;
 }
 
-/**
- * One member's replicated state machine as the services see it: what stands between them and propose → WAL → apply.
- * With one member or five, nothing above this line changes.
- */
+/** The replicated state machine as the services see it. Hides Raft, the WAL and the size of the cluster. */
 export interface Replica {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly status: RaftStatus;
-  /** That of `status`, for each answer. */
+  /** Equal to `status.term` but allocation-free, because every response header needs it. */
   readonly term: number;
   readonly state: StateMachine;
   /**
-   * Proposes a marshalled InternalRaftRequest whose header carries `requestId` and resolves with its outcome once it is
-   * durable (fsynced by a quorum) and applied. Rejects with StoreError: Timeout, Stopped, NoLeader, TooManyRequests
-   * (more than the limit of proposals is waiting).
+   * Proposes a marshalled InternalRaftRequest whose header carries `requestId`. Resolves once a quorum has persisted it
+   * and this member has applied it. Rejects with StoreError, such as Timeout, Stopped or TooManyRequests.
    */
   propose(requestId: bigint, data: Uint8Array, options: ProposeOptions): Promise<ApplyOutcome>;
-  /** Like propose, for a change of the configuration whose context names the request (configuration.proto). */
+  /** Like `propose`, for a configuration change whose context carries `requestId` (configuration.proto). */
   proposeConfChange(
     requestId: bigint,
     change: ConfChange,
     options: { readonly signal: AbortSignal },
   ): Promise<ApplyOutcome>;
   /**
-   * Hands leadership to a voter and resolves when this member sees it lead. Rejects with StoreError TimeoutLeaderTransfer
-   * after an election timeout.
+   * Transfers leadership to a voter, and resolves when this member sees it as the leader. Rejects with StoreError
+   * TimeoutLeaderTransfer after an election timeout.
    */
   transferLeader(to: bigint, options: { readonly signal: AbortSignal }): Promise<void>;
-  /**
-   * From now on `listener` is told each change of role, leader or term, after it has come about; it must not throw. Gives what
-   * ends that.
-   */
+  /** Calls `listener` after each change of role, leader or term. It must not throw. Returns an unsubscribe function. */
   onLeadership(listener: (state: SoftState) => void): () => void;
-  /** How far each member is, as the leader knows; empty at others. */
+  /** Each member's replication progress. Empty unless this member is the leader. */
   progress(): ReadonlyMap<bigint, ProgressView>;
   /** Resolves when the applied state may serve a linearizable read that arrived before the call. */
   readIndex(options: { readonly signal: AbortSignal }): Promise<void>;
-  /** Resolves when the records that a compaction applied so far has to drop are gone. Rejects with StoreError Stopped. */
+  /** Resolves when all applied compactions have physically finished. Rejects with StoreError Stopped. */
   compacted(options: { readonly signal: AbortSignal }): Promise<void>;
-  /** A request id no other member and no earlier run uses (etcd `idutil`: member, time, counter). */
+  /** Returns an id that is unique across members and restarts (etcd `idutil`). */
   nextRequestId(): bigint;
 }

@@ -4,9 +4,9 @@ const LOW_16 = 0xffffn;
 const LOW_40 = (1n << 40n) - 1n;
 
 /**
- * Makes request ids that no other member and no earlier run of this one uses (the layout of etcd's `idutil`): the
- * member id's low 16 bits, then 40 bits of wall time in milliseconds, then 8 bits of a counter that carries over into
- * the time, which cannot catch up with the clock below 256 ids a millisecond.
+ * Generates request ids that are unique across members and restarts, in the layout of etcd's `idutil`: 16 bits of
+ * member id, 40 bits of wall time in milliseconds, and an 8-bit counter that overflows into the time. Below 256 ids per
+ * millisecond, it never overtakes the clock.
  */
 export function createRequestIds(memberId: bigint, clock: Clock): () => bigint {
   const prefix = (memberId & LOW_16) << 48n;

@@ -14,8 +14,8 @@ export interface RoundsOptions {
 }
 
 /**
- * Takes the core's rounds to where they belong (etcd-io/raft doc.go, AsyncStorageWrites): messages leave at once, while the
- * disk works; what promises something leaves when it is on this member's disk.
+ * Routes the contents of each Ready (etcd-io/raft doc.go, AsyncStorageWrites). Messages are sent in parallel with the
+ * WAL write. Votes and acknowledgements are sent after it.
  */
 export class Rounds {
   readonly #options: RoundsOptions;
@@ -24,7 +24,7 @@ export class Rounds {
     this.#options = options;
   }
 
-  /** Tells the core what is on disk, takes all that it has to do, and sets the disk to work on it. */
+  /** Reports completed writes to the Raft core, drains its Ready batches, and starts the next WAL write. */
   run(persisted: readonly Write[]): void {
     let done = persisted;
     do {

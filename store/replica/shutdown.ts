@@ -11,7 +11,7 @@ import type { WalWriter } from "./wal-writer.ts";
 
 type Phase = "running" | "closing" | "closed" | "failed";
 
-/** What a loop is made of, as far as it has an end. */
+/** The components of a ReadyLoop that need to be stopped. */
 export interface LoopParts {
   readonly calls: Pick<WaitingCalls, "stop" | "abort">;
   readonly toApply: Pick<ApplyQueue, "abandon">;
@@ -24,7 +24,7 @@ export interface LoopParts {
   readonly wal: Pick<Wal, "close">;
 }
 
-/** How a loop ends: closed, when what it has accepted is done, or failed, at once. */
+/** The lifecycle of a ReadyLoop: a graceful close that drains accepted requests, or an immediate failure. */
 export class Shutdown {
   readonly #parts: LoopParts;
   readonly #onFatal: (error: unknown) => void;
@@ -42,17 +42,16 @@ export class Shutdown {
     return this.#phase === "running";
   }
 
-  /** The loop has nothing more to do. */
   get isOver(): boolean {
     return this.#phase === "failed" || this.#phase === "closed";
   }
 
-  /** Undefined while it has not failed. */
+  /** Undefined unless the loop has failed. */
   get failure(): unknown {
     return this.#failure;
   }
 
-  /** Nothing that was accepted is left to do: one that closes goes on. */
+  /** Call this when all accepted work is done. It lets a pending close proceed. */
   idle(): void {
     if (this.#phase === "closing") this.#drained.resolve();
   }
@@ -70,7 +69,7 @@ export class Shutdown {
     this.#onFatal(error);
   }
 
-  /** Ends or awaits the calls, hands leadership over, flushes the state and closes the WAL. Idempotent. */
+  /** Drains or rejects the requests, transfers leadership, flushes the state and closes the WAL. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

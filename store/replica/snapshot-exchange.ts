@@ -7,40 +7,37 @@ import type { SnapshotMessage } from "../raft/message.ts";
 import type { HardState, SnapshotMeta } from "../raft/types.ts";
 import type { Wal } from "../wal/wal.ts";
 
-/** A copy of the state to be sent, and what it holds. */
+/** A temporary copy of the state, to send to a follower. */
 export interface OutgoingSnapshot {
   readonly meta: SnapshotMeta;
   readonly content: SnapshotContent;
-  /** Lets go of the copy. Idempotent. */
+  /** Idempotent. */
   remove(): Promise<void>;
 }
 
-/** Where a replica's snapshots are made, kept and installed. */
+/** Creates, stores and installs a replica's snapshots. */
 export interface SnapshotStore {
-  /** Copies what is applied. */
+  /** Copies the applied state. */
   make(options: { readonly signal: AbortSignal }): Promise<OutgoingSnapshot>;
-  /** Takes a snapshot durably, to be installed later, or never. */
+  /** Durably stores an incoming snapshot, without installing it. */
   receive(meta: SnapshotMeta, body: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Lets go of a received snapshot that the core has not taken. */
+  /** Removes a received snapshot that Raft has ignored. */
   forget(meta: SnapshotMeta): Promise<void>;
   /**
-   * Makes a received snapshot the state, durably. The log begins behind it already: after a crash in between, the opener
-   * finds the received file and installs it before anything else.
+   * Durably replaces the state with a received snapshot. The WAL has already been reset, so after a crash the
+   * installation is completed at startup.
    */
   install(meta: SnapshotMeta): Promise<void>;
 }
 
 /**
- * After a second failure in a row, and doubled with each that follows: a follower whose disk is full would be sent its
- * snapshot again at once, for ever, and each one costs both sides a copy of the state.
+ * Exponential backoff, from the second consecutive failure. Without it, a follower with a full disk would be sent
+ * snapshots in a tight loop, each costing both sides a copy of the state.
  */
 const RETRY_MS = 100;
 const RETRY_MS_MAX = 5_000;
 
-/**
- * Snapshots between this member and the others: sends them to followers, one at a time each, beside everything else, and
- * tells how it went; takes and installs those of a leader.
- */
+/** Sends snapshots in the background, one at a time per follower, and receives and installs the leader's snapshots. */
 export class SnapshotExchange {
   readonly #store: SnapshotStore;
   readonly #wal: Pick<Wal, "reset">;
@@ -49,7 +46,7 @@ export class SnapshotExchange {
   readonly #logger: Logger;
   readonly #onSent: (to: bigint, outcome: "delivered" | "failed") => void;
   readonly #sending = new Map<bigint, Promise<void>>();
-  /** Failures in a row. */
+  /** Consecutive failures by follower. */
   readonly #failures = new Map<bigint, number>();
   readonly #stopping = new AbortController();
 
@@ -69,7 +66,7 @@ export class SnapshotExchange {
     this.#onSent = options.onSent;
   }
 
-  /** Begins to send; while one is on its way to this follower, another one fails at once. */
+  /** Starts sending. Reports failure immediately if a snapshot is already in flight to this follower. */
   send(message: SnapshotMessage): void {
     const { to } = message;
     if (this.#sending.has(to)) {
@@ -89,19 +86,18 @@ export class SnapshotExchange {
     );
   }
 
-  /** Takes a snapshot durably, before the core hears of it. */
+  /** Durably stores a snapshot. Call it before stepping its message. */
   receive(meta: SnapshotMeta, body: AsyncIterable<Uint8Array>): Promise<void> {
     return this.#store.receive(meta, body);
   }
 
-  /** For one that the core has not taken. */
   forget(meta: SnapshotMeta): Promise<void> {
     return this.#store.forget(meta);
   }
 
   /**
-   * Makes a snapshot that was received log and state. The log first: one that begins behind its state is an error, unless
-   * the received snapshot is there to be installed.
+   * Resets the WAL, then replaces the state. After a crash in between, startup finds a WAL that is ahead of the
+   * backend, and installs the received file.
    */
   async install(meta: SnapshotMeta, hardState: HardState): Promise<void> {
     const { index, term } = meta;
@@ -111,13 +107,13 @@ export class SnapshotExchange {
     this.#logger.info({ index, term }, "snapshot was installed");
   }
 
-  /** Breaks off what is on its way. Idempotent. */
+  /** Aborts all transfers. Idempotent. */
   async close(): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#sending.values());
   }
 
-  /** The core sends the next one as soon as it hears of the failure: it is told when that is due. */
+  /** Backs off by delaying the failure report, because Raft retries soon after it. */
   async #fail(to: bigint, error: unknown): Promise<void> {
     const { signal } = this.#stopping;
     if (signal.aborted) return;
@@ -137,7 +133,7 @@ export class SnapshotExchange {
     const member = idText(message.to);
     try {
       this.#logger.info({ member, index: meta.index, bytes: content.bytes }, "sending a snapshot");
-      // The copy is newer than the core's description of it: time has passed.
+      // Use the copy's metadata, which may be newer than that in Raft's message.
       await this.#transport.sendSnapshot({ ...message, snapshot: meta }, content, { signal });
       this.#logger.info({ member, index: meta.index }, "snapshot was delivered");
     } finally {

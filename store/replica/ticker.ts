@@ -1,13 +1,13 @@
 import type { Clock } from "../../base/async/clock.ts";
 import type { LoopDelay } from "./loop-delay.ts";
 
-/** The election clock: a tick each period, and how late the event loop was for it. */
+/** Generates the Raft ticks, and measures event loop lag. */
 export class Ticker {
   readonly #loopDelay: LoopDelay;
   readonly #stopping = new AbortController();
   readonly #ticking: Promise<void>;
 
-  /** `onTick` is told the monotonic time; what it throws ends the clock and goes to `onError`. */
+  /** `onTick` receives the monotonic time. If it throws, the ticker stops and calls `onError`. */
   constructor(options: {
     readonly clock: Clock;
     readonly tickMs: number;
@@ -19,7 +19,7 @@ export class Ticker {
     this.#ticking = this.#tick(options).catch(options.onError);
   }
 
-  /** No tick comes after it resolves. Idempotent. */
+  /** No tick fires after this resolves. Idempotent. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#ticking;

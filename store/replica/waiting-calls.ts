@@ -16,15 +16,15 @@ export interface WaitingCallsOptions {
   readonly limits: ReplicaLimits;
   readonly leadership: Pick<Leadership, "timeoutSince">;
   readonly nextContext: () => bigint;
-  /** Messages to this leader would arrive, as far as is known. */
+  /** Whether this leader is local or currently connected. */
   readonly isReachable: (leader: bigint) => boolean;
-  /** More is applied and not flushed than may be. */
+  /** Whether the unflushed bytes exceed their limit. */
   readonly isFlushBehind: () => boolean;
-  /** There is something to do. */
+  /** Wakes up the loop. */
   readonly onCall: () => void;
 }
 
-/** The calls that wait for the core: proposals for their outcome, reads for their index. All have deadlines and bounds. */
+/** Admission control, deadlines and retries for outstanding proposals and linearizable reads. */
 export class WaitingCalls {
   readonly #options: WaitingCallsOptions;
   readonly #proposals = new WaitingProposals();
@@ -56,7 +56,7 @@ export class WaitingCalls {
     return this.#reads.add({ deadlineMs: clock.monotonicMs() + limits.requestTimeoutMs, caller });
   }
 
-  /** Gives the core what it has not got yet. */
+  /** Passes unsent proposals and the next read batch to the Raft core. */
   give(): void {
     const { core, clock } = this.#options;
     this.#proposals.sendAgain();
@@ -75,13 +75,13 @@ export class WaitingCalls {
     this.#reads.appliedTo(index);
   }
 
-  /** What a former leader was asked, nobody may answer. */
+  /** Retries the in-flight read, which the old leader may never answer. */
   leaderChanged(): void {
     this.#reads.askAgain();
     if (this.#isStopped) this.#endHopeless();
   }
 
-  /** Ends what has waited too long, and asks again what may be lost. */
+  /** Expires overdue requests, and retries a read that may have been lost. */
   tick(nowMs: number): void {
     const { leadership, limits } = this.#options;
     this.#proposals.expire(nowMs, (sinceMs) => leadership.timeoutSince(sinceMs));
@@ -89,14 +89,14 @@ export class WaitingCalls {
     this.#reads.askAgain(nowMs - limits.readRetryMs);
   }
 
-  /** Refuses new calls, and ends those of which nothing can come; the others are let finish. */
+  /** Rejects new requests and unsent proposals. The rest may finish, as long as there is a leader. */
   stop(): void {
     this.#isStopped = true;
     this.#proposals.rejectUnsent(new StoreError("Stopped"));
     this.#endHopeless();
   }
 
-  /** Ends all calls. */
+  /** Rejects all requests with Stopped. */
   abort(): void {
     this.#isStopped = true;
     const stopped = new StoreError("Stopped");
@@ -104,7 +104,7 @@ export class WaitingCalls {
     this.#reads.rejectAll(stopped);
   }
 
-  /** Who stops does not wait out deadlines where nobody leads: what was sent may still be applied, by others. */
+  /** During shutdown, don't wait for deadlines if there is no leader. Proposals already sent may still commit. */
   #endHopeless(): void {
     if (this.#options.core.status.leader === NONE) this.abort();
   }
@@ -132,7 +132,7 @@ export class WaitingCalls {
     const { core, isReachable } = this.#options;
     if (leaderTerm !== undefined && (core.status.role !== "leader" || core.term !== leaderTerm))
       return "notLeader";
-    // What would be sent to a leader that is known to be away would be lost: it waits for the next one.
+    // Forwarding to an offline leader would lose the proposal, so hold it until a leader is reachable.
     if (!isReachable(core.leader)) return "noLeader";
     return proposal instanceof Uint8Array ? core.propose(proposal) : core.proposeConfChange(proposal);
   }
@@ -142,7 +142,7 @@ export class WaitingCalls {
     return Cancellation.reasonOf(caller) ?? (isFull ? new StoreError("TooManyRequests") : undefined);
   }
 
-  /** More proposals would only make the queue longer (etcd maxGapBetweenApplyAndCommitIndex). */
+  /** Backpressure from a slow apply or flush (etcd maxGapBetweenApplyAndCommitIndex). */
   #isOverloaded(): boolean {
     const { core, limits, isFlushBehind } = this.#options;
     return core.unappliedEntries > limits.unappliedEntries || isFlushBehind();

@@ -5,7 +5,7 @@ import type { ProposeOutcome } from "../raft/types.ts";
 import type { Waits } from "./cancellation.ts";
 import { PendingCall } from "./pending-call.ts";
 
-/** "notLeader": this member does not lead as the proposal asks for. */
+/** "notLeader": this member isn't the leader in the proposal's `leaderTerm`. */
 type SendOutcome = ProposeOutcome | "notLeader";
 
 const RENEWAL_ADDS_MIN = 2048;
@@ -15,13 +15,13 @@ interface Waiting {
   readonly requestId: bigint;
   readonly call: PendingCall<ApplyOutcome>;
   readonly sinceMs: number;
-  /** Gives it to the core; undefined once the core, or a leader, may have it: from then on it is never sent again. */
+  /** Submits the proposal to Raft. Cleared afterwards, because resending it could apply it twice. */
   send: (() => SendOutcome) | undefined;
 }
 
-/** The callers of propose, by request id, until their entry is applied. */
+/** Tracks proposals by request id until their entries are applied (etcd pkg/wait). */
 export class WaitingProposals {
-  /** In the order of adding, which is that of deadlines. */
+  /** In insertion order, which is also deadline order. */
   #calls = new Map<number, Waiting>();
   #unsent = 0;
   #addsUntilRenewal = RENEWAL_ADDS_MIN;
@@ -31,8 +31,8 @@ export class WaitingProposals {
   }
 
   /**
-   * Sends a proposal, now or, while there is no leader to take it, by {@link sendAgain}. `send` is called until it says
-   * anything but "noLeader" or "transferring", in the order of adding.
+   * Sends a proposal. While `send` returns "noLeader" or "transferring", {@link sendUnsent} retries it, in insertion
+   * order.
    */
   add(
     requestId: bigint,
@@ -59,7 +59,6 @@ export class WaitingProposals {
     return call.promise;
   }
 
-  /** There may be a leader now. */
   sendAgain(): void {
     if (this.#unsent === 0) return;
     for (const waiting of this.#calls.values()) {
@@ -67,12 +66,12 @@ export class WaitingProposals {
     }
   }
 
-  /** Gives a caller its outcome; nobody waits for an entry of an earlier run, or for one whose caller gave up. */
+  /** Resolves the request, if it is still waiting on this member. */
   settle(requestId: bigint, outcome: ApplyOutcome): void {
     this.#forget(requestId)?.resolve(outcome);
   }
 
-  /** Rejects what has waited until `nowMs`, with the error for its time of coming. Its entry may still be applied. */
+  /** Rejects overdue proposals with the error for their start time. Their entries may still be applied. */
   expire(nowMs: number, errorFor: (sinceMs: number) => StoreError): void {
     for (const { requestId, call, sinceMs } of this.#calls.values()) {
       if (call.deadlineMs > nowMs) return;
@@ -80,7 +79,6 @@ export class WaitingProposals {
     }
   }
 
-  /** Rejects what has not been sent: nothing will come of it. */
   rejectUnsent(error: StoreError): void {
     for (const { requestId, send } of this.#calls.values()) {
       if (send !== undefined) this.#forget(requestId)?.reject(error);
@@ -92,15 +90,15 @@ export class WaitingProposals {
   }
 
   /**
-   * V8 puts each new table of an old Map into the old generation, and a table that was left keeps its entries until a full
-   * collection. So every finished call would be copied twice and grow old. A young Map does not do that.
+   * V8 allocates the tables of a tenured Map in the old generation, where discarded tables keep their entries alive
+   * until a full GC. That would promote every finished call. Replacing the Map regularly keeps it young.
    */
   #renewMap(): void {
     this.#calls = new Map(this.#calls);
     this.#addsUntilRenewal = Math.max(RENEWAL_ADDS_MIN, 2 * this.#calls.size);
   }
 
-  /** False when it stays unsent. */
+  /** Returns false if the proposal has to be retried. */
   #send(waiting: Waiting): boolean {
     const { requestId } = waiting;
     const outcome = waiting.send?.();
@@ -116,7 +114,7 @@ export class WaitingProposals {
   #forget(requestId: bigint): PendingCall<ApplyOutcome> | undefined {
     const key = keyOf(requestId);
     const waiting = this.#calls.get(key);
-    // An entry of another member may have the same key.
+    // Keys are truncated ids, so another member's entry can collide.
     if (waiting === undefined || waiting.requestId !== requestId) return undefined;
     if (waiting.send !== undefined) this.#unsent -= 1;
     this.#calls.delete(key);
@@ -124,7 +122,7 @@ export class WaitingProposals {
   }
 }
 
-/** A small integer hashes much faster than a bigint. A member counts its ids up, so those that wait differ in the low bits. */
+/** An int32 hashes much faster than a bigint. Ids are sequential, so outstanding ones differ in their low bits. */
 function keyOf(requestId: bigint): number {
   words.setBigUint64(0, requestId, true);
   return words.getInt32(0, true);

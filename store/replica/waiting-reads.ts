@@ -5,22 +5,22 @@ import { PendingCall } from "./pending-call.ts";
 
 type Readers = Set<PendingCall<void>>;
 
-/** What the core said: only "accepted" is worth waiting for. */
+/** RaftCore.readIndex. */
 type Ask = (context: bigint) => "accepted" | "noLeader" | "tooMany";
 
 /**
- * The callers of readIndex, in batches: one batch is asked for at a time, and the callers that come meanwhile make up
- * the next, because an index that was taken before a caller came does not serve it. A question may get lost with a
- * message or a leader; it is asked again with another context, so that a late answer to the first is none to the second.
+ * Batches linearizable reads, with one ReadIndex request in flight at a time. New readers join the next batch, because
+ * an index obtained before they arrived may be stale. A retry uses a new context, so that a late response to the
+ * earlier request is ignored.
  */
 export class WaitingReads {
   readonly #nextContext: () => bigint;
   #gathering: Readers = new Set();
   #asked: { readonly context: bigint; readonly askedMs: number; readonly readers: Readers } | undefined;
-  /** Their index is known, and not applied yet. */
+  /** Batches that are waiting for their read index to be applied. */
   #indexed: { readonly index: number; readonly readers: Readers }[] = [];
 
-  /** `nextContext` gives numbers that no member, in no run, gives twice. */
+  /** `nextContext` must be unique across members and restarts. */
   constructor(nextContext: () => bigint) {
     this.#nextContext = nextContext;
   }
@@ -41,7 +41,7 @@ export class WaitingReads {
     return call.promise;
   }
 
-  /** Asks for the gathered batch, unless one is asked for; when there is nobody to ask it stays gathered. */
+  /** Requests an index for the next batch, unless a request is in flight. If Raft declines, the batch stays queued. */
   ask(ask: Ask, nowMs: number): void {
     if (this.#asked !== undefined || this.#gathering.size === 0) return;
     const context = this.#nextContext();
@@ -56,7 +56,7 @@ export class WaitingReads {
     this.#asked = undefined;
   }
 
-  /** What was asked before `beforeMs` and has no answer is to be asked again; all of it when the leader has changed. */
+  /** Requeues the in-flight batch if it was sent before `beforeMs`, or unconditionally by default. */
   askAgain(beforeMs = Number.POSITIVE_INFINITY): void {
     if (this.#asked === undefined || this.#asked.askedMs >= beforeMs) return;
     const { readers } = this.#asked;
@@ -65,7 +65,7 @@ export class WaitingReads {
     this.#asked = undefined;
   }
 
-  /** Lets go whoever waits for an index up to this one. */
+  /** Resolves the readers whose read index is at most `index`. */
   appliedTo(index: number): void {
     const isDue = this.#indexed.some((batch) => batch.index <= index);
     if (!isDue) return;
@@ -74,7 +74,7 @@ export class WaitingReads {
     for (const { readers } of due) for (const reader of readers) reader.resolve();
   }
 
-  /** Rejects with Timeout what has waited until `nowMs`. */
+  /** Rejects overdue readers with Timeout. */
   expire(nowMs: number): void {
     for (const readers of this.#batches()) {
       for (const reader of readers) {
@@ -93,7 +93,7 @@ export class WaitingReads {
     for (const readers of batches) for (const reader of readers) reader.reject(error);
   }
 
-  /** Batches are merged when they are asked for again: the caller is in one of them. */
+  /** Searches all batches, because a retry merges them. */
   #forget(call: PendingCall<void>): void {
     for (const readers of this.#batches()) readers.delete(call);
   }

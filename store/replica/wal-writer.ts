@@ -4,27 +4,27 @@ import type { Wal } from "../wal/wal.ts";
 
 export interface WalWriterOptions {
   readonly wal: Pick<Wal, "append">;
-  /** A batch takes rounds until it has this many bytes of entries. */
+  /** A batch accepts writes until it has this many payload bytes. */
   readonly batchBytes: number;
-  /** What was applied so far is not to be replaced yet: false holds a snapshot, and what follows it, back. */
+  /** Returning false delays a snapshot and all later writes, such as while entries are still being applied. */
   readonly mayInstall: () => boolean;
-  /** Starts log and state over from a received snapshot; resolves when both are durable. */
+  /** Replaces the log and the state with a received snapshot. Resolves when both are durable. */
   readonly install: (snapshot: SnapshotMeta, hardState: HardState) => Promise<void>;
   readonly onPersisted: (writes: readonly Write[]) => void;
-  /** Nothing is written after it. */
+  /** The writer stops after an error. */
   readonly onError: (error: unknown) => void;
 }
 
 /**
- * Takes rounds to the WAL, one write and one sync at a time; the rounds that come meanwhile go together into the next.
- * Bounded by the core, which hands out no more than its uncommitted bytes, or what a leader has in flight to it.
+ * Group commit: runs one WAL append at a time, and batches the writes that arrive meanwhile. The queue is bounded by
+ * Raft's limits on uncommitted and in-flight bytes.
  */
 export class WalWriter {
   readonly #options: WalWriterOptions;
   readonly #queue: Write[] = [];
   #writing: Promise<void> | undefined;
   #isStopped = false;
-  /** Of rounds that needed no sync; goes with the next one that does. */
+  /** Hard state from writes that needed no sync. It is persisted with the next append. */
   #heldHardState: HardState | undefined;
 
   constructor(options: WalWriterOptions) {
@@ -40,8 +40,8 @@ export class WalWriter {
   }
 
   /**
-   * Begins to write what was added, unless a write is under way. Returns the rounds that had nothing for the disk and
-   * waited for nothing: they are done now, and there may be more to start.
+   * Starts the next batch, unless an append is running. If the batch needs no I/O, returns its writes as completed, and
+   * the caller should call again.
    */
   start(): readonly Write[] {
     const first = this.#queue[0];
@@ -58,7 +58,7 @@ export class WalWriter {
     return [];
   }
 
-  /** Begins no more writes; resolves when the one under way is done. */
+  /** Starts no more writes, and waits for the running one. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#writing;
@@ -77,7 +77,7 @@ export class WalWriter {
     );
   }
 
-  /** The entries that came with the snapshot follow it in the log. */
+  /** Installs the snapshot, then appends the entries that follow it. */
   async #install(write: Write, snapshot: SnapshotMeta): Promise<void> {
     this.#queue.shift();
     const hardState = write.hardState ?? this.#heldHardState;
@@ -102,7 +102,7 @@ export class WalWriter {
       const first = write.entries[0];
       const last = entries.at(-1);
       if (write.snapshot !== undefined) break;
-      // A round that replaces a tail begins a batch of its own: the entries of a batch are contiguous.
+      // A batch must be contiguous, so a write that overwrites a suffix starts a new one.
       if (first !== undefined && last !== undefined && first.index !== last.index + 1) break;
       if (bytes >= this.#options.batchBytes) break;
       this.#queue.shift();
