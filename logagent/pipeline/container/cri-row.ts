@@ -6,18 +6,19 @@ const SPACE = 32;
 const COLON = 58;
 const FULL = 70;
 const PARTIAL = 80;
-/** Of the name of a stream. */
+/** Length of "stdout" and "stderr". */
 const STREAM_BYTES = 6;
 
 /**
- * Reads a line of CRI's log format: `<time> <stream> <tags> <text>`. Of the tags, with colons between them, the first says whether the
- * line of the stream ends here (`F`) or goes on (`P`). False: it is none. Source: kubernetes/cri-api, `LogTag`.
+ * Parses a row of the CRI log format: `<time> <stream> <tags> <text>`. Tags are separated by colons; the first is `F`
+ * (full: the line ends here) or `P` (partial). Returns false if the row is not in this format. Source:
+ * kubernetes/cri-api, `LogTag`.
  */
 export function readCriRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   const nameStart = timeEnd(bytes, start) + 1;
   if (nameStart === 0 || bytes[nameStart - 1] !== SPACE) return false;
   const tag = nameStart + STREAM_BYTES + 1;
-  // The bytes that were looked at may be of what comes behind the row.
+  // `timeEnd` does not stop at `end`, so it may have read past the row.
   if (tag >= end) return false;
   const stream = streamNamed(bytes, nameStart, tag - 1);
   if (stream === PLAIN || bytes[tag - 1] !== SPACE) return false;
@@ -26,7 +27,7 @@ export function readCriRow(bytes: Buffer, start: number, end: number, row: Row):
   if (tagsEnd < end && bytes[tagsEnd] === COLON) {
     while (tagsEnd < end && bytes[tagsEnd] !== SPACE) tagsEnd += 1;
   }
-  // Somebody may have cut off the space before an empty text.
+  // The space before an empty text may have been trimmed.
   if (tagsEnd < end && bytes[tagsEnd] !== SPACE) return false;
   row.stream = stream;
   row.textStart = Math.min(tagsEnd + 1, end);

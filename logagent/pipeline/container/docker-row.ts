@@ -18,7 +18,7 @@ const CLOSING_BRACE = 125;
 const HEAD = Buffer.from('{"log":"');
 const MIDDLE = Buffer.from('","stream":"');
 const TIME_NAME = Buffer.from('","time":"');
-/** From the end of the text to the time. */
+/** Distance from the end of the text to the timestamp. */
 const MIDDLE_BYTES = MIDDLE.length + 6 + TIME_NAME.length;
 const ATTRS = Buffer.from("attrs");
 const LOG = Buffer.from("log");
@@ -26,16 +26,17 @@ const STREAM = Buffer.from("stream");
 const TIME = Buffer.from("time");
 
 /**
- * Reads a line of Docker's log driver json-file: `{"log":"text\n","stream":"stdout","attrs":{…},"time":"2006-01-02T15:04:05.999999999Z"}`,
- * its names in any order. A text without its newline goes on in the next row of its stream; of an empty one the name is left out too.
- * False: it is none. Source: moby, `daemon/logger/jsonfilelog`.
+ * Parses a row of Docker's json-file driver, with its keys in any order:
+ * `{"log":"text\n","stream":"stdout","attrs":{…},"time":"2006-01-02T15:04:05.999999999Z"}`.
+ * A text without a newline continues in the stream's next row. `log` is omitted if it is empty. Returns false if the
+ * row is not in this format. Source: moby, `daemon/logger/jsonfilelog`.
  */
 export function readDockerRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   if (bytes[start] !== OPENING_BRACE) return false;
   return readUsualRow(bytes, start, end, row) || readAnyRow(bytes, start, end, row);
 }
 
-/** Nearly all there is: no labels, and everything in its place, so that the text is all that has to be looked through. */
+/** Fast path for nearly all rows: no `attrs` and the standard key order, so only the text has to be scanned. */
 function readUsualRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   const quote = end - 2;
   if (bytes[quote] !== QUOTE || bytes[quote + 1] !== CLOSING_BRACE || !hasText(bytes, start, HEAD))
@@ -78,7 +79,7 @@ function readAnyRow(bytes: Buffer, start: number, end: number, row: Row): boolea
   return row.stream !== PLAIN && row.timeEnd > row.timeStart && readText(bytes, row);
 }
 
-/** False: Docker writes no such field, and what it holds would be lost. */
+/** Returns false for a field that Docker does not write, because unwrapping the row would lose it. */
 function readField(
   bytes: Buffer,
   name: number,
@@ -107,13 +108,13 @@ function readField(
   return true;
 }
 
-/** Is it a string with one line at most, as Docker writes it? Takes off the newline at its end, and looks whether the rest has escapes. */
+/** Checks that the text is a JSON string of at most one line, strips its trailing newline, and sets `isEscaped`. */
 function readText(bytes: Buffer, row: Row): boolean {
   row.isLast = endsWithNewline(bytes, row.textStart, row.textEnd);
   const end = row.isLast ? row.textEnd - 2 : row.textEnd;
   row.textEnd = end;
   row.isEscaped = false;
-  // Of a line without escapes the first backslash is that of its newline: the machine finds it sooner than a loop.
+  // Without escapes, the first backslash belongs to the trailing newline. `indexOf` finds it faster than a loop.
   const isPlain = row.isLast && bytes.indexOf(BACKSLASH, row.textStart) === end;
   if (isPlain && bytes.indexOf(QUOTE, row.textStart) > end) return true;
   for (let at = row.textStart; at < end; at++) {
@@ -127,7 +128,7 @@ function readText(bytes: Buffer, row: Row): boolean {
   return true;
 }
 
-/** Behind a JSON value that is a string, or whatever stands there up to the next comma or brace of the same object. */
+/** The end of a JSON value: after a string, object or array, or else at the next comma or closing bracket. -1 if none. */
 function endOfValue(bytes: Buffer, from: number, end: number): number {
   let depth = 0;
   for (let at = from; at < end; at++) {

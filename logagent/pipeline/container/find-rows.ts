@@ -12,38 +12,38 @@ const IS_ESCAPED = 2;
 const IS_REST = 4;
 const IS_FULL = 8;
 
-/** Which formats a row may have; one that has another is shipped as it is. */
+/** The accepted formats. Any other row is shipped unchanged. */
 export type RowFormat = "auto" | "docker" | "cri";
 
-/** The rest of a row that was too long to be read whole: a further piece of the same line. */
+/** The continuation of a row that was too long to read at once. */
 export interface RowRest {
   readonly stream: number;
-  /** The line of the stream ends with the row. */
+  /** The stream's line ends with this row. */
   readonly isFull: boolean;
 }
 
 export interface RowSearch {
   readonly bytes: Buffer;
-  /** Offset in the file of `bytes[0]`. */
+  /** File offset of `bytes[0]`. */
   readonly base: number;
   readonly from: number;
   readonly end: number;
   readonly format: RowFormat;
-  /** Stands at `from` when no row starts there. */
+  /** Set if `from` is in the middle of a row. */
   readonly rest: RowRest | undefined;
-  /** The file ends at `end` for good: what is left without a newline is a row too. */
+  /** The file is complete at `end`, so trailing bytes without a newline are a row too. */
   readonly final: boolean;
-  /** What is left without a newline, and is no beginning of a runtime's row, is a piece of a line of which more may follow. */
+  /** Emit trailing bytes without a newline as a partial line, unless they look like the start of a runtime's row. */
   readonly partialLine: boolean;
   readonly rowsMax: number;
   /** A longer row is read in pieces. */
   readonly rowBytesMax: number;
 }
 
-/** Rows one behind the other, as a structure of arrays: no object for a row. Positions are indexes into `bytes`. */
+/** Consecutive rows as a structure of arrays, with no object per row. Positions are indexes into `bytes`. */
 export class Rows implements RuntimeStamps {
   readonly bytes: Buffer;
-  /** Offset in the file of `bytes[0]`. */
+  /** File offset of `bytes[0]`. */
   readonly base: number;
   count = 0;
   readonly starts: Uint32Array;
@@ -53,17 +53,17 @@ export class Rows implements RuntimeStamps {
   readonly timeStarts: Uint32Array;
   readonly timeLengths: Uint8Array;
   readonly #flags: Uint8Array;
-  /** Behind the last row. */
+  /** End of the last row. */
   to: number;
-  /** What stands at `to`. */
+  /** The state at `to`. */
   rest: RowRest | undefined;
-  /** No further row is there before more is written. */
+  /** The buffer has no further complete row. */
   isAll = false;
-  /** Each is a whole line, */
+  /** Every row ends a line. */
   areWholeLines = true;
-  /** and stands there as the program wrote it. */
+  /** No row has JSON escapes. */
   areVerbatim = true;
-  /** Rows that are in none of the formats. */
+  /** Number of rows in none of the accepted formats. */
   foreign = 0;
 
   constructor({ bytes, base, from, end, rowsMax }: RowSearch) {
@@ -80,7 +80,7 @@ export class Rows implements RuntimeStamps {
     this.#flags = new Uint8Array(capacity);
   }
 
-  /** Does a line of the stream end with the row? */
+  /** Whether the row ends a line of its stream. */
   isLast(row: number): boolean {
     return (this.#flags[row]! & IS_LAST) !== 0;
   }
@@ -89,12 +89,12 @@ export class Rows implements RuntimeStamps {
     return (this.#flags[row]! & IS_ESCAPED) !== 0;
   }
 
-  /** Where the row starts; behind the last one where there is no such row. */
+  /** The start of a row, or `to` if `row` is past the last one. */
   startOf(row: number): number {
     return row < this.count ? this.starts[row]! : this.to;
   }
 
-  /** What stands where the row starts, if that is no start of one in the file. */
+  /** Set if the row is the continuation of an oversized one. */
   restAt(row: number): RowRest | undefined {
     if (row >= this.count) return this.rest;
     const flags = this.#flags[row]!;
@@ -119,7 +119,7 @@ export class Rows implements RuntimeStamps {
   }
 }
 
-/** Finds the rows of a container's log from `from` on, and what each says. */
+/** Splits a container log into rows, starting at `from`, and parses each. */
 export function findRows(search: RowSearch): Rows {
   const { bytes, end, format, final, rowsMax, rowBytesMax } = search;
   const rows = new Rows(search);
@@ -153,12 +153,12 @@ export function findRows(search: RowSearch): Rows {
   return rows;
 }
 
-/** Is it the first byte of what a runtime is writing, as far as one can tell? */
+/** Whether this byte could start a Docker or CRI row. */
 function mayBeRow(first: number | undefined): boolean {
   return first === OPENING_BRACE || (first !== undefined && first >= DIGIT_0 && first <= DIGIT_9);
 }
 
-/** The format of a row shows in its first byte: no row of one can be taken for one of the other. */
+/** The two formats differ in the first byte, so detection is unambiguous. */
 function readRow(bytes: Buffer, start: number, end: number, format: RowFormat, row: Row): boolean {
   if (format !== "docker" && readCriRow(bytes, start, end, row)) return true;
   return format !== "cri" && readDockerRow(bytes, start, end, row);

@@ -5,20 +5,20 @@ import type { Rows } from "./find-rows.ts";
 import type { StreamText } from "./stream-text.ts";
 
 const LF = 10;
-/** Whatever is there waits no longer. */
+/** Flushes all pending text. */
 export const FLUSH_ALL: Flush = { final: false, partialLine: true, group: true };
 
 export interface StreamFraming {
   readonly rules: FramingRules;
-  /** What of the end of what is there waits no longer. */
+  /** Which pending text at the end of the input is flushed. */
   readonly flush: Flush;
-  /** Of the file: what belongs together stands within so many bytes of it. */
+  /** The rows of one record must lie within this many bytes of the file. */
   readonly spreadBytesMax: number;
-  /** Lines that one row can become. */
+  /** The maximum number of lines that one row can be split into. */
   readonly linesOfRowMax: number;
 }
 
-/** The records of one stream. Positions are indexes into the bytes of its text. */
+/** The records of one stream. Positions are indexes into `text.bytes`. */
 export interface StreamRecords {
   readonly text: StreamText;
   readonly count: number;
@@ -26,14 +26,14 @@ export interface StreamRecords {
   readonly ends: Uint32Array;
   readonly parts: readonly PartMark[];
   readonly truncated: readonly number[];
-  /** Parts that end because the rest of their line was waited for long enough, not because it is too long. */
+  /** Parts that ended because waiting for the rest of the line timed out, not because the line is too long. */
   readonly unfinished: ReadonlySet<number>;
-  /** Of the text, behind the last record or what was skipped. */
+  /** Position in the text after the last record or the skipped bytes. */
   readonly to: number;
   readonly position: LinePosition;
 }
 
-/** Frames a stream piece by piece, between the breaks of its text, and breaks it also where the other stream comes in for too long. */
+/** Frames a stream between the breaks in its text. It also ends a record whose rows are spread too far over the file. */
 export function frameStream(rows: Rows, text: StreamText, framing: StreamFraming): StreamRecords {
   const { spreadBytesMax, linesOfRowMax } = framing;
   const { bytes } = text;
@@ -67,13 +67,13 @@ export function frameStream(rows: Rows, text: StreamText, framing: StreamFraming
     if (isOpen && (spread !== undefined || !text.cuts.has(to))) unfinished.add(count - 1);
     if (found.to > at) position = found.position;
     at = found.to;
-    // There was no room for more.
+    // The output arrays are full.
     if (at < (spread ?? to)) break;
   }
   return { text, count, starts, ends, parts, truncated, unfinished, to: at, position };
 }
 
-/** A line without an end that waits no longer is a part, to the last byte: the rest of it is a part as well, however late it comes. */
+/** A flushed line without a newline becomes a part, up to its last byte. Its rest is the next part, however late it is. */
 function recordsIn(input: FramingInput, rules: FramingRules): FoundLines {
   const { flush, bytes, end, ends } = input;
   const isOpen = flush.partialLine && end > input.from && bytes[end - 1] !== LF;
@@ -94,9 +94,9 @@ function recordsIn(input: FramingInput, rules: FramingRules): FoundLines {
 }
 
 /**
- * Where the first record must end whose lines stand too far apart in the file, if there is one: what comes next is not waited for, and
- * does not belong to it when it is there. So how much is read at a time changes no record. A place where a line starts: one line is
- * never so long, see {@link StreamText}.
+ * Finds the first record whose rows span more than `spreadBytesMax` of the file, and returns the line start at which it
+ * must end. Later lines never join it, whether or not they were read yet, so records don't depend on the read size. A
+ * single line is never spread that far; {@link StreamText} breaks it first.
  */
 function spreadEnd(
   rows: Rows,
@@ -113,7 +113,7 @@ function spreadEnd(
   for (let record = 0; record <= found.count; record++) {
     const start = record < found.count ? starts[record]! : found.to;
     const next = record + 1 < found.count ? starts[record + 1]! : found.to;
-    // That a group was cut at a limit shows in the line behind it.
+    // Whether a group was split at a limit depends on the following line, so include that line.
     const isCut = found.parts.some((mark) => mark.record === record && mark.of === "group" && !mark.isLast);
     const end = record === found.count ? to : isCut ? text.lineEnd(next) : next;
     if (start >= end) continue;

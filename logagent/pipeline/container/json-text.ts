@@ -4,14 +4,14 @@ const LETTER_N = 110;
 const LETTER_U = 117;
 const REPLACEMENT = 0xfffd;
 
-/** What `\` and a letter stand for in a JSON string (RFC 8259 §7); 0: it is no such letter. */
+/** The byte for each two-character JSON escape (RFC 8259 §7), or 0 if the letter is not one. */
 const SHORT_ESCAPES = new Uint8Array(256);
 for (const itself of Buffer.from('"/\\')) SHORT_ESCAPES[itself] = itself;
 for (const [letter, control] of Object.entries({ b: 8, f: 12, n: 10, r: 13, t: 9 })) {
   SHORT_ESCAPES[letter.charCodeAt(0)] = control;
 }
 
-/** The closing quote of the JSON string whose text starts at `from`; -1: there is none before `end`. */
+/** Index of the closing quote of a JSON string whose text starts at `from`, or -1 if there is none before `end`. */
 export function closingQuote(bytes: Buffer, from: number, end: number): number {
   for (let at = from; at < end; at++) {
     const byte = bytes[at];
@@ -21,7 +21,7 @@ export function closingQuote(bytes: Buffer, from: number, end: number): number {
   return -1;
 }
 
-/** Does the text [from, to) of a JSON string end with an escaped newline? */
+/** Whether the JSON string text [from, to) ends with an escaped newline. */
 export function endsWithNewline(bytes: Buffer, from: number, to: number): boolean {
   if (to - from < 2 || bytes[to - 1] !== LETTER_N) return false;
   let backslashes = 0;
@@ -29,7 +29,7 @@ export function endsWithNewline(bytes: Buffer, from: number, to: number): boolea
   return backslashes % 2 === 1;
 }
 
-/** Writes the text [from, to) of a JSON string in UTF-8 at `target[at]`, where it has room: it never gets longer. Returns the position behind it. */
+/** Unescapes the JSON string text [from, to) into `target[at]`, and returns the end position. The text never grows. */
 export function writeJsonText(target: Buffer, at: number, bytes: Buffer, from: number, to: number): number {
   let next = at;
   for (let i = from; i < to; ) {
@@ -69,7 +69,7 @@ function isLow(unit: number): boolean {
   return unit >= 0xdc00 && unit < 0xe000;
 }
 
-/** Of four hexadecimal digits; -1: they are none, or not before `to`. */
+/** Parses four hex digits before `to`, or returns -1. */
 function codeUnit(bytes: Buffer, from: number, to: number): number {
   if (from + 4 > to) return -1;
   let unit = 0;
@@ -87,7 +87,7 @@ function hexDigit(byte: number): number {
   return letter >= 97 && letter <= 102 ? letter - 87 : -1;
 }
 
-/** Half of a pair that has no other half becomes U+FFFD. */
+/** An unpaired surrogate becomes U+FFFD. */
 function writeCharacter(target: Buffer, at: number, unit: number): number {
   const code = isHigh(unit) || isLow(unit) ? REPLACEMENT : unit;
   let next = at;

@@ -7,33 +7,32 @@ import type { LogEnd, ReadRecords } from "./read-records.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 
 /**
- * The records of all streams, in the order in which they start in the file. Each stands for the file's bytes up to where the next one
- * starts. What of it stands further on is noted in the position of a run that ends before.
+ * Merges the records of all streams, ordered by where they start in the file. Each record accounts for the file bytes
+ * up to the start of the next one. If its rows extend past the end of a run, the run's position records that.
  */
 export class LogRecords implements ReadRecords {
   readonly count: number;
-  /** In the text of the streams. */
+  /** Indexes into `bytes`, the unwrapped text of the streams. */
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   readonly bytes: Buffer;
-  /** Where each starts, as an index into the rows' bytes: with its row, or in it, where one row has become several. */
+  /** Each record's start in the rows' bytes: its row's start, or inside the row if that was split into several records. */
   readonly positions: Uint32Array;
   readonly stamps: RuntimeStamps;
   readonly parts: PartMark[] = [];
-  /** By record that was truncated: bytes of its line that are left out. */
+  /** The number of omitted bytes for each truncated record. */
   readonly truncated = new Map<number, number>();
   readonly unfinished = new Set<number>();
   readonly skippedBytes: number;
   readonly #rows: Rows;
-  /** The row that each record starts in. */
   readonly #rowOf: Uint32Array;
   readonly #cursors: readonly StreamCursor[];
-  /** Before those of a row that does not belong to the run any more were taken back. */
+  /** The record count before rounding down to a row boundary. */
   readonly #taken: number;
-  /** The first row behind all that is taken. */
+  /** The first row after those records. */
   readonly #endRow: number;
 
-  /** `starts` and `ends` are overwritten, and have room for all records of one row. */
+  /** Overwrites `starts` and `ends`, which must have room for all records of one row. */
   constructor(
     rows: Rows,
     streams: readonly StreamRecords[],
@@ -67,7 +66,7 @@ export class LogRecords implements ReadRecords {
     this.count = this.inWholeRows(taken);
   }
 
-  /** So many records, or less: a run ends where a row starts. */
+  /** Rounds a record count down to a row boundary, because a run must end at one. */
   inWholeRows(count: number): number {
     const row = this.#rowBehind(count);
     let whole = count;
@@ -75,7 +74,6 @@ export class LogRecords implements ReadRecords {
     return whole;
   }
 
-  /** Of a run that ships the first `count` records, those of whole rows. */
   endBehind(count: number): LogEnd {
     const row = this.#rowBehind(count);
     const streams: Partial<Record<StreamName, StreamPosition>> = {};
@@ -101,7 +99,6 @@ export class LogRecords implements ReadRecords {
     return count < this.#taken ? this.#rowOf[count]! : this.#endRow;
   }
 
-  /** The stream whose next record starts first. */
   #first(): StreamCursor {
     return this.#cursors.reduce((first, cursor) => (cursor.row < first.row ? cursor : first));
   }

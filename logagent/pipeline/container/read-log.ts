@@ -9,21 +9,20 @@ import type { ReadRecords } from "./read-records.ts";
 import { type StreamWaits, unwrapRows } from "./stream-text.ts";
 import { WholeLines } from "./whole-lines.ts";
 
-/** How the log of a container is read. */
 export interface LogRules {
   readonly framing: FramingRules;
   readonly waits: StreamWaits;
   /** A longer row is read in pieces. */
   readonly rowBytesMax: number;
-  /** Of the file: what belongs together stands within so many bytes of it. */
+  /** The rows of one record must lie within this many bytes of the file. */
   readonly spreadBytesMax: number;
-  /** Lines that one row can become. */
+  /** The maximum number of lines that one row can be split into. */
   readonly linesOfRowMax: number;
 }
 
 export interface LogInput {
   readonly bytes: Buffer;
-  /** Offset in the file of `bytes[0]`. */
+  /** File offset of `bytes[0]`. */
   readonly base: number;
   readonly from: number;
   readonly end: number;
@@ -40,8 +39,8 @@ export interface ReadLog {
 }
 
 /**
- * The records of a container's log from `from` on: lines as the program wrote them, each stream by itself. It looks at no more rows
- * than it has room for records, unless what they begin ends further on.
+ * Unwraps a container log into the lines that the program wrote, and frames each stream separately. It reads no more
+ * rows than `starts` has room for, unless more are needed to complete a record.
  */
 export function readLog(input: LogInput, rules: LogRules): ReadLog {
   for (let rowsMax = input.starts.length; ; rowsMax *= 4) {
@@ -61,7 +60,7 @@ function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
     rowsMax,
     rowBytesMax,
   });
-  // So many bytes are never too long in UTF-8: of what is joined of pieces, no part ends within one.
+  // This many bytes never exceed the limit in UTF-8, so a joined line is split only between rows.
   const joinedBytesMax = Math.floor(framing.lineBytesMax / framing.coding.utf8BytesMax);
   const areLines = rows.areWholeLines && rows.areVerbatim && framing.multiline === undefined;
   if (areLines && position.streams === undefined && rows.count <= starts.length) {

@@ -2,32 +2,32 @@ import type { LogPosition } from "../framing/log-position.ts";
 import type { RuntimeStamps } from "../framing/runtime-stamps.ts";
 import type { PartMark } from "../framing/types.ts";
 
-/** Where a run ends, and what the next one must know. */
+/** Where a run ends, and the state that the next run needs. */
 export interface LogEnd {
-  /** Index into the rows' bytes: a row starts there, or a piece of a long one. */
+  /** Index into the rows' bytes, at the start of a row or of a piece of an oversized row. */
   readonly to: number;
   readonly position: LogPosition;
 }
 
-/** Records of a container's log, in the order in which they start in the file. */
+/** The records of a container log, ordered by where they start in the file. */
 export interface ReadRecords {
-  /** Holds their text. */
+  /** The buffer that `starts` and `ends` index. */
   readonly bytes: Buffer;
   readonly count: number;
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
-  /** Where each starts, as an index into the bytes that were read. */
+  /** Each record's start in the chunk that was read. */
   readonly positions: Uint32Array;
   readonly stamps: RuntimeStamps;
   readonly parts: readonly PartMark[];
-  /** By record that was truncated: bytes of its line that are left out. */
+  /** The number of omitted bytes for each truncated record. */
   readonly truncated: ReadonlyMap<number, number>;
-  /** Parts that end because the rest of their line was waited for long enough. */
+  /** Parts that ended because waiting for the rest of the line timed out. */
   readonly unfinished: ReadonlySet<number>;
-  /** Of lines that were truncated in a run before. */
+  /** Skipped bytes of lines that an earlier run truncated. */
   readonly skippedBytes: number;
-  /** So many records, or less: a run ends where a row starts. */
+  /** Rounds a record count down to a row boundary, because a run must end at one. */
   inWholeRows(count: number): number;
-  /** Where a run ends that ships the first `count` records, those of whole rows, and what the next one must know. */
+  /** The end of a run that ships the first `count` records. `count` must be at a row boundary. */
   endBehind(count: number): LogEnd;
 }

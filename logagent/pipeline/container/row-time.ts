@@ -6,12 +6,12 @@ const MINUS = 45;
 const COLON = 58;
 const LETTER_T = 84;
 const Z = 90;
-/** Of `2006-01-02T15:04:05`. */
+/** Length of `2006-01-02T15:04:05`. */
 const SECONDS_BYTES = 19;
-/** A point and nine digits. */
+/** A decimal point and nine digits. */
 const FRACTION_BYTES_MAX = 10;
 
-/** Where the time ends that starts at `start`, as runtimes write it: RFC 3339, with up to nine digits of a second. -1: there is none. */
+/** The end of the RFC 3339 timestamp at `start`, with up to nine fractional digits, or -1 if there is none. */
 export function timeEnd(bytes: Buffer, start: number): number {
   if (!isDateAndTime(bytes, start)) return -1;
   const zone = zoneStart(bytes, start);
@@ -23,7 +23,7 @@ export function timeEnd(bytes: Buffer, start: number): number {
   return isOffset ? zone + 6 : -1;
 }
 
-/** Of a time that {@link timeEnd} has seen: milliseconds since the Unix epoch. */
+/** Parses a timestamp that {@link timeEnd} has accepted into milliseconds since the Unix epoch. */
 export function timeMs(bytes: Buffer, start: number): number {
   const day = daysSinceEpoch(
     number(bytes, start, 4),
@@ -45,7 +45,6 @@ function offsetMs(bytes: Buffer, zone: number): number {
   return (sign === MINUS ? -minutes : minutes) * 60_000;
 }
 
-/** Behind the seconds and their fraction. */
 function zoneStart(bytes: Buffer, start: number): number {
   let at = start + SECONDS_BYTES;
   if (bytes[at] !== DOT) return at;
@@ -54,7 +53,7 @@ function zoneStart(bytes: Buffer, start: number): number {
   return at;
 }
 
-/** `2006-01-02T15:04:05`: looked at for every row, so that nothing is asked twice. */
+/** Matches `2006-01-02T15:04:05`. It runs for every row, so it is unrolled and reads each byte once. */
 function isDateAndTime(bytes: Buffer, at: number): boolean {
   return (
     bytes[at + 4] === MINUS &&
@@ -72,7 +71,7 @@ function isDateAndTime(bytes: Buffer, at: number): boolean {
   );
 }
 
-/** Two of them. */
+/** Tests two bytes. */
 function areDigits(bytes: Buffer, at: number): boolean {
   return isDigit(bytes[at]!) && isDigit(bytes[at + 1]!);
 }
@@ -87,7 +86,7 @@ function number(bytes: Buffer, start: number, digits: number): number {
   return value;
 }
 
-/** In the Gregorian calendar, with years that begin in March: the day that leap years add is their last. */
+/** Counts Gregorian years from March, so that a leap day is the last day of its year. */
 function daysSinceEpoch(year: number, month: number, day: number): number {
   const marchYear = month > 2 ? year : year - 1;
   const marchMonth = (month + 9) % 12;

@@ -4,18 +4,18 @@ const STDOUT = 1;
 const STDERR = 2;
 
 /**
- * One line of the file, a row, as its runtime wrote it: a piece of a line of one stream. Positions are indexes into the bytes that it was
- * found in. Every reader of rows writes into the same one, so that a row takes no object.
+ * A row is one physical line of a container log: the runtime's envelope around all or part of a line of one stream.
+ * Positions are indexes into the chunk. The parsers overwrite a single Row, to avoid an allocation per row.
  */
 export interface Row {
   stream: number;
   textStart: number;
   textEnd: number;
-  /** The text is as it stands in a JSON string that has escapes. */
+  /** The text contains JSON escapes. */
   isEscaped: boolean;
-  /** The line of the stream ends here. */
+  /** The stream's line ends with this row. */
   isLast: boolean;
-  /** RFC 3339, in ASCII; empty for a row that is not in the format. */
+  /** An RFC 3339 timestamp. Empty for a row that is not in a runtime's format. */
   timeStart: number;
   timeEnd: number;
 }
@@ -32,7 +32,7 @@ export function newRow(): Row {
   };
 }
 
-/** A row that is not in the format: its text is all of it. */
+/** For a row that is not in a runtime's format: the whole row is the text. */
 export function readPlainRow(start: number, end: number, row: Row): void {
   row.stream = PLAIN;
   row.textStart = start;
@@ -46,14 +46,13 @@ export function readPlainRow(start: number, end: number, row: Row): void {
 const STDOUT_NAME = Buffer.from("stdout");
 const STDERR_NAME = Buffer.from("stderr");
 
-/** The stream whose name stands at [start, end); PLAIN: none. */
+/** The stream named by the bytes [start, end), or PLAIN if they name none. */
 export function streamNamed(bytes: Buffer, start: number, end: number): number {
   if (end - start !== STDOUT_NAME.length) return PLAIN;
   if (hasText(bytes, start, STDOUT_NAME)) return STDOUT;
   return hasText(bytes, start, STDERR_NAME) ? STDERR : PLAIN;
 }
 
-/** Does `text` stand at `at`? */
 export function hasText(bytes: Buffer, at: number, text: Uint8Array): boolean {
   for (let i = 0; i < text.length; i++) if (bytes[at + i] !== text[i]) return false;
   return true;

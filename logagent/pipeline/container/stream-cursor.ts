@@ -3,15 +3,13 @@ import { isLineStart, LINE_START, type PartMark } from "../framing/types.ts";
 import type { Rows } from "./find-rows.ts";
 import type { StreamRecords } from "./frame-stream.ts";
 
-/** No row. */
 export const NO_ROW = Number.POSITIVE_INFINITY;
 
-/** Goes through the records of one stream. */
+/** Iterates over the records of one stream. */
 export class StreamCursor {
   readonly #records: StreamRecords;
-  /** The next record. */
   #next = 0;
-  /** The row where its text starts, by its number in the stream. */
+  /** The row where the next record starts, as an index into the stream's own rows. */
   #row = 0;
   #marks = 0;
   #truncated = 0;
@@ -25,12 +23,12 @@ export class StreamCursor {
     return this.#records.text.stream;
   }
 
-  /** The row of the log that the next record starts in; NO_ROW: there is none. */
+  /** The log row where the next record starts, or NO_ROW at the end. */
   get row(): number {
     return this.#next < this.#records.count ? this.#records.text.rows[this.#row]! : NO_ROW;
   }
 
-  /** The row of the log that holds the beginning of what waits for more; NO_ROW: nothing does. */
+  /** The log row where the stream's pending text starts, or NO_ROW if none is pending. */
   get openRow(): number {
     const { text, to } = this.#records;
     return to < text.to ? text.rows[text.rowAt(to)]! : NO_ROW;
@@ -44,29 +42,29 @@ export class StreamCursor {
     return this.#records.ends[this.#next]!;
   }
 
-  /** Bytes of the row's text before the record. */
+  /** The record's offset within its row's text. */
   get inRow(): number {
     return this.start - this.#records.text.textStarts[this.#row]!;
   }
 
-  /** Set for a part. */
+  /** Set if the record is a part. */
   get mark(): PartMark | undefined {
     const mark = this.#records.parts[this.#marks];
     return mark?.record === this.#next ? mark : undefined;
   }
 
-  /** Does the record end because the rest of its line was waited for long enough? */
+  /** Whether the record ended because waiting for the rest of its line timed out. */
   get isUnfinished(): boolean {
     return this.#records.unfinished.has(this.#next);
   }
 
-  /** Bytes that go on with a line whose beginning was truncated before. */
+  /** Skipped bytes of a line that an earlier run truncated. */
   get skippedBytes(): number {
     const { text, starts, count, to } = this.#records;
     return text.position.within === "skipped" ? (count > 0 ? starts[0]! : to) - text.from : 0;
   }
 
-  /** Bytes of the record's line that are left out; undefined: it is not truncated. */
+  /** Omitted bytes of the record's line, or undefined if it is not truncated. */
   get leftOutBytes(): number | undefined {
     const { truncated, starts, count, to } = this.#records;
     if (truncated[this.#truncated] !== this.#next) return undefined;
@@ -80,7 +78,7 @@ export class StreamCursor {
     this.#findRow();
   }
 
-  /** What a run that starts at `row` of the log must know of the stream, when the last `back` records are not shipped. */
+  /** The stream's state for a run that starts at log row `row`, if the last `back` records are not shipped. */
   positionAt(rows: Rows, row: number, back: number): StreamPosition | undefined {
     const { text, starts, count, to, parts, position } = this.#records;
     const next = this.#next - back;

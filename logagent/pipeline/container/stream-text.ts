@@ -7,17 +7,17 @@ import { writeJsonText } from "./json-text.ts";
 import { timeMs } from "./row-time.ts";
 
 const LF = 10;
-/** Of a character whose beginning ends a piece, at most so many bytes begin the next. */
+/** A character that is split between rows has at most this many bytes in the second. */
 const CHARACTER_REST_MAX = 3;
-/** A deadline that the next time in the log sets; and none. */
+/** Special deadlines: UNKNOWN is resolved by the next timestamp in the log, and NEVER means that nothing is pending. */
 const UNKNOWN = Number.NEGATIVE_INFINITY;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** How long text waits for more of its stream, by the runtime's own times: the same bytes give the same records, whenever they are read. */
+/** Measured with the runtime's timestamps, so the same bytes give the same records whenever they are read. */
 export interface StreamWaits {
-  /** For another line that belongs to the ones before; undefined: none does. */
+  /** The wait for the next line of a multiline record. Undefined if multiline is off. */
   readonly groupMs: number | undefined;
-  /** For the rest of a line. */
+  /** The wait for the rest of a line. */
   readonly lineMs: number;
 }
 
@@ -25,33 +25,33 @@ export interface Unwrapping {
   readonly position: LogPosition;
   readonly waits: StreamWaits;
   readonly coding: LineCoding;
-  /** Pieces that would make a line longer begin the next part of it; undefined: a line has no parts. */
+  /** A row that would make the line longer starts a new part. Undefined if long lines are truncated instead. */
   readonly lineBytesMax: number | undefined;
-  /** The rows of a line, or of a part of one, stand within so many bytes of the file. */
+  /** The rows of a line or part must lie within this many bytes of the file. */
   readonly spreadBytesMax: number;
 }
 
-/** What a program wrote to one of its streams, as far as it stands in the rows: lines one behind the other, as in a file of its own. */
+/** The unwrapped text of one stream (stdout, stderr or plain), laid out as if it were a file of its own. */
 export class StreamText {
   readonly stream: number;
-  /** Holds the text, [from, to). Shared by all streams of the log. */
+  /** Holds the text at [from, to). All streams of the log share this buffer. */
   readonly bytes: Buffer;
   readonly from: number;
   to: number;
-  /** The rows that it stands in, ascending, and where in the text that of each starts. */
+  /** The log rows of this stream, ascending, and where each one's text starts. */
   readonly rows: Uint32Array;
   readonly textStarts: Uint32Array;
   rowCount = 0;
-  /** Places in the text: what stands before one waits no longer for what stands behind it. Ascending. */
+  /** Ascending positions in the text that no record may span. */
   readonly breaks: number[] = [];
-  /** Those of them where a line is cut because it is too long. */
+  /** The breaks that split an overlong line. */
   readonly cuts = new Set<number>();
-  /** By row: so many bytes of its text went to the part before. */
+  /** By row: how many leading bytes of its text went to the previous part. */
   readonly taken = new Map<number, number>();
-  /** What stands at `from`. */
+  /** The state at `from`. */
   readonly position: StreamPosition;
   #deadlineMs = NEVER;
-  /** Of the line, or part of one, that has no end yet; and where its first row starts. */
+  /** The size of the unterminated line or part, and the start of its first row. */
   #openBytes = 0;
   #openAt = 0;
 
@@ -68,7 +68,7 @@ export class StreamText {
     this.position = place.position;
   }
 
-  /** The row, by its number in `rows`, whose text holds `at`; `rowCount` where the text ends. */
+  /** The index in `rows` of the row whose text contains `at`, or `rowCount` at the end of the text. */
   rowAt(at: number): number {
     if (at >= this.to) return this.rowCount;
     let low = 0;
@@ -81,20 +81,20 @@ export class StreamText {
     return low;
   }
 
-  /** Where the line starts that holds the byte before `at`, or ends there. */
+  /** The position after the last newline before `at`, or `from`. */
   lineStart(at: number): number {
     if (at <= this.from) return this.from;
     const newline = this.bytes.lastIndexOf(LF, at - 1);
     return Math.max(this.from, newline + 1);
   }
 
-  /** Where the line ends that starts at `at`, with its newline. */
+  /** The end of the line that starts at `at`, including its newline. */
   lineEnd(at: number): number {
     const newline = this.bytes.indexOf(LF, at);
     return newline === -1 || newline >= this.to ? this.to : newline + 1;
   }
 
-  /** There is a row that ends at `rowEnd` and has the time `nowMs`, if it has one that is asked for. */
+  /** Called for the rows of all streams. Breaks pending text if the row's end or timestamp is past a limit. */
   passed(rowEnd: number, nowMs: number | undefined, { waits, spreadBytesMax }: Unwrapping): void {
     if (this.#openBytes > 0 && rowEnd - this.#openAt > spreadBytesMax) this.#break(this.to);
     if (nowMs === undefined) return;
@@ -102,7 +102,7 @@ export class StreamText {
     else if (nowMs > this.#deadlineMs) this.#break(this.to);
   }
 
-  /** `nowMs`: the row's time, if it has one that is asked for. */
+  /** `nowMs` is the row's timestamp, or undefined if it has none or no timeout needs it. */
   add(rows: Rows, row: number, nowMs: number | undefined, unwrapping: Unwrapping): void {
     const at = this.to;
     let end = this.#write(rows, row, at);
@@ -137,9 +137,9 @@ export class StreamText {
     return at + rows.bytes.copy(this.bytes, at, start, end);
   }
 
-  /** Would a piece of so many bytes make the line, or the part of it at hand, too long? */
+  /** Whether appending `pieceBytes` would make the current line or part too long. */
   #isFull(pieceBytes: number, { lineBytesMax }: Unwrapping): boolean {
-    // The newline alone may be the second half of `\r\n`.
+    // Don't split before a lone newline, which may be the second half of `\r\n`.
     if (lineBytesMax === undefined || this.#openBytes === 0 || pieceBytes === 0) return false;
     return this.#openBytes + pieceBytes > lineBytesMax - CHARACTER_REST_MAX;
   }
@@ -155,7 +155,7 @@ export class StreamText {
   }
 }
 
-/** Takes the rows apart into what each stream has, by the numbers of the streams. */
+/** Demultiplexes the rows into one text per stream, indexed by stream number. */
 export function unwrapRows(rows: Rows, unwrapping: Unwrapping): readonly StreamText[] {
   const { position, waits } = unwrapping;
   const positions = STREAM_NAMES.map((name) => position.streams?.[name] ?? LINE_START);
@@ -187,7 +187,7 @@ export function unwrapRows(rows: Rows, unwrapping: Unwrapping): readonly StreamT
   return texts;
 }
 
-/** Where the character ends that is not whole before `at`. */
+/** The end of the character that straddles `at`, or `at` if there is none. */
 function endOfCharacter(
   coding: LineCoding,
   bytes: Buffer,

@@ -4,7 +4,7 @@ import type { LogEnd, ReadRecords } from "./read-records.ts";
 
 const CR = 13;
 
-/** Nearly all there is: rows that each are a whole line, of which nobody asks more. The lines stay where they were read. */
+/** Fast path for rows that are all complete, unescaped lines, without multiline rules. Nothing is copied. */
 export class WholeLines implements ReadRecords {
   readonly bytes: Buffer;
   readonly count: number;
@@ -31,7 +31,7 @@ export class WholeLines implements ReadRecords {
     this.stamps = rows;
   }
 
-  /** Undefined: one of them is longer than `lineBytesMax`. Overwrites `room`. */
+  /** Returns undefined if a line is longer than `lineBytesMax`. Overwrites `starts` and `ends`. */
   static of(
     rows: Rows,
     room: { readonly starts: Uint32Array; readonly ends: Uint32Array },

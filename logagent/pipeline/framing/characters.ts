@@ -1,15 +1,15 @@
-/** The characters of an encoding that is not UTF-8. Positions are indexes into `bytes`. */
+/** Character lengths in an encoding other than UTF-8. Positions are indexes into `bytes`. */
 export interface Characters {
-  /** Bytes of the character that starts at `at`, 1 to 4, as far as those before `to` tell: it may end behind `to`. */
+  /** Length (1 to 4) of the character at `at`, going by the bytes before `to`. The character may extend past `to`. */
   length(bytes: Buffer, at: number, to: number): number;
-  /** What the character `at .. next`, or the part of it that is there, has in UTF-8. */
+  /** The UTF-8 length of the possibly incomplete character [at, next). */
   utf8Length(bytes: Buffer, at: number, next: number): number;
 }
 
-/** What becomes of bytes that are no character: U+FFFD. */
+/** Invalid bytes decode to U+FFFD. */
 const REPLACEMENT_UTF8_BYTES = 3;
 
-/** `low`: which byte of a unit holds its lower half. */
+/** `low` is the index of a code unit's low byte: 0 for little-endian, 1 for big-endian. */
 export function utf16Characters(low: 0 | 1): Characters {
   const highByte = (bytes: Buffer, at: number) => bytes[at + 1 - low] as number;
   const startsPair = (bytes: Buffer, at: number, to: number) =>
@@ -26,11 +26,11 @@ export function utf16Characters(low: 0 | 1): Characters {
   };
 }
 
-/** For an encoding by its canonical name (WHATWG Encoding Standard), neither UTF-8 nor UTF-16. */
+/** `encoding` is a canonical name from the WHATWG Encoding Standard, other than UTF-8 and UTF-16. */
 export function characters(encoding: string): Characters {
   const decoder = new TextDecoder(encoding, { ignoreBOM: true });
   const measure = (character: Buffer) => Buffer.byteLength(decoder.decode(character));
-  // By one byte, or two of which the first is no ASCII: each is decoded once. 0: not yet.
+  // Caches the UTF-8 length of one-byte and two-byte characters. 0 means not decoded yet.
   const known = new Uint8Array(2 ** 16);
   return {
     length: MULTI_BYTE[encoding] ?? (() => 1),
@@ -49,7 +49,6 @@ export function characters(encoding: string): Characters {
 type CharBytes = (bytes: Buffer, at: number, to: number) => number;
 
 const doubleByte: CharBytes = (bytes, at) => ((bytes[at] as number) > 0x80 ? 2 : 1);
-/** Of encodings whose characters are not all of one byte. */
 const MULTI_BYTE: Readonly<Record<string, CharBytes>> = {
   gbk: chineseBytes,
   gb18030: chineseBytes,
@@ -59,7 +58,7 @@ const MULTI_BYTE: Readonly<Record<string, CharBytes>> = {
     bytes[at] === 0x8f && byteAt(bytes, at + 1, to) > 0xa0 ? 3 : doubleByte(bytes, at, to),
   shift_jis: (bytes, at) => {
     const byte = bytes[at] as number;
-    // Between the two ranges stand katakana of one byte.
+    // The bytes between the two ranges are single-byte katakana.
     return (byte > 0x80 && byte < 0xa0) || byte > 0xdf ? 2 : 1;
   },
 };
@@ -70,7 +69,7 @@ function chineseBytes(bytes: Buffer, at: number, to: number): number {
   return second >= 0x30 && second <= 0x39 ? 4 : 2;
 }
 
-/** What stands from `to` on is not there yet, or no part of the line. */
+/** Returns 0 from `to` on, where the bytes are unread or outside the line. */
 function byteAt(bytes: Buffer, at: number, to: number): number {
   return at < to ? (bytes[at] as number) : 0;
 }

@@ -1,12 +1,12 @@
 import { UTF_8, UTF_16 } from "../../../conf/collect/encodings.ts";
 
-/** From the start of a file: what tells its encoding. */
+/** The number of leading bytes used to detect a file's encoding. */
 export const HEAD_BYTES = 64;
-/** Not known to those who decode. */
+/** Detected only to be reported: TextDecoder does not support it. */
 export const UTF_32 = "utf-32";
-/** With fewer words of four bytes their NULs say nothing, */
+/** The NUL heuristic needs at least this many four-byte words. */
 const NUL_WORDS_MIN = 2;
-/** and with fewer bytes a text may be anything. */
+/** The UTF-8 heuristic needs at least this many bytes. */
 const UTF_8_BYTES_MIN = 16;
 
 const MARKS = [
@@ -16,8 +16,8 @@ const MARKS = [
 ] as const;
 
 /**
- * What a file is read in whose entry names `named`: a byte order mark knows better (WHATWG Encoding Standard, "decode"), but where
- * the entry names an order itself. `head`: the file's first bytes.
+ * The encoding for a file that starts with `head`. A BOM overrides the entry's encoding, `named` (WHATWG Encoding
+ * Standard, "decode"), unless the entry specifies a byte order itself.
  */
 export function encodingOfFile(named: string, head: Buffer): string {
   if (named === "utf-16le" || named === "utf-16be") return named;
@@ -25,16 +25,13 @@ export function encodingOfFile(named: string, head: Buffer): string {
   return mark?.encoding ?? (named === UTF_16 ? "utf-16le" : named);
 }
 
-/**
- * The encoding that a text is plainly in, when that is not the one that it is read in; undefined: nothing speaks against that. `head`:
- * the file's first bytes.
- */
+/** The encoding that `head`, a file's first bytes, is evidently in, if it differs from `readIn`. */
 export function otherEncoding(readIn: string, head: Buffer): string | undefined {
   const seen = encodingByNuls(head) ?? (readIn.startsWith(UTF_16) && isUtf8(head) ? UTF_8 : undefined);
   return seen === readIn ? undefined : seen;
 }
 
-/** A text in UTF-16 has a NUL in nearly every second byte, one in UTF-32 in two or three of four. */
+/** Mostly-Latin text has a NUL in nearly every second byte in UTF-16, and in two or three of four in UTF-32. */
 function encodingByNuls(head: Buffer): string | undefined {
   const words = Math.floor(head.length / 4);
   if (words < NUL_WORDS_MIN) return undefined;
@@ -44,18 +41,18 @@ function encodingByNuls(head: Buffer): string | undefined {
   if (first === 0 && third + fourth === 2 * words) return UTF_32;
   if (fourth === 0 && first + second === 2 * words) return UTF_32;
   const [even, odd] = [first + third, second + fourth];
-  // Other characters than those of Latin have no NUL there, and a few have one in the other half.
+  // Allow exceptions: non-Latin characters have no NUL in the high byte, and a few have one in the low byte.
   if (odd >= words && even * 8 <= odd) return "utf-16le";
   if (even >= words && odd * 8 <= even) return "utf-16be";
   return undefined;
 }
 
-/** Bytes that make up whole characters of UTF-8 without a control among them: in UTF-16 hardly a text is so by chance. */
+/** Valid UTF-8 without control characters. UTF-16 text hardly ever passes this test. */
 function isUtf8(head: Buffer): boolean {
   const isControl = (byte: number) => byte < 0x20 && !(byte >= 0x09 && byte <= 0x0d) && byte !== 0x1b;
   if (head.length < UTF_8_BYTES_MIN || head.some(isControl)) return false;
   try {
-    // The last character may be cut off.
+    // The last character may be incomplete.
     new TextDecoder(UTF_8, { fatal: true }).decode(head, { stream: true });
     return true;
   } catch {

@@ -2,52 +2,52 @@ import { scanLines } from "../encode/scan-lines.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
-/** Bytes to look for lines in, and where to put them. Positions are indexes into `bytes`. */
+/** The input and output arrays of {@link findLines}. Positions are indexes into `bytes`. */
 export interface LineSearch {
   readonly bytes: Buffer;
-  /** A line starts here, or what `position` says. */
+  /** The start of a line, unless `position` says otherwise. */
   readonly from: number;
   readonly position?: LinePosition;
-  /** Bytes from here on are not part of the file. */
+  /** The end of the valid bytes. */
   readonly end: number;
   readonly coding?: LineCoding;
-  /** A line with more in UTF-8 is cut into parts of this many bytes, or a little less where a character would be cut. */
+  /** A line that is longer in UTF-8 is split into parts of at most this size, at character boundaries. */
   readonly lineBytesMax: number;
-  /** Instead a line is cut once, to this many bytes in UTF-8, and the rest of it skipped. */
+  /** If set, a long line is truncated to this many UTF-8 bytes instead of being split. */
   readonly truncatedBytes?: number | undefined;
-  /** The file ends at `end` for good: what is left without a newline is a line too. */
+  /** The file is complete at `end`, so trailing bytes without a newline are a line too. */
   readonly final: boolean;
-  /** What is left without a newline is a part of a line, of which more may follow. */
+  /** Emit trailing bytes without a newline as a part of a line that may continue. */
   readonly partialLine?: boolean;
-  /** Filled from 0; when they are full the search stops. Both of the same length. */
+  /** Output arrays of equal length, filled from index 0. The search stops when they are full. */
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
 }
 
 export interface FoundLines {
   readonly count: number;
-  /** Behind the last line and its newline, or behind what was skipped; `from` when there is neither. The next search starts here. */
+  /** Where the next search starts: after the last newline or skipped byte, or `from` if nothing was consumed. */
   readonly to: number;
-  /** What stands at `to`. */
+  /** The state at `to`. */
   readonly position: LinePosition;
-  /** Lines that are parts of one, ascending. */
+  /** Marks for the records that are parts of a split line, ascending. */
   readonly parts: readonly PartMark[];
-  /** Parts that do not end where their line ends. */
+  /** The number of splits caused by the length limit. */
   readonly cuts: number;
-  /** Lines that were truncated, ascending. What of them was skipped ends where the next line starts. */
+  /** Indexes of truncated lines, ascending. The skipped bytes of each extend to the start of the next line. */
   readonly truncated: readonly number[];
 }
 
 /**
- * A line is known to be too long only when up to this many bytes more than its maximum show no newline, because its end may be
- * `\r\n`, of two bytes each at most. A buffer with that room is never full of one line that can be neither shipped nor cut.
+ * A line is known to be too long only if this many bytes past the limit have no newline, because it may end in `\r\n`
+ * with two bytes per unit. A buffer with this slack can always ship or split its first line.
  */
 export const NEWLINE_BYTES_MAX = 4;
 
 /**
- * Finds lines: `starts[i] .. ends[i]` without `\n` or `\r\n`. A line without its newline is left for the next search, unless
- * it is longer than `lineBytesMax`, or the file is at its end. Where a part ends depends on the bytes from its own start on
- * alone, so that a search that starts again at any part finds the same ones.
+ * Finds lines as [starts[i], ends[i]), without `\n` or `\r\n`. An unterminated line is left for the next search, unless
+ * it exceeds `lineBytesMax` or is flushed. A part's end depends only on the bytes from its own start, so a search that
+ * resumes at any part finds the same parts.
  */
 export function findLines(search: LineSearch): FoundLines {
   return new LineFinder(search).find();
@@ -56,9 +56,9 @@ export function findLines(search: LineSearch): FoundLines {
 class LineFinder {
   readonly #search: LineSearch;
   readonly #coding: LineCoding;
-  /** So many bytes are never too long in UTF-8. */
+  /** A line of up to this many bytes can't exceed the limit in UTF-8. */
   readonly #shortBytes: number;
-  /** Of the newline that was found last; -1: there is none any more; before `from`: none was looked for. */
+  /** The last newline found, -1 if none is left, or NOT_SOUGHT. */
   #newline = NOT_SOUGHT;
   #position: LinePosition;
   #at: number;
@@ -96,7 +96,7 @@ class LineFinder {
     };
   }
 
-  /** Nearly all there is: lines that are neither too long nor parts. */
+  /** Fast path for complete lines within the length limit. */
   #wholeLines(room: number): void {
     const { bytes, end, starts, ends } = this.#search;
     const coding = this.#coding;
@@ -121,7 +121,7 @@ class LineFinder {
     this.#count = count;
   }
 
-  /** The next one; looked for once, however many parts stand before it. */
+  /** Cached, so that a line is scanned only once however many parts it has. */
   #nextNewline(): number {
     const at = this.#at;
     if (this.#newline !== -1 && this.#newline < at) {
@@ -130,13 +130,13 @@ class LineFinder {
     return this.#newline;
   }
 
-  /** Where the line at hand, or its next part, has to end at the latest: `to` when it is not too long. */
+  /** The furthest allowed end of the current line or part, which is `to` if it fits. */
   #limit(to: number): number {
     const { bytes, lineBytesMax } = this.#search;
     return to - this.#at <= this.#shortBytes ? to : this.#coding.fit(bytes, this.#at, to, lineBytesMax);
   }
 
-  /** One line of another kind. False: nothing can be done before there are more bytes. */
+  /** Slow path for one long, continued or unterminated line. Returns false if more bytes are needed. */
   #otherLine(): boolean {
     const { bytes } = this.#search;
     const { unitBytes } = this.#coding;
@@ -155,7 +155,7 @@ class LineFinder {
     return true;
   }
 
-  /** No newline is left. False: nothing can be done before there are more bytes. */
+  /** Handles the bytes after the last newline. Returns false if more bytes are needed. */
   #atEnd(): boolean {
     const { end, final, partialLine } = this.#search;
     const limit = this.#limit(end);
@@ -172,15 +172,15 @@ class LineFinder {
     return partialLine === true && this.#partial(limit);
   }
 
-  /** So many bytes behind `limit` show that the line is too long, whatever follows. */
+  /** The number of bytes after `limit` that prove the line too long, whatever follows. */
   #restBytesMin(limit: number): number {
     const { restBytesMin, utf8BytesMax } = this.#coding;
-    // In UTF-8 a part ends a little early where a character would be cut, or where an invalid byte looks like the start of one.
+    // In UTF-8 a part ends early to avoid splitting a character, or an invalid byte that looks like the start of one.
     const earlyBytes = utf8BytesMax === 1 ? this.#search.lineBytesMax - (limit - this.#at) : 0;
     return restBytesMin + earlyBytes;
   }
 
-  /** Leaves a character, or a `\r\n`, of which only the beginning is there. */
+  /** Flushes an unterminated line as a part, but holds back an incomplete character or `\r\n`. */
   #partial(limit: number): boolean {
     const { bytes } = this.#search;
     const { unitBytes } = this.#coding;
@@ -193,7 +193,7 @@ class LineFinder {
     return false;
   }
 
-  /** The line at hand is too long: what may be shipped of it ends at `limit`. */
+  /** Splits or truncates the current line, which may extend no further than `limit`. */
   #cut(limit: number): void {
     const { bytes, truncatedBytes } = this.#search;
     const to =
@@ -209,7 +209,7 @@ class LineFinder {
     this.#push(to);
   }
 
-  /** Goes behind the line that is skipped; false when its end is not there. */
+  /** Skips the rest of a truncated line. Returns false if its newline has not been read yet. */
   #skip(): boolean {
     const { end, final } = this.#search;
     const { unitBytes } = this.#coding;
@@ -227,7 +227,7 @@ class LineFinder {
     this.#at = to;
   }
 
-  /** The next record is a part of its line. */
+  /** Marks the next record as a part of its line. */
   #mark(isLast: boolean): void {
     const { part } = this.#position;
     if (this.#parts === NONE) this.#parts = [];
@@ -236,7 +236,7 @@ class LineFinder {
   }
 }
 
-/** Never written to: a first element takes a list of its own. */
+/** A shared empty array, never mutated: it is replaced before the first push. */
 const NONE: never[] = [];
 const NOT_SOUGHT = -2;
 const SKIPPED: LinePosition = { part: 1, within: "skipped" };

@@ -1,43 +1,43 @@
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joining.ts";
 import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
-/** So many lines in a row may wait for one that shows whether they belong to the record before them. */
+/** Limit on consecutive lines that wait for a later line to decide whether they belong to the record. */
 export const DOUBTED_LINES_MAX = 100;
 
-/** Lines that were found, and how to put them together. Positions are indexes into the bytes that they were found in. */
+/** The input of {@link groupLines}: lines and the multiline rules. Positions are indexes into the chunk. */
 export interface Grouping {
   readonly joiner: LineJoiner;
-  /** The bytes of a line, in UTF-8. */
+  /** Returns a line in UTF-8. */
   readonly line: (start: number, end: number) => Uint8Array;
   readonly linesMax: number;
-  /** From the start of the first line to the end of the last. */
+  /** Measured from the start of a group's first line to the end of its last. */
   readonly bytesMax: number;
   readonly count: number;
   /** Overwritten with the records' starts and ends. */
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
-  /** Lines that are parts of a long one, or truncated: each is a record of its own. */
+  /** Split or truncated lines. Each becomes a record of its own. */
   readonly apart: ReadonlySet<number>;
   readonly parts: readonly PartMark[];
   readonly position: LinePosition;
-  /** No further line comes: what is there belongs together. */
+  /** No more lines follow, so the last group is complete. */
   readonly isEnd: boolean;
 }
 
 export interface Groups {
   readonly count: number;
-  /** Lines in the records; the others wait for those that follow them. */
+  /** The number of lines consumed. The remaining ones wait for more input. */
   readonly lines: number;
   readonly parts: readonly PartMark[];
-  /** What stands at the first line that waits; undefined when none does. */
+  /** The state at the first waiting line, or undefined if all lines were consumed. */
   readonly position: LinePosition | undefined;
-  /** Parts that do not end where their group ends. */
+  /** The number of splits caused by `linesMax` or `bytesMax`. */
   readonly cuts: number;
-  /** Which record each line that is apart has become. */
+  /** Maps the index of each standalone line to its record index. */
   readonly records: ReadonlyMap<number, number>;
 }
 
-/** Puts lines that belong together into one record each: from the start of the first to the end of the last. */
+/** Merges each multiline group into one record, from the start of its first line to the end of its last. */
 export function groupLines(grouping: Grouping): Groups {
   const { starts, ends, count, apart } = grouping;
   const parts: PartMark[] = [];
@@ -76,16 +76,16 @@ function positionIn(part: number): LinePosition {
 }
 
 interface GroupEnd {
-  /** The first line behind the group. */
+  /** The first line after the group. */
   readonly next: number;
   readonly end: "whole" | "limit" | "open";
 }
 
-/** What a group is depends on its own lines and on those that end it, never on what was there before it. */
+/** A group depends only on its own lines and those that end it, never on earlier lines. */
 function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): GroupEnd {
   const { joiner, linesMax, bytesMax, count, starts, ends, apart, isEnd } = grouping;
   let state = joiner.begin(kindOf(grouping, kinds, first));
-  // Behind the last line that belongs to the group for certain.
+  // The line after the last one that certainly belongs to the group.
   let sure = first + 1;
   for (let next = first + 1; ; next++) {
     if (state === CLOSED) return { next, end: "whole" };
@@ -104,7 +104,7 @@ function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): Group
   }
 }
 
-/** A line is looked at when it is first asked for. */
+/** Classifies a line on first use, and caches the result. */
 function kindOf({ joiner, line, starts, ends }: Grouping, kinds: Uint8Array, at: number): number {
   if (kinds[at] === NO_LINE) kinds[at] = joiner.kind(line(starts[at]!, ends[at]!));
   return kinds[at]!;

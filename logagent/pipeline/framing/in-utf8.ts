@@ -1,7 +1,7 @@
 import type { Grouping, Groups } from "./group-lines.ts";
 import type { LineCoding } from "./line-coding.ts";
 
-/** Groups lines by what they are in UTF-8, for that is what the limits of a group are about. */
+/** Wraps `group` for other encodings, because the group limits are in UTF-8 bytes. */
 export function inUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: LineCoding) {
   return (grouping: Grouping): Groups => {
     const { count, starts, ends } = grouping;
@@ -10,7 +10,7 @@ export function inUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: Lin
     const utf8Ends = new Uint32Array(count);
     let at = 0;
     for (let line = 0; line < count; line++) {
-      // Between two lines stands a newline, of as many bytes as it has units.
+      // In UTF-8, a line terminator has one byte per code unit.
       if (line > 0) at += (starts[line]! - ends[line - 1]!) / unitBytes;
       const text = grouping.line(starts[line]!, ends[line]!);
       lines.set(at, text);

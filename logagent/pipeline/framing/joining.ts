@@ -1,21 +1,21 @@
 /**
- * Which lines belong together. Each line is looked at once, for its kind; from then on kinds and states are small numbers, so that
- * lines in doubt may be gone over again.
+ * A state machine that decides which lines form a multiline record. Each line is classified once. Kinds and states are
+ * small integers, so tentative lines can be replayed cheaply.
  */
 export interface LineJoiner {
-  /** What a line is, from 1 to 255; given its bytes in UTF-8, without its newline. */
+  /** Classifies a line (UTF-8, without its newline) as a kind from 1 to 255. */
   kind(line: Uint8Array): number;
   /** The state of a record that starts with a line of this kind. */
   begin(kind: number): number;
-  /** The state with a line of this kind added, or undefined when it does not join. `state` is neither {@link CLOSED} nor {@link COMPLETE}. */
+  /** The state after a line of this kind, or undefined if it does not join. `state` is never CLOSED or COMPLETE. */
   join(state: number, kind: number): number | undefined;
-  /** In such a state, lines since the last one of another state belong to the record only if it comes to another state again. */
+  /** Lines that lead to a tentative state belong to the record only if a non-tentative state follows. */
   inDoubt(state: number): boolean;
 }
 
-/** A kind: no line comes, or one that stands for itself. It never joins. */
+/** The kind for the end of the input, or for a standalone line. It never joins. */
 export const NO_LINE = 0;
-/** A state: nothing joins the record any more. */
+/** The state in which no further line joins the record. */
 export const CLOSED = -1;
-/** In place of a state: the line does not join, and it shows that the lines in doubt before it do. */
+/** A pseudo-state: this line does not join, but it confirms the tentative lines before it. */
 export const COMPLETE = -2;

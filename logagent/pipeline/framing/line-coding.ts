@@ -4,32 +4,31 @@ import { type Characters, characters, utf16Characters } from "./characters.ts";
 const LF = 10;
 const CR = 13;
 
-/** How lines and characters stand in the bytes of an encoding. Positions are indexes into `bytes`. */
+/** Finds line and character boundaries in one encoding. Positions are indexes into `bytes`. */
 export interface LineCoding {
-  /** A newline, and whatever counts as one unit, has so many bytes. A line starts at a multiple of it from the file's start. */
+  /** The size of a code unit. Lines start at file offsets that are multiples of it. */
   readonly unitBytes: 1 | 2;
-  /** What a file in this encoding may start with. It is no part of the first line. */
+  /** Not part of the first line. */
   readonly byteOrderMark: readonly number[];
-  /** A byte of the text becomes at most so many in UTF-8, */
+  /** The maximum number of UTF-8 bytes per source byte. */
   readonly utf8BytesMax: number;
-  /** and a byte of its UTF-8 stands for at most so many. */
+  /** The maximum number of source bytes per UTF-8 byte. */
   readonly bytesPerUtf8Max: number;
-  /** A line goes on behind a place for sure when so many bytes are there and no newline: no half character, no half `\r\n`. */
+  /** This many bytes without a newline prove that a line continues: they are more than half a character or `\r\n`. */
   readonly restBytesMin: number;
-  /** Of the next newline at or after `from`, where a line starts; -1: none that is whole before `end`. */
+  /** The first complete newline in [from, end), or -1. `from` must be at a code unit boundary. */
   newline(bytes: Buffer, from: number, end: number): number;
-  /** Is there a carriage return at `at`? */
   isReturn(bytes: Buffer, at: number): boolean;
-  /** The last end of a character that is not behind `to`; `from`, where one starts, when there is none. */
+  /** The last character boundary at or before `to`. `from` must be a boundary. */
   cut(bytes: Buffer, from: number, to: number): number;
   /**
-   * Behind as many characters from `from` on as have no more than `utf8Bytes` in UTF-8, but at least one; `to` when all before it
-   * fit. It depends on the bytes from `from` on alone.
+   * The end of the longest prefix of [from, to) that has at most `utf8Bytes` in UTF-8, but at least one character. It
+   * depends only on the bytes from `from` on.
    */
   fit(bytes: Buffer, from: number, to: number, utf8Bytes: number): number;
 }
 
-/** For an encoding by its canonical name (WHATWG Encoding Standard). */
+/** `encoding` is a canonical name from the WHATWG Encoding Standard. */
 export function lineCoding(encoding: string): LineCoding {
   if (encoding === UTF_8) return UTF_8_LINES;
   if (encoding === "utf-16le" || encoding === UTF_16) return utf16Lines(0);
@@ -38,7 +37,7 @@ export function lineCoding(encoding: string): LineCoding {
     unitBytes: 1,
     byteOrderMark: encoding === "gb18030" ? [0x84, 0x31, 0x95, 0x33] : [],
     utf8BytesMax: 3,
-    // Four bytes of GB 18030 may be two in UTF-8.
+    // Four bytes of GB 18030 can be two in UTF-8.
     bytesPerUtf8Max: 2,
     restBytesMin: 4,
     newline: byteNewline,
@@ -47,9 +46,9 @@ export function lineCoding(encoding: string): LineCoding {
   };
 }
 
-/** In all of them but UTF-16 the byte of `\n` is never a part of another character. */
+/** In every supported encoding except UTF-16, the byte 0x0A is never part of another character. */
 const byteNewline = (bytes: Buffer, from: number, end: number): number => {
-  // A search does not stop at `end`, and the rest of a chunk may be a megabyte of zeros.
+  // `indexOf` does not stop at `end`, and the rest of a chunk can be a megabyte of zeros.
   if (from >= end) return -1;
   const found = bytes.indexOf(LF, from);
   return found < end ? found : -1;
@@ -73,7 +72,7 @@ export const UTF_8_LINES: LineCoding = {
   },
 };
 
-/** A character that begins before `to` and does not end there is left out; what is no UTF-8 is cut anywhere. */
+/** Backs up to exclude a character that straddles `to`. Invalid UTF-8 may be split anywhere. */
 function cutUtf8(bytes: Buffer, from: number, to: number): number {
   for (let at = to - 1; at >= from && at > to - 4; at--) {
     const byte = bytes[at] as number;
@@ -85,7 +84,7 @@ function cutUtf8(bytes: Buffer, from: number, to: number): number {
   return to;
 }
 
-/** `low`: which byte of a unit holds its lower half. */
+/** `low` is the index of a code unit's low byte: 0 for little-endian, 1 for big-endian. */
 function utf16Lines(low: 0 | 1): LineCoding {
   const isUnit = (bytes: Buffer, at: number, unit: number) =>
     bytes[at + low] === unit && bytes[at + 1 - low] === 0;
@@ -131,7 +130,7 @@ function cutsBetween(
     fit(bytes, from, to, utf8Bytes) {
       let left = utf8Bytes;
       for (let at = from; at < to; ) {
-        // Most of most logs, and the same byte in every encoding but UTF-16.
+        // Fast path: most log bytes are ASCII, which is the same in every encoding except UTF-16.
         const isAscii = unitBytes === 1 && (bytes[at] as number) < 0x80;
         const next = isAscii ? at + 1 : Math.min(at + length(bytes, at, to), to);
         left -= isAscii ? 1 : utf8Length(bytes, at, next);

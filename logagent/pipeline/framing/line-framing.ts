@@ -5,20 +5,20 @@ import type { LineJoiner } from "./joining.ts";
 import { type LineCoding, UTF_8_LINES } from "./line-coding.ts";
 import { type Flush, LINE_START, type LinePosition } from "./types.ts";
 
-/** How text becomes records. Limits are of bytes in UTF-8. */
+/** How text is split into records. Limits are in UTF-8 bytes. */
 export interface FramingRules {
   readonly coding: LineCoding;
   readonly lineBytesMax: number;
-  /** Instead of parts a long line has a beginning of so many bytes, and nothing else. */
+  /** If set, a long line is truncated to this size instead of being split into parts. */
   readonly truncatedBytes: number | undefined;
   readonly multiline:
     | { readonly joiner: LineJoiner; readonly linesMax: number; readonly bytesMax: number }
     | undefined;
-  /** The text of a line in UTF-8. */
+  /** Returns a line in UTF-8. */
   readonly text: (bytes: Buffer, start: number, end: number) => Uint8Array;
 }
 
-/** Bytes to find records in. Positions are indexes into `bytes`. */
+/** Positions are indexes into `bytes`. */
 export interface FramingInput {
   readonly bytes: Buffer;
   readonly from: number;
@@ -29,7 +29,7 @@ export interface FramingInput {
   readonly ends: Uint32Array;
 }
 
-/** Lines as they are. */
+/** The first framing step: splits the input into lines. */
 export function linesIn(input: FramingInput, rules: FramingRules): FoundLines {
   const { bytes, from, end, flush, starts, ends, position } = input;
   return findLines({
@@ -47,7 +47,7 @@ export function linesIn(input: FramingInput, rules: FramingRules): FoundLines {
   });
 }
 
-/** Puts lines that were found together, where they belong together. */
+/** The second framing step: applies the multiline rules, if any, to the lines. */
 export function recordsOf(input: FramingInput, rules: FramingRules, found: FoundLines): FoundLines {
   const { multiline, text } = rules;
   if (multiline === undefined) return found;
@@ -68,7 +68,7 @@ export function recordsOf(input: FramingInput, rules: FramingRules, found: Found
   });
   return {
     count: groups.count,
-    // Lines behind the last group are still as they were found.
+    // The entries for lines after the last group have not been overwritten.
     to: groups.lines < count ? starts[groups.lines]! : to,
     position: groups.position ?? position,
     parts: groups.parts,

@@ -7,7 +7,7 @@ const OPEN = 0;
 const MATCHES = 1;
 const OTHER = 2;
 
-/** For an entry's field `multiline`; throws PatternError. */
+/** Compiles an entry's `multiline` setting. Throws PatternError. */
 export function lineJoiner({ preset, start, continuation, end }: Multiline): LineJoiner {
   if (start !== undefined) return byPattern(start, { join: (kind) => (kind === OTHER ? OPEN : undefined) });
   if (continuation !== undefined) {

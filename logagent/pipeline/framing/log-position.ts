@@ -1,25 +1,25 @@
 import type { StreamName } from "./runtime-stamps.ts";
 
-/** What stands at a place in a text: in a plain file, or in one stream of a container's log. */
+/** The framing state at a position in a plain file, or in one stream of a container log. */
 export interface TextPosition {
-  /** 1: a line; otherwise what comes is the so many-th part of one. */
+  /** The number of the next part. 1 at the start of a line or group. */
   readonly part: number;
-  /** - `line`: its parts are marked. - `group`: lines that belong together. - `skipped`: the rest of a truncated line. */
+  /** What the position is in: a line, a multiline group, or the skipped rest of a truncated line. */
   readonly within: "line" | "group" | "skipped";
 }
 
-/** What stands in one stream of a container's log where a run ends. */
+/** The state of one stream of a container log at the end of a run. */
 export interface StreamPosition extends TextPosition {
-  /** Offset in the file: what the stream has before it belongs to records that are shipped, though it stands behind the run's end. */
+  /** The stream's rows before this file offset are already shipped, although they lie past the end of the run. */
   readonly from?: number;
-  /** So many bytes of the text that comes next belong to the part before: they end its last character. */
+  /** This many bytes of the next row's text were shipped with the previous part, to complete its last character. */
   readonly taken?: number;
 }
 
-/** What a run needs to know of a container's log that was read before it, when it starts in the middle of something. */
+/** The state needed to resume a container log in the middle of a record or row. */
 export interface LogPosition {
-  /** Where a line starts in a stream, it is not among them. */
+  /** Omits streams that are at the start of a line. */
   readonly streams?: Readonly<Partial<Record<StreamName, StreamPosition>>>;
-  /** A row that was too long to be read whole goes on here; `isFull`: with it ends the line of its stream. */
+  /** Set inside an oversized row. `isFull` means that the row ends its stream's line. */
   readonly row?: { readonly stream: StreamName; readonly isFull: boolean };
 }

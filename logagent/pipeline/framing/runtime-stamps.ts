@@ -1,17 +1,17 @@
-/** Where a line of a container's log comes from; one that no runtime wrote is `plain`. */
+/** The stream of a container log line. `plain` is for lines that are not in a runtime's format. */
 export type StreamName = "plain" | "stdout" | "stderr";
 
-/** By the number of a stream. */
+/** Indexed by stream number. */
 export const STREAM_NAMES: readonly StreamName[] = ["plain", "stdout", "stderr"];
 export const PLAIN = 0;
 
-/** What the runtime of a container wrote beside the first line of each record, as a structure of arrays. */
+/** The stream and timestamp that the container runtime wrote for each record's first row, as a structure of arrays. */
 export interface RuntimeStamps {
-  /** Holds the times: the chunk. Belongs to the reader, as the records do. */
+  /** The chunk that holds the timestamps. The reader owns it, like the records. */
   readonly bytes: Buffer;
-  /** By record: the number of its stream. */
+  /** The stream number of each record. */
   readonly streams: Uint8Array;
-  /** Times are RFC 3339, in ASCII; of a record that is `plain` there is none, and the length is 0. */
+  /** RFC 3339 timestamps. The length is 0 for a `plain` record. */
   readonly timeStarts: Uint32Array;
   readonly timeLengths: Uint8Array;
 }

@@ -23,7 +23,7 @@ const GRAMMARS: Readonly<Record<Preset, TraceGrammar>> = {
 
 const joiners = new Map<Preset, LineJoiner>();
 
-/** Joins the lines of a stack trace, and joins them to the line that was logged with it. */
+/** Joins the lines of a stack trace to each other, and to the log line that precedes them. */
 export function stackTraceJoiner(preset: Preset): LineJoiner {
   let joiner = joiners.get(preset);
   if (joiner === undefined) {

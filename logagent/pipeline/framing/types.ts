@@ -2,35 +2,35 @@ import type { LogPosition, TextPosition } from "./log-position.ts";
 import type { RuntimeStamps } from "./runtime-stamps.ts";
 
 /**
- * Lines found in a chunk, as a structure of arrays: no object and no string per line. The value of record `i` is
- * `bytes[starts[i] .. ends[i])`: a line without its `\n` or `\r\n`. It stands for the bytes of the file from its position, `base +
- * (positions ?? starts)[i]`, to the position of the next one.
+ * The lines of a chunk as a structure of arrays, with no object or string per line. The value of record `i` is
+ * `bytes[starts[i], ends[i])`, without `\n` or `\r\n`. The record accounts for the file's bytes from its position,
+ * `base + (positions ?? starts)[i]`, to the position of the next record.
  */
 export interface LineSpans {
-  /** The chunk, or what rules made of it. Belongs to the reader: valid until the `deliver()` it was given to resolves. */
+  /** The chunk, or the output of rules. The reader owns it; it is valid until `deliver()` resolves. */
   readonly bytes: Buffer;
-  /** Offset in the file that positions count from: of `bytes[0]`, where values are lines as they are in the file. */
+  /** The file offset that positions are relative to. If the values were not copied, it is the offset of `bytes[0]`. */
   readonly base: number;
   readonly count: number;
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
-  /** Where the line of each record starts, for values that were copied, or do not start there; they ascend. */
+  /** Each record's start in the file, ascending. Present if that differs from `starts`, as for copied values. */
   readonly positions?: Uint32Array;
-  /** Records that are parts of something longer, ascending by record; absent: none. */
+  /** Marks for the records that are parts of a split line or group, ascending. */
   readonly parts?: readonly PartMark[];
-  /** What the runtime of a container says of each record; absent: the file is not of one. */
+  /** Present only for container logs. */
   readonly stamps?: RuntimeStamps;
-  /** Of every record, or of each; absent: none. */
+  /** One key for all records, or one per record. */
   readonly keys?: Buffer | readonly (Buffer | undefined)[];
   /**
-   * The spans account for the file's bytes [from, to): `to` is behind the last line's newline, and behind whatever rules leave out
-   * there. With no record at all the bytes were left out.
+   * The spans account for the file's bytes [from, to), including the last newline and any lines that rules dropped. If
+   * `count` is 0, the whole range was dropped.
    */
   readonly from: number;
   readonly to: number;
 }
 
-/** Record `record` is the `part`th part, from 1, of a long line, or of a group of lines that belong together. */
+/** Marks record `record` as part number `part`, counting from 1, of a split line or multiline group. */
 export interface PartMark {
   readonly record: number;
   readonly part: number;
@@ -38,9 +38,9 @@ export interface PartMark {
   readonly of: "line" | "group";
 }
 
-/** What stands where a search for lines starts. */
+/** The framing state at the position where a search starts. */
 export interface LinePosition extends TextPosition {
-  /** In the log of a container, what stands there in each stream. */
+  /** The per-stream state of a container log. */
   readonly log?: LogPosition;
 }
 
@@ -50,13 +50,13 @@ export function isLineStart({ part, within, log }: LinePosition): boolean {
   return part === 1 && within === "line" && log === undefined;
 }
 
-/** Text behind the last newline, and lines that may belong together with what is not written yet. All false: both wait. */
+/** Which pending text at the end of the input is emitted now. If all are false, it waits for more bytes. */
 export interface Flush {
-  /** The file ends here for good: whatever is left is complete. */
+  /** The file will not grow any more, so whatever remains is complete. */
   readonly final: boolean;
-  /** A last line without its newline has waited long enough: it is a part of a line, of which more may follow. */
+  /** An unterminated last line has timed out. It is emitted as a part, and more parts may follow. */
   readonly partialLine: boolean;
-  /** Lines that belong together have waited long enough for another. */
+  /** A multiline group has timed out waiting for its next line. */
   readonly group: boolean;
 }
 

@@ -7,7 +7,7 @@ const FRAMES = { "frame mark": "trace", frameEnd: "inner end", inner: "thrown" }
 
 export const DOTNET: TraceGrammar = {
   kinds: {
-    // The last frame of an AggregateException's inner one.
+    // The last frame of an AggregateException's inner exception.
     frameEnd: ".*<---$",
     frame: "\\s+(at|bei|à|en|в|在) \\S.*\\(.*\\)",
     mark: "\\s*--- End of .* ---$",
@@ -15,9 +15,9 @@ export const DOTNET: TraceGrammar = {
     padded: " {6}",
     blank: "\\s*$",
     uncaught: "Unhandled [Ee]xception[.:]",
-    // The console logger: "fail: Shop.Server[0]", perhaps with a time before, and below it the message, six blanks in.
+    // The console logger: "fail: Shop.Server[0]", optionally after a time. The message follows, indented by six spaces.
     head: "(\\S*\\d\\S* )*(trce|dbug|info|warn|fail|crit): \\S+\\[\\d+\\]$",
-    // What clients of databases say behind the last frame.
+    // Details that database clients print after the last frame.
     server: "(ClientConnectionId( before routing)?|Error Number|Routing Destination):",
     data: "  Exception data:$",
     loggedThrown: `(${LOGGED.trouble}|${LOGGED.logged}).*[ |]${CLASS}Exception: `,

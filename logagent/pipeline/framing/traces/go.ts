@@ -2,7 +2,7 @@ import type { TraceGrammar } from "./grammar.ts";
 import { LOGGED } from "./logged-lines.ts";
 
 const LINE = { goroutine: "functions" };
-/** What an error says, in lines that may look like names of functions. */
+/** The kinds of lines in an error message. Others may look like function names. */
 const TEXT = "text indented racing blank";
 
 export const GO: TraceGrammar = {
@@ -18,9 +18,9 @@ export const GO: TraceGrammar = {
     race: "WARNING: DATA RACE",
     racing: "  |(Read|Write|Previous|Atomic|Goroutine|Mutex|Heap|Location)\\b.*( by |created at:|is )",
     ...LOGGED,
-    // Libraries leave out the arguments: "main.(*Server).handle".
+    // Libraries omit the arguments: "main.(*Server).handle".
     function: "created by \\S|[^\\s(]\\S*\\(.*\\)$|[^\\s(]\\S*\\.\\S+$",
-    // As gin prints a frame: "/srv/app/main.go:12 (0x7a1b2c)", and below it the function.
+    // gin's frame format: "/srv/app/main.go:12 (0x7a1b2c)", with the function on the next line.
     place: "\\S.*:\\d+ \\(0x[0-9a-f]+\\)$",
     indented: "\\s",
   },
@@ -29,9 +29,9 @@ export const GO: TraceGrammar = {
       panic: "panic",
       goroutine: "functions",
       rule: "race rule?",
-      // The text of an error need not tell of trouble: "open /etc/shop: no such file or directory".
+      // An error message need not contain an error keyword: "open /etc/shop: no such file or directory".
       "trouble logged": "logged",
-      // The rest of a trace that was cut at the limit of lines.
+      // The rest of a trace that was split at the line limit.
       file: "functions",
       function: "function?",
     },
@@ -46,7 +46,7 @@ export const GO: TraceGrammar = {
       "signal panic": "panic",
       ...LINE,
     },
-    // An error that was wrapped has a text and a stack of its own behind those of its cause.
+    // A wrapping error prints its own message and stack after those of its cause.
     functions: {
       function: "function?",
       elided: "functions",

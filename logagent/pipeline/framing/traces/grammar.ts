@@ -3,25 +3,26 @@ import { PatternSet } from "../../../../base/pattern-set.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joining.ts";
 
 /**
- * How the lines of stack traces follow one another.
+ * A state machine for one language's stack traces.
  *
- * A state says, kind by kind, which state comes after a line; a key may name several kinds. A line of any other kind does not join.
- * Lines that lead to a state with "?" at the end of its name are in doubt: they belong to the record only if a state without one
- * comes, and otherwise stand for themselves.
+ * Each state maps line kinds to the next state; a key may list several kinds. A line of any other kind does not join. A
+ * state whose name ends in "?" is tentative: its lines belong to the record only if a state without "?" follows.
  */
 export interface TraceGrammar {
-  /** Kinds of lines, by what stands at their start; the first that matches counts. Any other line is of the kind "text". */
+  /** Patterns that match the start of a line. The first match wins, and the default kind is "text". */
   readonly kinds: Readonly<Record<string, string>>;
   readonly states: TraceStates;
 }
 
 /**
- * - `start`: before a record's first line.
- * - `line`: after a first line that `start` does not name. Nothing joins one that is empty or an object.
- * - `closed`, which no grammar describes: nothing joins any more.
- * - `complete`, neither: the line does not join, and those in doubt before it do.
+ * Reserved states:
  *
- * Besides the kinds of lines there is `end`: no line follows.
+ * - `start`: before a record's first line.
+ * - `line`: after a first line whose kind `start` does not list. A blank line or JSON object is closed instead.
+ * - `closed` (built in): no further line joins.
+ * - `complete` (built in): this line does not join, but the tentative lines before it do.
+ *
+ * The built-in kind `end` means that no line follows.
  */
 export type TraceStates = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
@@ -56,7 +57,7 @@ export function compileGrammar({ kinds, states }: TraceGrammar): LineJoiner {
   };
 }
 
-/** Many loggers colour time and level, also in a file. */
+/** Many loggers colour the time and level, even in a file. */
 function withoutColours(line: Uint8Array): Uint8Array {
   if (!line.includes(ESCAPE)) return line;
   return Buffer.from(Buffer.from(line).toString("latin1").replace(COLOUR, ""), "latin1");

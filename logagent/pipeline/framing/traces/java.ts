@@ -4,8 +4,8 @@ import { LOGGED } from "./logged-lines.ts";
 const PACKAGE = "([\\w$]+\\.)+";
 
 /**
- * What may follow a record's first line. Many loggers write an empty line behind a trace (java.util.logging, those of Spring Boot and
- * of JBoss): the states of their records are named apart, and know that line.
+ * The states after a record's first line. Many loggers (java.util.logging, Spring Boot, JBoss) write a blank line after
+ * a trace, so their records use a second set of states, prefixed with "log ", that consumes it.
  */
 function below(log: "" | "log ", behind: Readonly<Record<string, string>>): TraceStates {
   const trace = `${log}trace`;
@@ -15,11 +15,11 @@ function below(log: "" | "log ", behind: Readonly<Record<string, string>>): Trac
   const line = { thrown, "frame more lock circle cause": trace, "named blank": named };
   return {
     [`${log}line`]: line,
-    // An exception may be logged below a message that has lines of its own.
+    // An exception may follow a message of several lines.
     [`${log}trouble`]: { ...line, "text indented": preamble },
     [preamble]: { "text indented blank": preamble, "thrown named": named },
     [named]: { [`${text} thrown`]: named, "frame more": trace },
-    // So may the message of the exception.
+    // The exception's own message may have several lines too.
     [thrown]: { [text]: message, "frame more": trace, cause: thrown },
     [message]: { [text]: message, "frame more": trace, cause: thrown },
     [trace]: { "frame more lock circle": trace, cause: thrown, ...behind },

@@ -1,5 +1,5 @@
 const MONTH = "(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)";
-/** NestJS begins a line with its name and the process. */
+/** NestJS starts a line with its name and the pid. */
 const TIME = `(\\[\\w+\\] \\d+ +- )?[\\[(<"']?(${[
   "\\d{4}[-/.]\\d\\d?[-/.]\\d\\d?(T\\d|\\b)",
   "\\d\\d?[-/.]\\d\\d?[-/.]\\d{4}\\b",
@@ -8,7 +8,7 @@ const TIME = `(\\[\\w+\\] \\d+ +- )?[\\[(<"']?(${[
   `((Mon|Tue|Wed|Thu|Fri|Sat|Sun),? )?${MONTH} [ \\d]?\\d,? `,
   "\\d{10}(\\d{3})?\\b",
 ].join("|")})`;
-/** Of a request, as web servers write it: `10.0.0.1 - ann [20/Dec/2026:10:00:01 +0000] "GET / …`. */
+/** The start of an access log line: `10.0.0.1 - ann [20/Dec/2026:10:00:01 +0000] "GET / …`. */
 const REQUEST = `\\S+ \\S+ \\S+ \\[\\d\\d/${MONTH}/\\d{4}[: ]`;
 const MILD =
   "[\\[(<]?(TRACE|DEBUG|INFO|NOTICE|CONFIG|FINE|FINER|FINEST)\\b|(trce|dbug|info): |[DI], \\[|[DI]\\d{4} \\d\\d:";
@@ -17,8 +17,8 @@ const GRAVE =
 const TROUBLE = "(?i:\\b(warn(ing)?|err(or)?|severe|crit(ical)?|fatal|panic|exception|fail(ed|ure)?)\\b)";
 
 /**
- * Lines that begin as loggers begin them: with a time, a level or an object. Each begins a record, whatever came before. Text below
- * one that tells of trouble may be the rest of its message, if a trace follows.
+ * Lines that start like log entries: with a time, a level or a JSON object. Each starts a new record. `severe` lines
+ * have a warning or error keyword, and the text after them may continue their message if a trace follows.
  */
 export const LOGGED = {
   trouble: `(${GRAVE})|(${TIME}|${MILD}).*${TROUBLE}`,

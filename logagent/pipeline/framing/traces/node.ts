@@ -18,7 +18,7 @@ export const NODE: TraceGrammar = {
     loggedOpen: `(${LOGGED.logged}).*[{\\[(]$`,
     loggedThrown: `(${LOGGED.trouble}).*\\b[A-Z]\\w*(Error|Exception)( \\[\\w+\\])?:( |$)`,
     ...LOGGED,
-    // An error that nobody caught has a line of source above: "/srv/app.js:7"
+    // An uncaught error starts with its source location: "/srv/app.js:7"
     source: "\\S.*:\\d+$",
     innerOpen: "\\s.*[{\\[(]$",
     open: ".*[{\\[(]$",
@@ -35,13 +35,13 @@ export const NODE: TraceGrammar = {
       "open loggedOpen": "object?",
     },
     line: { ...FRAMES, hint: "closed" },
-    // Loggers write the message, and below it the stack, which begins with the error's name and the message once more.
+    // Loggers write the message and then the stack, which starts with the error's name and repeats the message.
     trouble: { ...FRAMES, hint: "closed", "text indented blank named": "preamble?", innerOpen: "object?" },
     "preamble?": { ...FRAMES, "text indented blank named": "preamble?", innerOpen: "object?" },
     thrown: { ...FRAMES, hint: "closed", [TEXT]: "message?" },
     "message?": { ...FRAMES, [TEXT]: "message?" },
     trace: { ...FRAMES, blank: "dying?" },
-    // What an error or an object holds is indented, up to the bracket that closes it.
+    // The properties of an error or object are indented, up to the closing bracket.
     "object?": {
       "indented blank caret innerOpen open named thrown source": "object?",
       "frame elided framesOpen": "properties",
@@ -49,7 +49,7 @@ export const NODE: TraceGrammar = {
     },
     properties: { [HELD]: "properties", blank: "properties?", close: "trace" },
     "properties?": { [HELD]: "properties", blank: "properties?" },
-    // A message may end like a place, too: "connect ECONNREFUSED 10.0.0.1:5432".
+    // A message can also end like a source location: "connect ECONNREFUSED 10.0.0.1:5432".
     "source?": {
       ...FRAMES,
       [TEXT]: "code?",

@@ -1,10 +1,10 @@
 import type { TraceGrammar } from "./grammar.ts";
 import { LOGGED } from "./logged-lines.ts";
 
-/** php-fpm writes each line of a worker behind this, and leaves out empty ones. */
+/** php-fpm puts this before each line of a worker, and drops empty lines. */
 const SAID = '\\[[^\\]]+\\] WARNING: \\[pool [^\\]]*\\] child \\d+ said into stderr: "';
 const MAYBE_SAID = `(${SAID})?`;
-/** Xdebug writes its trace as PHP does a message, each line with a time where the log has one. */
+/** Xdebug formats its trace like PHP messages, with a timestamp on each line if the log has them. */
 const XDEBUG = "(\\[[^\\]]+\\] )?PHP";
 const FRAMES = { "stack frame": "trace" };
 const TEXT = "text said blank indented";
@@ -14,7 +14,7 @@ export const PHP: TraceGrammar = {
     blank: "\\s*$",
     frame: `${MAYBE_SAID}#\\d+ +(\\{main\\}|\\[|\\S.*(\\(\\d+\\): | called at \\[))|${XDEBUG} +\\d+\\. `,
     stack: `${MAYBE_SAID}(Stack trace:|\\[stacktrace\\])|${XDEBUG} Stack trace:`,
-    // As Monolog writes it, and Laravel with it.
+    // Written by Monolog, and so by Laravel.
     previous: "\\[previous exception\\]",
     next: `${MAYBE_SAID}Next [\\w\\\\]+: `,
     last: `${MAYBE_SAID}  thrown in .* on line \\d+|"\\}`,

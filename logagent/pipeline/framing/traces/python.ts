@@ -2,8 +2,8 @@ import type { TraceGrammar, TraceStates } from "./grammar.ts";
 import { LOGGED } from "./logged-lines.ts";
 
 /**
- * A traceback ends with what was raised: its text and its notes may have any number of lines. What of them belongs to it can be told
- * where the log's own lines are told from others: then it goes up to the next of them.
+ * A traceback ends with the exception, whose message and notes can have any number of lines. If log entries are
+ * recognizable (the "log " states), those lines extend to the next entry.
  */
 function below(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): TraceStates {
   const [frames, raised, group, chain] = [`${log}frames`, `${log}raised`, `${log}group`, `${log}chain`];
@@ -27,7 +27,7 @@ function below(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): Tr
       "text error trouble warning loggedWarning": raised,
       blank: spaced,
     },
-    // Loguru has an empty line between frames, and before what was raised.
+    // Loguru puts a blank line between frames and before the exception.
     [spaced]: { file: frames, "text error": raised },
     [raised]: { [text]: notes, blank: gap, stack: "stack", about: "about" },
     [notes]: { [`${text} blank`]: notes, chain, stack: "stack", ...notesEnd },
@@ -39,7 +39,7 @@ function below(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): Tr
   };
 }
 
-/** Where in a program, and of which class: `/srv/app.py:12: DeprecationWarning: `. */
+/** A warning's location and category: `/srv/app.py:12: DeprecationWarning: `. */
 const WARNING = ":\\d+: \\w*Warning: ";
 
 export const PYTHON: TraceGrammar = {
@@ -49,7 +49,7 @@ export const PYTHON: TraceGrammar = {
     loggedGroup: "\\S.*\\+ Exception Group Traceback \\(most recent call last\\):$",
     // logging.error(traceback.format_exc())
     loggedTraceback: "\\S.*Traceback \\(most recent call last\\):$",
-    // logging.captureWarnings(True); without it the runtime prints the same, with no time before and no empty line behind.
+    // logging.captureWarnings(True). Without it, Python prints the same with no timestamp and no trailing blank line.
     loggedWarning: `(${LOGGED.trouble}|${LOGGED.logged}).*${WARNING}`,
     warning: `\\S.*${WARNING}`,
     group: "\\s*\\+ Exception Group Traceback \\(most recent call last\\):",
@@ -59,10 +59,10 @@ export const PYTHON: TraceGrammar = {
     fatal: "Fatal Python error: ",
     file: '[\\s>]\\s*File ".*", line \\d+',
     chain: "During handling of the above exception|The above exception was the direct cause",
-    // Of a task, where no logger is set up.
+    // asyncio's messages when no logger is configured.
     asyncio:
       "Task exception was never retrieved$|Task was destroyed but it is pending!$|Exception in callback ",
-    // Of an error in logging itself.
+    // Printed after an error in logging itself.
     about: "Call stack:$|Message: |Arguments: ",
     ...LOGGED,
     error: "([A-Za-z_]\\w*\\.)*\\w*(Error|Exception|ExceptionGroup)(: |$)",
@@ -85,11 +85,11 @@ export const PYTHON: TraceGrammar = {
     ...below("", {}),
     ...below("log ", { "trouble logged object loggedWarning loggedTraceback loggedGroup end": "complete" }),
     warning: { indented: "closed" },
-    // Its text may have several lines; a line of source follows where there is one, and always an empty line.
+    // The message can have several lines. The source line follows if it is available, and then always a blank line.
     "log warning": { indented: "log warned", "text error": "log warning text?", blank: "closed" },
     "log warned": { "text error indented": "log warning text?", blank: "closed" },
     "log warning text?": { "text error indented": "log warning text?", blank: "closed" },
-    // Frames with at most one line of source each, and nothing that was raised.
+    // Frames with at most one source line each, and no exception.
     stack: { file: "stack file" },
     "stack file": { file: "stack file", indented: "stack", blank: "threads?" },
     fatal: { text: "fatal", blank: "threads?", stack: "stack" },

@@ -10,7 +10,7 @@ export const RUBY: TraceGrammar = {
     from: "\\t\\s*(\\d+: )?from |\\t\\s*\\.\\.\\. \\d+ levels\\.\\.\\.",
     // "app.rb:2:in `take': no connection (RuntimeError)"
     thrown: "\\S.*:\\d+:(in [`'].*':)? .*",
-    // Rails leaves the method out for a template. Other lines end like a frame, too: "listening on 0.0.0.0:3000".
+    // Rails omits the method for a template. Other lines can end like a frame too: "listening on 0.0.0.0:3000".
     frame: `${TAGS}\\S.*(:\\d+:in [\`'].*'|\\.(rb|erb|haml|slim|rake|ru):\\d+)$`,
     caret: "\\s+\\^[\\^~ ]*$",
     traceback: "Traceback \\(most recent call last\\):",
@@ -23,13 +23,13 @@ export const RUBY: TraceGrammar = {
     line: { frame: "listed", from: "trace" },
     trouble: { frame: "listed", [TEXT]: "preamble?" },
     "preamble?": { frame: "listed", [TEXT]: "preamble?", caret: "preamble?" },
-    // What Logger writes of an exception.
+    // Logger's format for an exception.
     listed: { frame: "listed" },
     thread: { thrown: "thrown", traceback: "above" },
     above: { from: "above", thrown: "thrown" },
     thrown: { from: "trace", [TEXT]: "message?" },
     "message?": { from: "trace", caret: "thrown", [TEXT]: "message?" },
-    // The exception's cause follows without a mark.
+    // The exception's cause follows without a separator.
     trace: { from: "trace", thrown: "thrown" },
   },
 };
