@@ -1,11 +1,10 @@
 import { checksum } from "./checksum.ts";
 import type { ProducerStamp } from "./producer-stamp.ts";
 
-/** Bytes of a record batch before its records. */
 export const BATCH_HEADER_BYTES = 61;
-/** Offset of the attributes: the checksum covers everything from here on. */
+/** The CRC covers everything from the attributes on. */
 export const CHECKED_FROM = 21;
-/** Bytes that the field `batchLength` does not count: base offset, and itself. */
+/** The `baseOffset` and `batchLength` fields, which `batchLength` does not count. */
 export const UNCOUNTED_BYTES = 12;
 
 /** Bits 0 to 2 of the attributes. */
@@ -15,12 +14,12 @@ export type Compression = keyof typeof COMPRESSION_CODES;
 /** Bit 4 of the attributes. */
 export const TRANSACTIONAL_BIT = 0x10;
 
-/** No idempotence: -1 in all three. */
+/** For a producer without idempotence. */
 export const NO_PRODUCER: ProducerStamp = { producerId: -1n, epoch: -1, baseSequence: -1 };
 
 /**
- * The header of a record batch (message format v2, KIP-98) for records that are encoded, and compressed, already. It is made
- * when the batch is sent, so that another producer id or epoch costs a checksum and no encoding.
+ * Builds the header of a record batch (message format v2, KIP-98) for encoded and compressed records. It is built at
+ * send time, so a new producer id or epoch costs only a checksum and no re-encoding.
  */
 export function sealBatchHeader(batch: {
   readonly records: Uint8Array;
@@ -32,9 +31,9 @@ export function sealBatchHeader(batch: {
 }): Buffer {
   const { records, count, stamp } = batch;
   const header = Buffer.allocUnsafe(BATCH_HEADER_BYTES);
-  header.writeBigInt64BE(0n, 0); // base offset: the broker's to choose
+  header.writeBigInt64BE(0n, 0); // base offset: assigned by the broker
   header.writeInt32BE(BATCH_HEADER_BYTES - UNCOUNTED_BYTES + records.length, 8);
-  header.writeInt32BE(-1, 12); // partition leader epoch: likewise
+  header.writeInt32BE(-1, 12); // partition leader epoch: assigned by the broker
   header.writeInt8(2, 16); // magic
   const kind = stamp.transaction === undefined ? 0 : TRANSACTIONAL_BIT;
   header.writeInt16BE(COMPRESSION_CODES[batch.compression] | kind, CHECKED_FROM);

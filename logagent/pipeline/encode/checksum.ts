@@ -1,12 +1,12 @@
 import { crc32c } from "@node-rs/crc32";
 import { simdModule } from "./simd/module.ts";
 
-/** Less is not worth a fold. */
+/** Smaller inputs are not worth folding. */
 const FOLD_BYTES_MIN = 32 * 1024;
-/** A CRC that goes on from this value begins with an empty register. */
+/** The initial CRC value that starts with an all-zero register. */
 const EMPTY_REGISTER = 0xffff_ffff;
 
-/** The CRC-32C of `bytes`, going on from that of the bytes `before` them. The module folds a slot's bytes to a fiftieth first. */
+/** The CRC-32C of `bytes`, continuing from the CRC `before`. SIMD first folds a slot's bytes to about 2% of their size. */
 export function checksum(bytes: Uint8Array, before: number): number {
   const simd = bytes.length >= FOLD_BYTES_MIN ? simdModule() : undefined;
   if (simd?.holds(bytes) !== true) return crc32c(bytes, before);

@@ -1,21 +1,21 @@
 import { type Codec, type Context, outputBytesFor } from "./codecs.ts";
 
 /**
- * Compresses in the thread pool, and leaves no garbage: contexts and their output buffers live on. V8 answers every few megabytes of
- * dead buffers with a collection of the whole heap. As many contexts are kept as there were calls at one time.
+ * Compresses in the thread pool, reusing contexts and their output buffers, because every few megabytes of garbage
+ * buffers trigger a full V8 collection. The pool grows to the peak number of concurrent calls.
  */
 export class CodecContexts {
   readonly #codec: Codec;
   readonly #inputBytesMax: number;
   readonly #spares: Context[] = [];
 
-  /** An input above `inputBytesMax` gets a context of its own. */
+  /** An input larger than `inputBytesMax` gets a one-off context. */
   constructor(codec: Codec, { inputBytesMax }: { readonly inputBytesMax: number }) {
     this.#codec = codec;
     this.#inputBytesMax = inputBytesMax;
   }
 
-  /** `take` gets the context's own memory, which is valid until it returns. */
+  /** `take` borrows the context's output buffer, which is valid only until it returns. */
   async compress<Result>(bytes: Buffer, take: (packed: Buffer) => Result): Promise<Result> {
     const isUsual = bytes.length <= this.#inputBytesMax;
     const context =
@@ -31,7 +31,7 @@ export class CodecContexts {
   }
 }
 
-/** It is one piece, because the buffer has room for all of it. */
+/** The output arrives as one chunk, because the buffer is large enough for all of it. */
 function outputOf(context: Context, bytes: Buffer): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     context.removeAllListeners("error").on("error", reject);
@@ -41,8 +41,8 @@ function outputOf(context: Context, bytes: Buffer): Promise<Buffer> {
 }
 
 /**
- * Node has no public way to use an output buffer again, so this sets its private offset. False: this Node has no such field, and
- * each batch gets a new context.
+ * Node has no public way to reuse an output buffer, so this resets a private field. Returns false if this Node version
+ * lacks the field; each batch then gets a new context.
  */
 function rewind(context: Context, writtenBytes: number): boolean {
   return Reflect.get(context, "_outOffset") === writtenBytes && Reflect.set(context, "_outOffset", 0);

@@ -9,15 +9,15 @@ import { CODECS } from "./codecs.ts";
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 
-/** Only a single line makes a larger batch. */
+/** Only a single oversized line makes a larger batch. */
 const FULL_BATCH_BYTES = 1024 * 1024;
-/** The way through the thread pool costs more than compressing this much. It also parts batches that could share a request. */
+/** Below this size, the thread pool costs more than it saves, and separates batches that could share a request. */
 const AT_ONCE_BYTES_MAX = 96 * 1024;
-/** So many small batches in one turn of the event loop. Further ones go to the pool. */
+/** Limit on synchronous compressions per event loop turn. Further batches go to the thread pool. */
 export const AT_ONCE_BATCHES_MAX = 8;
 let batchesInTurn = 0;
 
-/** Batches that are compressed at one time. One core is left to the main thread, and one of the pool's four threads to the files. */
+/** Limits concurrent compressions, leaving one core for the main thread and one of libuv's four threads for file I/O. */
 const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
 const contexts = {
   gzip: new CodecContexts(CODECS.gzip, { inputBytesMax: FULL_BATCH_BYTES }),
@@ -25,8 +25,8 @@ const contexts = {
 };
 
 /**
- * Compresses all but small batches in the thread pool. `bytes` must not change until it resolves. `take` only borrows the result,
- * and copies what it keeps.
+ * Compresses all but small batches in the thread pool. `bytes` must not change until it resolves. `take` only borrows
+ * the result, and must copy what it keeps.
  */
 export async function withCompressed<Result>(
   bytes: Buffer,
@@ -38,12 +38,11 @@ export async function withCompressed<Result>(
   return await inPool.add(() => contexts[compression].compress(bytes, take));
 }
 
-/** The same into a new buffer. */
+/** Like {@link withCompressed}, but returns a new buffer. */
 export function compress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
   return withCompressed(bytes, compression, (packed) => Buffer.from(packed));
 }
 
-/** The inverse of {@link compress}. */
 export function decompress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
   switch (compression) {
     case "gzip":
@@ -55,7 +54,7 @@ export function decompress(bytes: Buffer, compression: Exclude<Compression, "non
   }
 }
 
-/** False: this turn has had its share. */
+/** Returns false once this event loop turn has used up its synchronous compressions. */
 function countIntoTurn(): boolean {
   if (batchesInTurn === 0)
     setImmediate(() => {

@@ -1,6 +1,6 @@
 import { placeInModule, simdModule } from "./simd/module.ts";
 
-/** Lines in a chunk, as `LineSpans` has them. */
+/** The subset of `LineSpans` that the encoder needs. */
 interface Lines {
   readonly bytes: Buffer;
   readonly base: number;
@@ -10,21 +10,21 @@ interface Lines {
   readonly positions?: Uint32Array;
 }
 
-/** Records that differ only in value, offset delta and position. */
+/** Consecutive records that differ only in value, offset delta and file position. */
 interface Run {
-  /** The index of its first line, and that line's number in the batch. */
+  /** The index of the first line, and its offset delta in the batch. */
   readonly first: number;
   readonly offsetDelta: number;
-  /** Attributes and timestamp delta. */
+  /** Encoded attributes and timestamp delta. */
   readonly front: Uint8Array;
-  /** With its length. */
+  /** Including the length prefix. */
   readonly key: Uint8Array;
-  /** With their count, and without the `digits` of the position that end them. */
+  /** Including the header count, but without the trailing `digits` of the position. */
   readonly headers: Uint8Array;
   readonly digits: number;
 }
 
-/** Writes the first records of a run into `target`. It may stop before any line, and may overwrite a few bytes behind the last. */
+/** Encodes a prefix of the run into `target` with SIMD. It may stop at any line, and may clobber a few bytes past the end. */
 export function encodeRecords(
   lines: Lines,
   run: Run,

@@ -1,21 +1,21 @@
-/** Who numbers batches. Of one id, what has a lower epoch than came before is refused (KIP-98, KIP-360). */
+/** A broker rejects batches whose epoch is lower than the last one it saw for the producer id (KIP-98, KIP-360). */
 export interface ProducerIdentity {
   readonly producerId: bigint;
   readonly epoch: number;
-  /** It stands for the cluster that gave the id. */
+  /** Identifies the cluster that issued the id. */
   readonly issuer?: object;
 }
 
-/** Who sends a batch, and the number of its first record; 31 bits, then 0 again. */
+/** The producer fields of a record batch header. `baseSequence` wraps to 0 after 31 bits. */
 export interface ProducerStamp extends ProducerIdentity {
   readonly baseSequence: number;
-  /** Present: the batch is part of a transaction. */
+  /** Present if the batch is transactional. */
   readonly transaction?: TransactionMark;
 }
 
 export interface TransactionMark {
   /** The transactional id. */
   readonly id: string;
-  /** Transaction version 2 (KIP-890): a batch adds its partition by itself, and each transaction has its own epoch. */
+  /** Transaction version 2 (KIP-890): Produce adds the partition implicitly, and each transaction bumps the epoch. */
   readonly isVersion2: boolean;
 }

@@ -2,14 +2,14 @@ import { read, readSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/async/clock.ts";
 
-/** A full read within this time holds up little. It allows for a wait for the processor on a busy server. */
+/** A full read within this time counts as fast. It allows for scheduling delay on a busy server. */
 export const PROMPT_MS = 20;
-/** After so many prompt reads in a row, the next one is expected to be prompt too. */
+/** After this many consecutive fast reads, the next one is expected to be fast too. */
 export const PROMPT_READS_MIN = 8;
 
 /**
- * The large reads of one file. They begin in the thread pool, where a slow disk holds up nothing else. But the way through
- * the pool adds about a tenth to the cost of an uncompressed line. So a file that answers promptly is read on this thread.
+ * Does the large reads of one file. They start in the thread pool, so a slow disk can't block the event loop. But the
+ * pool adds about 10% to the cost of an uncompressed line, so a consistently fast file is read synchronously.
  */
 export class LargeReads {
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -23,7 +23,7 @@ export class LargeReads {
     return this.#promptReads < PROMPT_READS_MIN;
   }
 
-  /** Reads once, and returns the number of bytes. The event loop has a turn either way. */
+  /** Reads once and returns the byte count. Always yields to the event loop. */
   async read(fd: number, bytes: Buffer, position: number): Promise<number> {
     const { usesPool } = this;
     const before = this.#promptReads;

@@ -1,9 +1,9 @@
 import { placeInModule, simdModule } from "./simd/module.ts";
 
-/** For less, the copy into the module costs more than it saves. */
+/** For smaller inputs, copying into the module costs more than it saves. */
 const BYTES_MIN = 4096;
 const ROOM_MIN = 64;
-/** With room for few lines, only a part of the window is filled. */
+/** Estimates how much input to copy into the window when the output arrays have room for only a few lines. */
 const LINE_BYTES_USUAL = 128;
 const WINDOW_BYTES_MIN = 64 * 1024;
 
@@ -12,12 +12,12 @@ interface Scan {
   readonly from: number;
   readonly end: number;
   readonly lineBytesMax: number;
-  /** They are filled from 0. */
+  /** Output arrays, filled from index 0. */
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
 }
 
-/** Finds ordinary lines of UTF-8 from `from` on. It may stop before any line: the caller goes on at `to`. */
+/** Finds ordinary UTF-8 lines with SIMD. It may stop at any line; the caller continues at `to`. */
 export function scanLines({ bytes, from, end, lineBytesMax, starts, ends }: Scan): {
   readonly count: number;
   readonly to: number;

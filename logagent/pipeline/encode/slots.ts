@@ -1,11 +1,11 @@
 import { invariant } from "../../../base/invariant.ts";
 import { simdModule } from "./simd/module.ts";
 
-/** As in lines.as. Other sizes are refused without loading the module. */
+/** Must match lines.as. Duplicated so that other sizes can be refused without loading the module. */
 export const SLOT_BYTES = 1024 * 1024;
-/** The other slots are for batches. They are enough for the batches of one busy partition. */
+/** The remaining slots are for batches, and are enough for one busy partition. */
 export const CHUNK_SLOTS = 2;
-/** WebAssembly can't give memory back to the kernel. Under a smaller memory limit, the slots are too much to keep for good. */
+/** WebAssembly memory is never returned to the kernel. Below this memory limit, slots cost too much. */
 const MEMORY_LIMIT_BYTES_MIN = 256 * 1024 * 1024;
 
 type Use = "chunk" | "batch";
@@ -15,8 +15,8 @@ let free: Readonly<Record<Use, Buffer[]>> | undefined;
 const lent = new Map<Buffer, Use>();
 
 /**
- * A buffer of exactly `bytes` in the module's memory. The module works on it in place, while it has to copy all other bytes.
- * It is lost unless it comes back by {@link returnSlot}. Undefined: none is free, or the slots have another size.
+ * Lends a buffer of exactly `bytes` in the module's memory, which the module can process without copying. It leaks
+ * unless it is passed to {@link returnSlot}. Returns undefined if no slot is free or `bytes` is not the slot size.
  */
 export function takeSlot(use: Use, bytes: number): Buffer | undefined {
   if (bytes !== SLOT_BYTES || !isLending) return undefined;
@@ -27,7 +27,7 @@ export function takeSlot(use: Use, bytes: number): Buffer | undefined {
   return slot;
 }
 
-/** Takes back a buffer that nobody reads or writes any more. False: it is no slot. */
+/** The buffer must no longer be in use. Returns false if it is not a slot. */
 export function returnSlot(buffer: Buffer): boolean {
   if (free === undefined || simdModule()?.slots.includes(buffer) !== true) return false;
   const use = lent.get(buffer);
@@ -37,7 +37,7 @@ export function returnSlot(buffer: Buffer): boolean {
   return true;
 }
 
-/** Call this with the agent's memory limit, before it reads. */
+/** Call with the agent's memory limit, before the first read. */
 export function fitSlotsTo(memoryLimitBytes: number): void {
   isLending = memoryLimitBytes >= MEMORY_LIMIT_BYTES_MIN;
 }

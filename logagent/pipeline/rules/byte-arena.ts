@@ -1,14 +1,14 @@
-/** A larger arena is not kept for the next use. */
+/** A larger buffer is not kept for reuse. */
 const KEPT_BYTES_MAX = 512 * 1024;
 const kept = new WeakMap<object, Buffer>();
 
-/** Bytes written one after another into memory that grows. */
+/** A growable, append-only byte buffer. */
 export class ByteArena {
   readonly #owner: object;
   #buffer: Buffer;
   #length = 0;
 
-  /** It takes the memory of the last arena of this `owner`, which is no longer valid then. */
+  /** Reuses the buffer of the previous arena with the same `owner`, which invalidates that arena. */
   constructor(capacity: number, owner: object) {
     this.#owner = owner;
     this.#buffer = kept.get(owner) ?? this.#allocate(capacity);
@@ -18,7 +18,7 @@ export class ByteArena {
     return this.#length;
   }
 
-  /** The arena's memory, until more is written. */
+  /** A view that is valid until the next write. */
   get bytes(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
@@ -31,7 +31,7 @@ export class ByteArena {
 
   /** In UTF-8. */
   writeText(text: string): void {
-    // No character of UTF-16 becomes more than three bytes.
+    // A UTF-16 code unit takes at most three bytes in UTF-8.
     this.#reserve(text.length * 3);
     this.#length += this.#buffer.write(text, this.#length);
   }

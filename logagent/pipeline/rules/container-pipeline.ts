@@ -13,7 +13,7 @@ import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { movedParts, type RecordRules } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
-/** Runtimes write no longer rows but for what has hardly any line ends; of a longer one the beginning is read, then the rest. */
+/** A longer row is read in pieces. Runtimes write such rows only for output with hardly any newlines. */
 const ROW_BYTES_MAX = 512 * 1024;
 
 interface PipelineParts {
@@ -22,7 +22,7 @@ interface PipelineParts {
   readonly recordKeys: RecordKeys;
 }
 
-/** From the bytes of a container's log to records, by the rules of an entry. It keeps nothing of a file, as {@link LinePipeline} does not. */
+/** Turns the bytes of a container log into records. Like {@link LinePipeline}, it keeps no per-file state. */
 export class ContainerPipeline {
   readonly chunkBytesMin: number;
   readonly roomMin: number;
@@ -50,7 +50,7 @@ export class ContainerPipeline {
     this.roomMin = linesOfRowMax;
   }
 
-  /** Undefined: none of the entry's files is one. A runtime cannot keep text in units of two bytes. */
+  /** Returns undefined if the entry can't match container logs. Runtimes can't carry UTF-16. */
   static for(entry: Entry, parts: PipelineParts): ContainerPipeline | undefined {
     const isOne = mayMatchContainers(entry.container, entry.path) && parts.framing.coding.unitBytes === 1;
     return isOne ? new ContainerPipeline(entry, parts) : undefined;
@@ -60,7 +60,7 @@ export class ContainerPipeline {
     return containerFormat(this.#field, path);
   }
 
-  /** `from` is behind a byte order mark of so many bytes. */
+  /** `input.from` is already past a BOM of `bomBytes` bytes. */
   run(input: PipelineInput, format: RowFormat, markBytes: number): PipelineOutput {
     const { base, from, origin } = input;
     const { rows, records } = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);

@@ -6,13 +6,13 @@ import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
 import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 
-/** What an entry says of the lines of one file. */
+/** The settings of an entry that can contain variables from a file's path. */
 export type FileTexts = Pick<Entry, "topic" | "fields">;
 
 type Found = { readonly texts: FileTexts } | { readonly problem: string };
 type Asked = FileTexts & Partial<Pick<Entry, "pathPattern">>;
 
-/** Paths of an entry of which the answer is kept; all are forgotten when there are more. */
+/** Cached paths per entry. The cache is cleared when it is full. */
 const KEPT_MAX = 10_000;
 
 interface Kept {
@@ -20,10 +20,9 @@ interface Kept {
   readonly found: Map<string, Found>;
 }
 
-/** Compiled once an entry, and gone with it. */
 const kept = new WeakMap<Asked, Kept>();
 
-/** The texts of an entry with what its `pathPattern` finds in the path of a file, or a clause that says why there are none. */
+/** Expands the variables that `pathPattern` captures from a path, or returns a clause that says why it can't. */
 export function textsOfFile(entry: Asked, path: string): Found {
   if (entry.pathPattern === undefined) return { texts: entry };
   const { pattern, found } = keptOf(entry, entry.pathPattern);
@@ -36,13 +35,13 @@ export function textsOfFile(entry: Asked, path: string): Found {
   return answer;
 }
 
-/** The topic of a file's lines; where there is none, what the entry has in its place. */
+/** A file's expanded topic, or the entry's unexpanded one if expansion fails. */
 export function topicOfFile(entry: Asked, path: string): string {
   const found = textsOfFile(entry, path);
   return "texts" in found ? found.texts.topic : entry.topic;
 }
 
-/** What the groups of a pattern hold in a path, or in the one that the file had before rotation, as variables. */
+/** The pattern's named groups as variables, matched against the path or else its name before rotation. */
 export function partsOfPath(pattern: GroupPattern, path: string): Variables | undefined {
   for (const one of [path, ...clearPathsBefore(path)]) {
     const groups = pattern.groupsIn(one);
@@ -64,7 +63,7 @@ function find(entry: Asked, pattern: GroupPattern, path: string): Found {
   const parts = partsOfPath(pattern, path);
   if (parts !== undefined) return filledWith(entry, parts);
   if (!isPodPattern(entry.pathPattern ?? "")) return { problem: "pathPattern does not match its path" };
-  // A stray file among the logs of pods ships if it has a topic. Its variables stay as they are written, like all unknown ones.
+  // A stray file among pod logs is shipped if the topic has no variables. Those in its fields stay unexpanded.
   if (variablesIn(entry.topic).length === 0) return filledWith(entry, new Map());
   return { problem: "its topic needs the names of a pod, and its path is not that of a pod's log" };
 }

@@ -1,8 +1,8 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
 
 /**
- * Is a file, seen for the first time, left alone because it was last written too long ago? Never one of which something was
- * shipped: its rest is not given up. Times are milliseconds since the Unix epoch.
+ * Whether `ignoreOlderThanSeconds` excludes a file. It never excludes a known file, whose rest must still be shipped.
+ * Times are milliseconds since the Unix epoch.
  */
 export function isIgnoredByAge(
   { ignoreOlderThanSeconds }: Pick<Entry, "ignoreOlderThanSeconds">,

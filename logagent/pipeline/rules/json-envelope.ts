@@ -11,10 +11,9 @@ import type { MessageFacts, RecordOrigin, RecordStamp } from "./schemas/schema.t
 import { LineTimes } from "./time/line-times.ts";
 
 const SCHEMAS = { logagent: ownSchema, ecs: ecsSchema, otel: otelSchema };
-/** A deeper line stays a text. Elasticsearch maps 20 levels, and protobuf's parsers end at about 30 of these. */
+/** A deeper line stays a string. Elasticsearch maps 20 levels, and protobuf parsers stop at about 30. */
 const OBJECT_DEPTH_MAX = 18;
 
-/** Where a record stands in its file. */
 interface RecordPlace {
   readonly offset: number;
   readonly mark: PartMark | undefined;
@@ -22,15 +21,15 @@ interface RecordPlace {
   readonly message?: MessageFacts;
 }
 
-/** Makes the JSON of a record. Bytes that are no UTF-8 become U+FFFD. */
+/** Serializes a record as JSON. Invalid UTF-8 becomes U+FFFD. */
 export type JsonEnvelope = (record: Uint8Array, place: RecordPlace) => string;
 
-/** The envelope of an entry's records, for each origin. Undefined: they are raw. */
+/** Returns a factory that builds the envelope for each origin, or undefined if the entry ships raw lines. */
 export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnvelope) | undefined {
   if (!isJson(entry)) return undefined;
   const { schema = "logagent", jsonField: name } = entry;
   const times = entry.lineTime === false ? undefined : new LineTimes(entry);
-  // A container often has another zone than its server, and its runtime knows the exact time. So does a message.
+  // A container's zone often differs from its host's, so prefer the exact time from the runtime or the message.
   const trustsRuntime = [entry.timeField, entry.timePattern, entry.timeZone].every(
     (rule) => rule === undefined,
   );
@@ -40,7 +39,7 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
     return (record, { offset, mark, stamp, message }) => {
       const text = asBuffer(record).toString();
       const isStamped = stamp !== undefined || message?.time !== undefined;
-      // A time in the middle of a line is not the line's.
+      // A timestamp in a later part of a line is not the line's own.
       const findsTime = times !== undefined && (mark?.part ?? 1) === 1 && !(isStamped && trustsRuntime);
       const line = mark === undefined && (name !== undefined || findsTime) ? JsonLine.parse(text) : undefined;
       const digits = digitsOf(offset);
@@ -58,7 +57,7 @@ export function jsonEnvelopes(entry: Entry): ((origin: RecordOrigin) => JsonEnve
   };
 }
 
-/** V8 keeps the text of each new number in a cache, where it survives into the old heap. These two parts are seldom new. */
+/** V8 caches number-to-string results, which promotes them to the old heap. These two halves mostly hit the cache. */
 function digitsOf(offset: number): string {
   return offset < 1000 ? `${offset}` : `${Math.floor(offset / 1000)}${`${offset % 1000}`.padStart(3, "0")}`;
 }

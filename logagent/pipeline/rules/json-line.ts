@@ -3,7 +3,7 @@ import { countMembers, quoteNumbers } from "./json-scan.ts";
 /** A line that is a JSON object. */
 export class JsonLine {
   readonly text: string;
-  /** Its numbers are rounded. */
+  /** Numbers are rounded to doubles. */
   readonly value: object;
   #spelled: unknown;
 
@@ -12,9 +12,9 @@ export class JsonLine {
     this.value = value;
   }
 
-  /** Undefined: it is anything else. */
+  /** Returns undefined unless the text is a JSON object. */
   static parse(text: string): JsonLine | undefined {
-    // A failed parse is slow, so most other lines are turned away first.
+    // A failing JSON.parse is slow, so reject most other lines first.
     if (!/^\s*\{\s*["}]/.test(text) || !text.trimEnd().endsWith("}")) return undefined;
     try {
       return new JsonLine(text, JSON.parse(text));
@@ -24,13 +24,13 @@ export class JsonLine {
     }
   }
 
-  /** The same as `value`, with each number as the text that the line has. */
+  /** Like `value`, but with each number as its original text. */
   get spelled(): unknown {
     this.#spelled ??= JSON.parse(quoteNumbers(this.text));
     return this.#spelled;
   }
 
-  /** A string or a number of the line. `user.id` is also the `id` within `user`. */
+  /** A string or number field, as text. `user.id` also matches `id` nested in `user`. */
   textAt(name: string): string | undefined {
     const found = valueAt(this.value, name);
     if (typeof found === "number")
@@ -38,13 +38,13 @@ export class JsonLine {
     return typeof found === "string" ? found : undefined;
   }
 
-  /** Has it at most so many levels, each name once, and only values that all readers can hold? Readers stop at other records. */
+  /** Whether all consumers can parse it: limited depth, no duplicate keys, no lone surrogates or infinite numbers. */
   isReadable(depthMax: number): boolean {
     return readableMembers(this.value, depthMax) === countMembers(this.text);
   }
 }
 
-/** For a text that begins like an object and is none, such as a cut line: the first field of a name, at any depth. */
+/** A best-effort lookup in invalid JSON, such as a truncated line. It finds the first field with a name, at any depth. */
 export function fieldsOfCutJson(text: string): Pick<JsonLine, "textAt"> | undefined {
   if (!/^\s*\{\s*"/.test(text)) return undefined;
   return {
@@ -58,7 +58,7 @@ export function fieldsOfCutJson(text: string): Pick<JsonLine, "textAt"> | undefi
   };
 }
 
-/** Of the field with the whole name, before that of a field within another. */
+/** Looks up a dotted name. A key that equals the whole name wins over a nested field. */
 export function valueAt(object: unknown, name: string): unknown {
   if (typeof object !== "object" || object === null) return undefined;
   if (Object.hasOwn(object, name)) return (object as Readonly<Record<string, unknown>>)[name];
@@ -67,7 +67,7 @@ export function valueAt(object: unknown, name: string): unknown {
   return valueAt((object as Readonly<Record<string, unknown>>)[name.slice(0, dot)], name.slice(dot + 1));
 }
 
-/** Counts the members of all objects in a value. NaN: a part of it is not readable. */
+/** Counts the members of all objects in a value. Returns NaN if it is too deep or has a value that consumers reject. */
 function readableMembers(value: unknown, levelsLeft: number): number {
   if (typeof value === "string") return value.isWellFormed() ? 0 : Number.NaN;
   if (typeof value === "number") return Number.isFinite(value) ? 0 : Number.NaN;

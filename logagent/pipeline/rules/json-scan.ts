@@ -7,8 +7,8 @@ const DIGIT_9 = 0x39;
 const NUMBER = /[-+.\deE]+/y;
 
 /**
- * Turns each number of a valid JSON text into a string, so that `JSON.parse` keeps its digits: `[1.50]` becomes `["1.50"]`.
- * A reviver sees the digits too. But it is slower, and a deeply nested line overflows its stack.
+ * Quotes each number in valid JSON, so that `JSON.parse` keeps its digits: `[1.50]` becomes `["1.50"]`. A reviver could
+ * see the digits too, but it is slower and overflows the stack on deeply nested input.
  */
 export function quoteNumbers(json: string): string {
   let quoted = "";
@@ -27,7 +27,7 @@ export function quoteNumbers(json: string): string {
   return quoted + json.slice(copiedTo);
 }
 
-/** Counts the members of all objects in a valid JSON text. A name that stands twice counts twice. */
+/** Counts the members of all objects in valid JSON, including duplicate keys. */
 export function countMembers(json: string): number {
   let count = 0;
   for (let at = 0; at < json.length; at = json.charCodeAt(at) === QUOTE ? stringEnd(json, at) : at + 1)

@@ -12,10 +12,10 @@ import { movedParts, RecordRules, TRUNCATION_MARK } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { multilineCost, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
-/** Framing can't stop in the middle of a run, so a run gets few lines if rules look at them or a container runtime wrote them. */
+/** A run is one call of `run()`. Framing can't be interrupted, so runs are short for rules and container logs. */
 const LINES_PER_RUN = { rules: 512, container: 1024 };
 
-/** A run of a pipeline, for another thread. */
+/** A pipeline run that can be sent to a worker thread. */
 export interface LineJob {
   readonly kind: "lines";
   readonly entry: Entry;
@@ -23,15 +23,15 @@ export interface LineJob {
 }
 
 /**
- * From bytes to records, by the rules of an entry. It keeps nothing of a file: what it answers depends on the bytes from a record's start
- * on, and on nothing that was read before, but for the numbers of parts and the rest of a truncated line, which `position` says.
+ * Turns file bytes into records by an entry's rules: framing, then filtering, redaction and formatting. It keeps no
+ * per-file state. The output depends only on the bytes from a record's start and on `input.position`.
  */
 export class LinePipeline {
-  /** A chunk with this many bytes from a record's start on is never full of what can be neither shipped nor left waiting. */
+  /** The minimum chunk size, from a record's start, with which a run always makes progress. */
   readonly chunkBytesMin: number;
-  /** Are lines looked at? Then what is asked of the pipeline at one time should be little. */
+  /** Whether rules inspect each line. If so, runs should be kept short. */
   readonly isCostly: boolean;
-  /** With room for fewer lines, some that belong together could never be told from those that do not. */
+  /** The minimum length of `starts` and `ends`. With less, the end of a multiline group might never be found. */
   readonly roomMin: number;
   readonly #entry: Entry;
   readonly #framing: FramingRules;
@@ -56,7 +56,7 @@ export class LinePipeline {
     this.isCostly = rules !== undefined || multiline !== undefined;
     const linesMax = multiline === undefined ? 1 : multiline.linesMax + 1;
     this.roomMin = Math.max(linesMax, this.#containers?.roomMin ?? 0);
-    // A group is known to be complete when the line behind it is there.
+    // A group is known to be complete only once the following line has been read.
     const groupBytesMax = multiline === undefined ? 0 : Math.max(multiline.bytesMax, lineBytesMax);
     const rawBytes = (groupBytesMax + lineBytesMax) * coding.bytesPerUtf8Max;
     const ownBytesMin = coding.byteOrderMark.length + rawBytes + 2 * NEWLINE_BYTES_MAX;
@@ -70,21 +70,21 @@ export class LinePipeline {
       return this.#containers.run(markBytes > 0 ? { ...input, from: markBytes } : input, format, markBytes);
     }
     const found = recordsOf(input, this.#framing, this.#find(input, markBytes));
-    // What a file holds but for its mark is not there yet.
+    // Nothing follows the BOM yet.
     if (markBytes > 0 && found.to === markBytes && !input.flush.final) return nothing(input);
     return this.#rules === undefined
       ? this.#asTheyAre(input, found, markBytes)
       : this.#ruled(input, this.#rules, found, markBytes);
   }
 
-  /** The most lines of this file that one run should have room for. */
+  /** The recommended maximum of lines per run for this file. */
   linesPerRun(path: string): number {
     if (this.isCostly) return LINES_PER_RUN.rules;
     const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
     return isContainer ? LINES_PER_RUN.container : Number.POSITIVE_INFINITY;
   }
 
-  /** The same as `run(input)`, as data. */
+  /** A serializable equivalent of `run(input)`. */
   job(input: PipelineInput): LineJob {
     return {
       kind: "lines",
@@ -93,7 +93,7 @@ export class LinePipeline {
     };
   }
 
-  /** Of the byte order mark at the start of the file, which is no part of the first line, though that counts from there. */
+  /** The length of a BOM at the start of the file. It is not in the first line's value, but is in its byte range. */
   #markBytes({ bytes, base, from, end }: PipelineInput): number {
     if (base + from > 0) return 0;
     const { byteOrderMark } = this.#framing.coding;
@@ -103,12 +103,12 @@ export class LinePipeline {
 
   #find(input: PipelineInput, markBytes: number): FoundLines {
     const { base, from, end } = input;
-    // Who looked for a newline by its byte alone has found the first half of one of two bytes.
+    // A caller that searched for the byte 0x0A may have stopped in the middle of a UTF-16 newline.
     const offUnit = (base + from) % this.#framing.coding.unitBytes;
     return linesIn({ ...input, from: Math.min(from + offUnit + markBytes, end) }, this.#framing);
   }
 
-  /** Lines that nobody asks anything of: they stay where they were read. */
+  /** Without record rules, lines stay in the chunk and are not copied. */
   #asTheyAre(input: PipelineInput, found: FoundLines, markBytes: number): PipelineOutput {
     const { bytes, base, from, starts, ends, origin } = input;
     const { count, to, position, parts, cuts } = found;
@@ -157,13 +157,13 @@ export class LinePipeline {
   }
 }
 
-/** There have to be more bytes. */
+/** The result when more bytes are needed. */
 function nothing({ bytes, base, from, starts, ends, position = LINE_START }: PipelineInput): PipelineOutput {
   const spans = { bytes, base, count: 0, starts, ends, from: base + from, to: base + from };
   return { spans, position, cuts: 0, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
 }
 
-/** The places of lines of which the first is behind a byte order mark. */
+/** Positions for lines after a BOM: the first line's range includes the BOM. */
 function withFirstAt0(starts: Uint32Array, count: number): Uint32Array {
   const positions = starts.slice(0, count);
   positions[0] = 0;
@@ -194,7 +194,7 @@ function hasRecordRules(entry: Entry): boolean {
   return include.length + exclude.length + redact.length > 0;
 }
 
-/** What is skipped behind each record; record -1: before the first one. */
+/** The bytes skipped after each truncated record. Record -1 means before the first record. */
 function skippedIn(
   { starts, ends, from, position }: PipelineInput,
   { count, to, truncated }: FoundLines,
@@ -205,7 +205,7 @@ function skippedIn(
   return skips;
 }
 
-/** The first `count` records, behind which `to` is. */
+/** The first `count` records, which end at `to`. */
 function upTo(found: FoundLines, count: number, to: number): FoundLines {
   const mark = found.parts.find(({ record }) => record === count);
   const parts = found.parts.filter(({ record }) => record < count);
@@ -214,7 +214,7 @@ function upTo(found: FoundLines, count: number, to: number): FoundLines {
     to,
     position: mark === undefined ? LINE_START : { part: mark.part, within: mark.of },
     parts,
-    // A part that only waits for the rest of its line is the last record there is.
+    // A part that was flushed by a timeout is always the last record, so it can't be among these.
     cuts: parts.filter(({ isLast }) => !isLast).length,
     truncated: found.truncated.filter((record) => record < count),
   };

@@ -1,15 +1,15 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { TokenBucket, TURN_MS } from "./token-bucket.ts";
 
-/** What may be read now. */
+/** How much may be read now. */
 export interface ReadAllowance {
-  /** 0: nothing before `waitMs` have passed. */
+  /** 0 means that nothing may be read for `waitMs`. */
   readonly bytes: number;
   readonly lines: number;
   readonly waitMs: number;
 }
 
-/** An entry's field `rateLimit`, over all its files. Times are monotonic milliseconds. */
+/** An entry's `rateLimit`, shared by all its files. Times are monotonic milliseconds. */
 export class RateLimit {
   readonly #bytes: TokenBucket | undefined;
   readonly #lines: TokenBucket | undefined;
@@ -29,12 +29,12 @@ export class RateLimit {
     return { bytes: 0, lines: 0, waitMs };
   }
 
-  /** Is a reader waiting for it, or between two waits? */
+  /** Whether a reader is waiting for the limit, or is between two waits. */
   isHolding(nowMs: number): boolean {
     return nowMs < this.#waitsUntilMs + TURN_MS;
   }
 
-  /** A line longer than what was allowed is taken whole; the next ones wait the longer. */
+  /** A line that exceeds the allowance is still read whole, and later reads wait longer. */
   taken(read: { readonly bytes: number; readonly lines: number }, nowMs: number): void {
     this.#bytes?.take(read.bytes, nowMs);
     this.#lines?.take(read.lines, nowMs);

@@ -11,7 +11,7 @@ const FIELD_PREFIX = "field:";
 const NO_PARTS: Variables = new Map();
 const OPENING_BRACE = 0x7b;
 
-/** Where the keys of records come from: there are none, one is of all records of a file, or each record has its own. */
+/** How records get their Kafka keys: not at all, one key per file, or one per record. */
 export type RecordKeys =
   | { readonly kind: "none" }
   | { readonly kind: "of all"; readonly keyOf: (origin: Pick<RecordOrigin, "path" | "fields">) => Buffer }
@@ -22,9 +22,9 @@ export type RecordKeys =
     };
 
 /**
- * For an entry's field `key`. `field:<name>` is the static field of that name, or the value of that name in a record that is a JSON
- * object: a string as it is, a number or a boolean as the line spells it. `user.id` is also the `id` within `user`. A record without it has no
- * key.
+ * Compiles an entry's `key` setting. `field:<name>` is the static field of that name, or else that field of a JSON
+ * line: a string's value, or a number or boolean as written. `user.id` also matches `id` nested in `user`. A record
+ * without the field has no key.
  */
 export function recordKeys(
   entry: Pick<Entry, "key" | "fields"> & Partial<Pick<Entry, "pathPattern">>,
@@ -35,7 +35,7 @@ export function recordKeys(
   const name = entry.key.slice(FIELD_PREFIX.length);
   const fixed = Object.hasOwn(entry.fields, name) ? entry.fields[name] : undefined;
   if (fixed === undefined) return { kind: "of each", name, keyOf: (record) => keyInJson(record, name) };
-  // With parts of its path, where the entry has such.
+  // The origin's fields have the path variables expanded.
   return { kind: "of all", keyOf: ({ fields }) => Buffer.from(fields[name] ?? fixed) };
 }
 
@@ -51,7 +51,7 @@ function textKey(text: string, pathPattern: string | undefined): RecordKeys {
   };
 }
 
-/** The part of spans that holds the key of all records of a file, if there is one. */
+/** The `keys` property for a `LineSpans` if all records of the file share one key. */
 export function keyOfAll(
   recordKeys: RecordKeys,
   origin: Pick<RecordOrigin, "path" | "fields">,
@@ -70,7 +70,7 @@ function keyInJson(record: Uint8Array, name: string): Buffer | undefined {
     throw error;
   }
   const key = valueAt(value, name);
-  // A parsed number is rounded, so two ids could share a key.
+  // Parsing rounds large numbers, so two ids could get the same key.
   if (typeof key === "number") return Buffer.from(String(valueAt(JSON.parse(quoteNumbers(text)), name)));
   return typeof key === "string" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
 }

@@ -4,24 +4,24 @@ import { ByteArena } from "./byte-arena.ts";
 import type { JsonEnvelope } from "./json-envelope.ts";
 import type { RecordStamp } from "./schemas/schema.ts";
 
-/** Output ends when it has so many bytes; the rest of the chunk follows in the next. */
+/** A run stops at this output size. The rest of the chunk goes to the next run. */
 const OUTPUT_BYTES = 1024 * 1024;
 const CAPACITY_MIN = 4096;
 
-/** Records as they were found. Their `starts` and `ends` are overwritten by those of the output. */
+/** Framed records. The output overwrites their `starts` and `ends`. */
 export interface RawRecords {
   readonly bytes: Buffer;
-  /** Offset in the file of `bytes[0]`. */
+  /** File offset of `bytes[0]`. */
   readonly base: number;
   readonly count: number;
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
-  /** Where each stands in the file, if not where its value starts; and what its runtime says of it. Overwritten as well. */
+  /** For container logs: each record's position in the file, and its stream and timestamp. Also overwritten. */
   readonly positions?: Uint32Array;
   readonly stamps?: RuntimeStamps;
 }
 
-/** The records that are shipped: where they were read, or in memory of their own when their bytes have changed. */
+/** Collects the records to ship. They stay in the chunk, or are copied to an arena if rules can change their bytes. */
 export class RecordOutput {
   readonly #records: RawRecords;
   readonly #envelope: JsonEnvelope | undefined;
@@ -35,7 +35,7 @@ export class RecordOutput {
     this.#records = records;
     this.#envelope = envelope;
     if (copies) {
-      // The output is valid for as long as its `starts` are: until the next run with them.
+      // The arena lives as long as the contents of `starts`: until the next run with the same arrays.
       const arena = new ByteArena(capacityFor(records), records.starts.buffer);
       this.#copy = { arena, positions: new Uint32Array(records.count) };
     }
@@ -49,7 +49,7 @@ export class RecordOutput {
     return this.#copy !== undefined && this.#copy.arena.length >= OUTPUT_BYTES;
   }
 
-  /** Ships record `index`, not before the ones that were kept, as these bytes. */
+  /** Emits record `index` with this value. Indexes must ascend. */
   keep(index: number, value: Uint8Array, mark: PartMark | undefined): void {
     const { base, starts, ends, positions, stamps } = this.#records;
     const count = this.#count++;
@@ -89,7 +89,7 @@ function moveStamp({ streams, timeStarts, timeLengths }: RuntimeStamps, from: nu
   timeLengths[to] = timeLengths[from]!;
 }
 
-/** Undefined for a record that no runtime wrote. */
+/** Returns undefined for a record that no container runtime wrote. */
 function stampOf(stamps: RuntimeStamps | undefined, record: number): RecordStamp | undefined {
   const length = stamps?.timeLengths[record] ?? 0;
   if (stamps === undefined || length === 0) return undefined;

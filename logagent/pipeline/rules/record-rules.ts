@@ -7,32 +7,30 @@ import type { RecordOrigin } from "./schemas/schema.ts";
 import { TextRules } from "./text-rules.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
-/** Stands behind what is left of a truncated line. */
+/** Appended to a truncated line. */
 export const TRUNCATION_MARK = Buffer.from("[truncated]");
-/** What a record has become that is not shipped. */
+/** The output index of a record that was filtered out. */
 export const DROPPED = -1;
 
-/** What the rules made of the records. */
 export interface RuledRecords {
   readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys">;
-  /** Records that were looked at: all, or as many as a round takes. */
+  /** The number of input records processed: all, or as many as fit into this run. */
   readonly taken: number;
-  /** For each record that was looked at: which it has become, or -1 where it was dropped. Absent: all are as they were. */
+  /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
   readonly became: Int32Array | undefined;
 }
 
 interface RecordsAbout {
-  /** The records whose rest was skipped. */
   readonly truncated: ReadonlySet<number>;
   readonly parts: readonly PartMark[];
   readonly origin: RecordOrigin;
-  /** Of a byte order mark at the start of the first record, which is no part of its text. */
+  /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly markBytes: number;
-  /** May a run end before record `index`? Absent: before each. */
+  /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
 }
 
-/** The rules of an entry that look at single records: encoding, include, exclude, redact, format, key. */
+/** Applies an entry's per-record rules, in this order: encoding, include and exclude, redact, key, format. */
 export class RecordRules {
   readonly #entry: Entry;
   readonly #texts: TextRules;
@@ -51,13 +49,13 @@ export class RecordRules {
     this.#recordKeys = recordKeys;
   }
 
-  /** Are values other bytes than those of the file? */
+  /** Whether values can differ from the file's bytes. */
   get #copies(): boolean {
     const { longLines } = this.#entry;
     return this.#texts.changes || this.#envelopeFor !== undefined || longLines === "truncate";
   }
 
-  /** The text of a line in UTF-8. */
+  /** Returns a line in UTF-8. */
   text(bytes: Buffer, start: number, end: number): Uint8Array {
     return this.#texts.decoded(bytes.subarray(start, end));
   }
@@ -84,7 +82,7 @@ export class RecordRules {
         if (became[taken] === DROPPED) continue;
       }
       record = this.#texts.redacted(record);
-      // Replacements can make a record much longer than its line.
+      // Redaction can make a record much longer than its line.
       if (record.length > end - start) budget.spend(this.#cost(record.length));
       if (recordKeys.kind === "of each") keys.push(recordKeys.keyOf(record));
       if (truncated.has(taken)) record = Buffer.concat([record, TRUNCATION_MARK]);
@@ -101,7 +99,7 @@ export class RecordRules {
   }
 }
 
-/** The marks of the records that are left, where they are now. */
+/** Renumbers the part marks after filtering, and removes those of dropped records. */
 export function movedParts(parts: readonly PartMark[], became: Int32Array | undefined): readonly PartMark[] {
   if (became === undefined || parts.length === 0) return parts;
   return parts

@@ -3,8 +3,8 @@ import type { Redaction } from "../../../conf/collect/common-fields.ts";
 import type { WorkBudget } from "./work-budget.ts";
 
 /**
- * Matches replaced in one record by one rule. A search may look at the whole rest of a record to find a match of one byte, so
- * that a record with very many matches could hold up everything else: behind the last one the rest is replaced as a whole.
+ * Limit on replacements per rule and record. Each search can scan the whole rest of the record, so unlimited matches
+ * would take quadratic time. Past the limit, the rest of the record is replaced as a whole.
  */
 export const MATCHES_MAX = 1000;
 
@@ -13,7 +13,7 @@ interface Rule {
   readonly replacement: Buffer;
 }
 
-/** Replaces what matches. */
+/** Applies an entry's `redact` rules. */
 export class Redactor {
   readonly #rules: readonly Rule[];
   readonly #budget: WorkBudget;
@@ -27,12 +27,12 @@ export class Redactor {
     }));
   }
 
-  /** By every rule, one after the other. Returns `record` itself when nothing matches. An empty match is none. */
+  /** Applies the rules in order, ignoring empty matches. Returns `record` itself if nothing matches. */
   redact(record: Uint8Array): Uint8Array {
     let redacted = record;
     for (const rule of this.#rules) {
       this.#budget.spend(redacted.length * rule.pattern.steps);
-      // Without where it matches the answer comes far sooner.
+      // Testing for a match is much faster than locating it.
       if (rule.pattern.test(redacted)) redacted = replaceMatches(redacted, rule, this.#budget);
     }
     return redacted;

@@ -6,7 +6,7 @@ import type { WorkBudget } from "./work-budget.ts";
 
 type Decoder = InstanceType<typeof TextDecoder>;
 
-/** The rules of an entry that need nothing but the text of a record: encoding, include, exclude, redact. */
+/** The rules that need only a record's text: encoding, include, exclude and redact. */
 export class TextRules {
   readonly #decoder: Decoder | undefined;
   readonly #include: readonly LinearPattern[];
@@ -23,12 +23,12 @@ export class TextRules {
     this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact, budget) : undefined;
   }
 
-  /** May a text become other bytes than those that were read? */
+  /** Whether a value can differ from the bytes that were read. */
   get changes(): boolean {
     return this.#decoder !== undefined || this.#redactor !== undefined;
   }
 
-  /** May a record be left out? */
+  /** Whether a record can be dropped. */
   get filters(): boolean {
     return this.#include.length + this.#exclude.length > 0;
   }
@@ -43,7 +43,7 @@ export class TextRules {
     return this.#include.length === 0 || this.#matchesAny(this.#include, record);
   }
 
-  /** Returns `record` itself when nothing matches. */
+  /** Returns `record` itself if nothing matches. */
   redacted(record: Uint8Array): Uint8Array {
     return this.#redactor?.redact(record) ?? record;
   }
@@ -57,7 +57,7 @@ export class TextRules {
   }
 }
 
-/** Of encodings that are decoded; UTF-8 is shipped as it is, unless its invalid bytes are to be replaced. */
+/** UTF-8 needs no decoder, unless invalid bytes are to be replaced. */
 function lineDecoder({ encoding, invalidUtf8 }: Entry): Decoder | undefined {
   return encoding === UTF_8 && invalidUtf8 !== "replace"
     ? undefined

@@ -1,11 +1,11 @@
-/** What may be used up at once when nothing was used for long. */
+/** The bucket's capacity, in time at the configured rate. */
 const BURST_MS = 1000;
-/** What must have come in before anything may be taken: who takes little at a time has much to do beside it. */
+/** The smallest grant, in time at the configured rate. Smaller reads would have too much overhead. */
 export const TURN_MS = 250;
 
 /**
- * A rate limit that slows down instead of dropping. What was taken is told afterwards and may exceed what was there: then
- * nothing may be taken until the debt is paid. Times are monotonic milliseconds.
+ * A token bucket that delays instead of dropping. Usage is reported afterwards and may overdraw the bucket, which then
+ * grants nothing until the debt is repaid. Times are monotonic milliseconds.
  */
 export class TokenBucket {
   readonly #perSecond: number;
@@ -13,14 +13,14 @@ export class TokenBucket {
   #tokens: number;
   #atMs: number | undefined;
 
-  /** Starts full: with what a second allows. */
+  /** The bucket starts full. */
   constructor(perSecond: number) {
     this.#perSecond = perSecond;
     this.#turn = Math.max(1, (perSecond * TURN_MS) / 1000);
     this.#tokens = this.#burst;
   }
 
-  /** What may be taken now, at least a turn's worth; or 0, and when to ask again. */
+  /** The available tokens, if they reach the smallest grant. Otherwise 0 and the time to wait. */
   allowance(nowMs: number): { readonly tokens: number; readonly waitMs: number } {
     this.#refill(nowMs);
     if (this.#tokens >= this.#turn) return { tokens: Math.floor(this.#tokens), waitMs: 0 };

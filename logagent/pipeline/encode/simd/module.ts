@@ -16,7 +16,7 @@ type Constant =
   | "FIRST_SLOT"
   | "SLOT_STEP";
 
-/** lines.as describes them. */
+/** Documented in lines.as. */
 interface Exports extends Record<Constant | "bytesDone", { readonly value: number }> {
   readonly memory: { readonly buffer: ArrayBuffer };
   scan(input: number, origin: number, length: number, linesMax: number, lineBytesMax: number): number;
@@ -37,17 +37,17 @@ interface Exports extends Record<Constant | "bytesDone", { readonly value: numbe
   fold(input: number, length: number, register: number): number;
 }
 
-/** The module of lines.as, with a view of each area of its memory. That memory never grows. */
+/** The instance of lines.as, with a view of each region of its memory. The memory never grows. */
 export interface SimdModule
   extends Record<"input" | "output" | "template", Buffer>,
     Record<"starts" | "ends" | "positions", Uint32Array> {
   readonly exports: Exports;
   readonly slots: readonly Buffer[];
-  /** Do these bytes stand in its memory? Their `byteOffset` is then their address. */
+  /** Whether `bytes` is a view of the module's memory. If so, its `byteOffset` is its address. */
   holds(bytes: Uint8Array): boolean;
 }
 
-/** Node's types do not have it. */
+/** Missing from Node's type definitions. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (module: object) => { readonly exports: Exports };
@@ -55,13 +55,13 @@ declare const WebAssembly: {
 
 let loaded: { readonly module: SimdModule | undefined } | undefined;
 
-/** An agent with quiet files never loads it. Undefined: this process can't run it. */
+/** Loaded on first use, so a quiet agent never loads it. Returns undefined if this process can't run it. */
 export function simdModule(): SimdModule | undefined {
   loaded ??= { module: load() };
   return loaded.module;
 }
 
-/** The bytes [from, to) in the module's memory: where they stand, or else a copy of as many as fit into its window. */
+/** Returns [from, to) inside the module's memory: in place if possible, or else as much as fits into the input window. */
 export function placeInModule(
   simd: SimdModule,
   bytes: Buffer,
@@ -77,10 +77,10 @@ function load(): SimdModule | undefined {
   try {
     ({ exports } = new WebAssembly.Instance(new WebAssembly.Module(Buffer.from(COMPILED, "base64"))));
   } catch {
-    // WebAssembly is off, the processor has no SIMD, or `ulimit -v` leaves no room for the guard pages of its memory.
+    // WebAssembly is disabled, the CPU lacks SIMD, or `ulimit -v` leaves no room for the memory's guard pages.
     return undefined;
   }
-  // WebAssembly is little-endian everywhere, and typed arrays are not.
+  // WebAssembly is always little-endian, but typed arrays use the host's byte order.
   if (new Uint8Array(Uint16Array.of(1).buffer)[0] !== 1) return undefined;
   const { buffer } = exports.memory;
   const bytes = (area: "INPUT" | "OUTPUT" | "TEMPLATE") =>

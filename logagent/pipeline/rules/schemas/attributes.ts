@@ -1,14 +1,14 @@
-/** A name that a message has several times has a list. */
+/** A name that occurs several times in a message has a list of values. */
 export type AttributeValue = string | readonly string[];
 export type NamedValues = Readonly<Record<string, AttributeValue>>;
 
-/** What a message says of itself beside its text. The schema `logagent` writes these names; `ecs` and `otel` have their own. */
+/** Metadata of a syslog or journal message. The `logagent` schema writes these names; `ecs` and `otel` map them. */
 export interface Attributes {
   /** The machine that wrote it. */
   readonly host?: string | undefined;
   /** Syslog's APP-NAME or tag, the journal's identifier. */
   readonly app?: string | undefined;
-  /** Mostly a number; syslog allows any text. */
+  /** Usually a number, but syslog allows any text. */
   readonly pid?: string | undefined;
   /** Syslog's severity: 0 (emerg) to 7 (debug). */
   readonly priority?: number | undefined;
@@ -19,16 +19,16 @@ export interface Attributes {
   readonly peer?: string | undefined;
   /** RFC 5424 §6.3: the parameters of each SD-ID. */
   readonly structuredData?: Readonly<Record<string, NamedValues>> | undefined;
-  /** Of systemd. */
+  /** The systemd unit. */
   readonly unit?: string | undefined;
   readonly uid?: string | undefined;
   readonly executable?: string | undefined;
   readonly bootId?: string | undefined;
-  /** The other fields of an entry of the journal, under the names that they have there. */
+  /** The remaining fields of a journal entry, under their original names. */
   readonly journal?: NamedValues | undefined;
 }
 
-/** The same attributes with each text changed, at any depth. Names and numbers stay. */
+/** Returns a copy with `change` applied to every string value, at any depth. Keys and numbers are unchanged. */
 export function withTexts<Value>(value: Value, change: (text: string) => string): Value {
   if (typeof value === "string") return change(value) as Value;
   if (typeof value !== "object" || value === null) return value;
@@ -38,12 +38,12 @@ export function withTexts<Value>(value: Value, change: (text: string) => string)
   ) as Value;
 }
 
-/** Undefined: the text is no number that readers can hold. */
+/** Returns undefined unless the text is an integer that a double holds exactly. */
 export function integerOf(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** The host that wrote a message: the one it names, or else its sender's address (RFC 3164 §4.3.2). Undefined: it is this machine. */
+/** The message's host name, or else the sender's address (RFC 3164 §4.3.2). Undefined means this machine. */
 export function senderOf({ host, peer }: Attributes): string | undefined {
   return host ?? (peer === undefined || peer.startsWith("127.") || peer === "::1" ? undefined : peer);
 }

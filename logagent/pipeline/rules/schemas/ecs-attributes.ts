@@ -4,7 +4,7 @@ import { type Attributes, integerOf } from "./attributes.ts";
 
 type Tree = { [name: string]: unknown };
 
-/** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS: they have the names that Filebeat gives them. */
+/** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS; they follow Filebeat. */
 const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
   "host.boot.id": ({ bootId }) => bootId,
   "log.level": ({ priority }) => PRIORITIES[priority ?? -1],
@@ -26,7 +26,7 @@ const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
   "journald.custom": ({ journal }) => journal,
 };
 
-/** Puts attributes into the objects of a record. One that would meet a name of `taken` is left out: the entry's own field counts. */
+/** Merges attributes into a record. One that collides with a name in `taken` is omitted, so the entry's field wins. */
 export function ecsAttributes(taken: readonly string[]): (record: Tree, attributes: Attributes) => Tree {
   const fields = Object.entries(FIELDS)
     .filter(([name]) => !taken.some((other) => overlaps(name, other)))

@@ -6,7 +6,7 @@ import { eventTime, members, objectBesideText, objectMember } from "./schema.ts"
 
 const ECS_VERSION = "8.11.0";
 
-/** Elastic Common Schema. `log.offset` and `stream` are not in it: they have the names that Filebeat gives them. */
+/** Elastic Common Schema. `log.offset` and `stream` are not in ECS; they follow Filebeat. */
 export const ecsSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField) => {
   const { "host.name": givenName, ...statics } = fields;
   const { dotted = [], labels } = Object.groupBy(Object.entries(statics), ([key]) =>

@@ -1,12 +1,12 @@
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
 import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 
-/** For the priorities 0 to 7: OpenTelemetry's Logs Data Model, Appendix B. */
+/** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** What wrote a message, by the semantic conventions. */
+/** A message's resource attributes, named by the semantic conventions. */
 export function resourceOf(attributes: Attributes): Values {
   const { app, pid, executable, uid, unit } = attributes;
   return defined({
@@ -19,7 +19,7 @@ export function resourceOf(attributes: Attributes): Values {
   });
 }
 
-/** The names with `syslog` are those of the Logs Data Model, Appendix A. The conventions have none for those with `journald`. */
+/** The `syslog` names are from the Logs Data Model, Appendix A. The `journald` names have no convention. */
 export function recordAttributesOf(attributes: Attributes): Values {
   return defined({
     "syslog.facility": attributes.facility,
@@ -32,7 +32,7 @@ export function recordAttributesOf(attributes: Attributes): Values {
   });
 }
 
-/** To stand behind other members of a log record. */
+/** JSON members with a leading comma. */
 export function severityMembers({ priority }: Attributes): string {
   if (priority === undefined) return "";
   return `,"severityNumber":${SEVERITY_NUMBERS[priority]},"severityText":"${PRIORITIES[priority]}"`;

@@ -4,7 +4,7 @@ import { recordAttributesOf, resourceOf, severityMembers } from "./otel-attribut
 import type { Schema } from "./schema.ts";
 import { eventTime, objectBesideText } from "./schema.ts";
 
-/** OpenTelemetry's `LogsData` with one log record, in the JSON encoding of OTLP. Integers of 64 bits are strings there. */
+/** OpenTelemetry's `LogsData` with one log record, in OTLP/JSON, which encodes 64-bit integers as strings. */
 export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
   const headOf = (writer: Values) =>
     `{"resourceLogs":[{"resource":{"attributes":[${keyValues({ "host.name": host, "logagent.ip": ip, ...writer, ...fields }).join()}]},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{`;
@@ -48,7 +48,7 @@ function stringValue(text: string): string {
   return `{"stringValue":${JSON.stringify(text)}}`;
 }
 
-/** `spelled` is the same value with its numbers as texts. */
+/** `rawNumbers` is the same value with its numbers as their original text. */
 function anyValue(value: unknown, spelled: unknown): string {
   if (typeof value === "string") return stringValue(value);
   if (typeof value === "boolean") return `{"boolValue":${value}}`;
@@ -61,7 +61,7 @@ function anyValue(value: unknown, spelled: unknown): string {
   return `{"${Array.isArray(value) ? "arrayValue" : "kvlistValue"}":{"values":[${values.join()}]}}`;
 }
 
-/** An integer that 64 bits can't hold stays a text, with all its digits. */
+/** An integer that overflows int64 becomes a string, so it keeps all its digits. */
 function numberValue(digits: string): string {
   if (!/^-?\d+$/.test(digits)) return `{"doubleValue":${digits}}`;
   const integer = BigInt(digits);

@@ -4,7 +4,7 @@ import { members, objectMember } from "./schema.ts";
 
 /** `{"time", "ip", "path", "offset", "stream", "line", <static fields>, "pos", "host", "lineTime", "attributes", "part"}` */
 export const ownSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField) => {
-  // Static fields had these names before the agent did, so they keep them.
+  // If a static field has one of these names, it wins, and the built-in field gets a leading underscore.
   const free = (name: string): string => (Object.hasOwn(fields, name) ? free(`_${name}`) : name);
   const place = members({ ip, path });
   const beforePos = `${members(fields)},"${free("pos")}":"`;

@@ -3,47 +3,47 @@ import type { Instant } from "../time/instant.ts";
 import { fromRfc3339 } from "../time/instant.ts";
 import type { Attributes } from "./attributes.ts";
 
-/** A longer line stands in its record only once. As text and as object it could outgrow the topic's limit. */
+/** A longer line is not included as both text and object, because the record could exceed the topic's size limit. */
 const TWICE_CHARACTERS_MAX = 64 * 1024;
 
-/** Where records come from. */
+/** Metadata shared by the records of one read. */
 export interface RecordOrigin {
   readonly ip: string;
-  /** The name of the server. */
+  /** The host name. */
   readonly host: string;
   readonly path: string;
   /** The part of `pos` before the colon. */
   readonly fileId: string;
-  /** When they were read, ISO 8601 in UTC. */
+  /** ISO 8601 in UTC. */
   readonly readAt: string;
-  /** The last write to their file, in milliseconds since the Unix epoch. Absent: they come from no file. */
+  /** The file's mtime, in milliseconds since the Unix epoch. Absent if the records don't come from a file. */
   readonly modifiedAtMs?: number;
   /** Static fields of a JSON record. */
   readonly fields: Readonly<Record<string, string>>;
 }
 
-/** What the runtime of a container says of a record. */
+/** The timestamp and stream that a container runtime wrote for a record. */
 export interface RecordStamp {
   /** RFC 3339. */
   readonly time: string;
   readonly stream: string;
 }
 
-/** What is known of a record that comes from no file. */
+/** Metadata of a syslog or journal message. */
 export interface MessageFacts {
-  /** Undefined: the message does not say when it was written. */
+  /** Undefined if the message has no timestamp. */
   readonly time: Instant | undefined;
   readonly attributes: Attributes;
 }
 
-/** All that is known of one record. */
+/** The input of a schema for one record. */
 export interface RecordFacts {
   readonly text: string;
-  /** The line as an object, and the entry's name for it. */
+  /** The parsed line, and the entry's `jsonField` under which it is written. */
   readonly object: { readonly name: string; readonly line: JsonLine } | undefined;
   /** In decimal digits. */
   readonly offset: string;
-  /** As the headers of these names have them. They need no escapes. */
+  /** The values of the `pos` and `part` headers. They need no JSON escaping. */
   readonly pos: string;
   readonly part: string | undefined;
   readonly lineTime: Instant | undefined;
@@ -51,26 +51,26 @@ export interface RecordFacts {
   readonly message: MessageFacts | undefined;
 }
 
-/** Writes records as JSON on one line. What all records of an origin share is encoded once. */
+/** Serializes records as single-line JSON. Fields shared by all records of an origin are encoded once. */
 export type Schema = (origin: RecordOrigin, jsonField?: string) => (record: RecordFacts) => string;
 
-/** `,"name":value` for each field, to stand behind other fields. */
+/** Serializes the fields as `,"name":value` pairs, for appending to an object. */
 export function members(fields: object): string {
   const text = JSON.stringify(fields).slice(1, -1);
   return text && `,${text}`;
 }
 
-/** The line is copied, so all its digits stay. In valid JSON a line break is only a blank. */
+/** Embeds the line verbatim, so numbers keep their digits. In valid JSON a line break can only be whitespace. */
 export function objectMember({ name, line }: NonNullable<RecordFacts["object"]>): string {
   return `,"${name}":${line.text.replaceAll(/[\r\n]/g, " ")}`;
 }
 
-/** The line's own time, or else that of its message or of its container's runtime. */
+/** The timestamp in the line, or else the one from its message or container runtime. */
 export function eventTime({ lineTime, message, stamp }: RecordFacts): Instant | undefined {
   return lineTime ?? message?.time ?? (stamp && fromRfc3339(stamp.time));
 }
 
-/** For a schema that keeps the text too. */
+/** The parsed line, for a schema that also writes the text. Undefined if the line is too long for both. */
 export function objectBesideText({ text, object }: RecordFacts): RecordFacts["object"] {
   return text.length <= TWICE_CHARACTERS_MAX ? object : undefined;
 }

@@ -1,25 +1,25 @@
-/** A moment with all digits that its line had. */
+/** A timestamp with the full precision that its line had. */
 export interface Instant {
   /** Since the Unix epoch. */
   readonly seconds: number;
-  /** The digits behind the point, nine at most. */
+  /** The fractional digits, at most nine. */
   readonly fraction: string;
 }
 
-/** Readers keep nanoseconds in 64 bits, which end in the year 2262. */
+/** Consumers store nanoseconds in an int64, which overflows in 2262. */
 const SECONDS_MAX = 9_214_646_400;
 const FRACTION_DIGITS_MAX = 9;
-/** Seconds since 2001 have ten digits. Milli-, micro- and nanoseconds have three more each. */
+/** Seconds since 2001 have ten digits. Milli-, micro- and nanoseconds each add three. */
 const EPOCH = /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/;
 
-/** Undefined: no reader could hold it. */
+/** Returns undefined if the time is outside the range that consumers can store. */
 export function instantOf(seconds: number, fraction = ""): Instant | undefined {
   return seconds >= 0 && seconds < SECONDS_MAX
     ? { seconds, fraction: fraction.slice(0, FRACTION_DIGITS_MAX) }
     : undefined;
 }
 
-/** Reads a count since the Unix epoch. Its length tells the unit. */
+/** Parses a Unix timestamp, inferring the unit from its length. */
 export function fromEpoch(text: string): Instant | undefined {
   const [, seconds, more = "", fraction = ""] =
     EPOCH.exec(/^[\d.]+e\+?\d+$/i.test(text) ? String(Number(text)) : text) ?? [];
@@ -30,10 +30,10 @@ export function fromRfc3339(text: string): Instant | undefined {
   return instantOf(Math.floor(Date.parse(text) / 1000), /\.(\d+)/.exec(text)?.[1]);
 }
 
-/** Formatting a date is slow, and the lines of a busy log share their second. */
+/** Formatting a date is slow, and consecutive lines of a busy log share the same second. */
 let lastSecond = { seconds: -1, text: "" };
 
-/** In UTC, with 3, 6 or 9 digits behind the point. */
+/** In UTC, with 3, 6 or 9 fractional digits. */
 export function toRfc3339({ seconds, fraction }: Instant): string {
   const digits = Math.max(1, Math.ceil(fraction.length / 3)) * 3;
   if (seconds !== lastSecond.seconds)

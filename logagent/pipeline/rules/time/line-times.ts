@@ -9,22 +9,22 @@ import type { TimeParts } from "./spellings.ts";
 import { findTime } from "./spellings.ts";
 import { isDatabaseName, offsetMsOf, Zone } from "./zones.ts";
 
-/** A time further back in a line is more likely what the line is about. */
+/** A timestamp further into a line is probably content, and not the line's own time. */
 const SEARCHED_CHARACTERS = 160;
-/** A pattern looks at no more of a line: finding groups is slow. */
+/** Limit on the input of `timePattern`, because capturing groups is slow. */
 const MATCHED_CHARACTERS = 4_096;
-/** A line may be this far ahead of the agent's clock. A later time is from the year before, or is what the line is about. */
+/** How far a line may be ahead of the agent's clock. A later time is from the previous year, or is content. */
 const AHEAD_MAX_MS = 7 * 86_400_000;
-/** A line may be this far ahead of the last write to its file: its zone may be UTC+14 and the entry's UTC-12. */
+/** How far a line may be ahead of its file's mtime: its zone may be UTC+14 while the entry's is UTC-12. */
 const ZONE_SPAN_MS = 26 * 3_600_000;
-/** An earlier modification time was set by a build tool or an unset clock. */
+/** An earlier mtime comes from a build tool or an unset clock. */
 const MODIFIED_MS_MIN = Date.UTC(2000, 0);
 /** Far enough to reach a 29 February. */
 const YEARS_BACK_MAX = 4;
-/** Lines of one entry may name so many zones such as Europe/Berlin. */
+/** Limit on the distinct tz database zones, such as Europe/Berlin, that are resolved per entry. */
 const ZONES_MAX = 64;
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
-/** Where common loggers put the time. The first one that holds a time counts. */
+/** The timestamp fields of common loggers. The first one with a valid time wins. */
 const USUAL_FIELDS = [
   "@timestamp",
   "timestamp",
@@ -51,19 +51,19 @@ const USUAL_PAIRS = [
   ["timestamp.seconds", "timestamp.nanos"],
 ] as const;
 
-/** When a line was written at the latest, and the latest time that it can show then. */
+/** The latest time at which a line can have been written, and the latest timestamp that it can then show. */
 interface Bound {
   readonly writtenByMs: number;
   readonly lastMs: number;
 }
 
-/** Finds the time that a line says of itself. */
+/** Extracts the timestamp from a log line. */
 export class LineTimes {
   readonly #field: string | undefined;
   readonly #pattern: GroupPattern | undefined;
   readonly #zone: Zone;
   readonly #namedZones = new Map<string, Zone | undefined>();
-  /** The lines of a busy log share their second. */
+  /** Cached, because consecutive lines of a busy log share the same second. */
   #last: { readonly parts: TimeParts; readonly lastMs: number; readonly seconds: number } | undefined;
 
   constructor({ timeField, timePattern, timeZone }: Pick<Entry, "timeField" | "timePattern" | "timeZone">) {
@@ -72,7 +72,7 @@ export class LineTimes {
     this.#zone = new Zone(timeZone);
   }
 
-  /** `json` is the line, if it is a JSON object. `modifiedAtMs` is the last write to its file, or else `readAtMs` supplies a missing year. */
+  /** `json` is the parsed line, if it is an object. A missing year is inferred from the mtime, or else from `readAtMs`. */
   of(text: string, json: JsonLine | undefined, readAtMs: number, modifiedAtMs?: number): Instant | undefined {
     const bound = boundOf(readAtMs, modifiedAtMs);
     const fields = json ?? fieldsOfCutJson(text.slice(0, MATCHED_CHARACTERS));
@@ -126,7 +126,7 @@ export class LineTimes {
     return Number.NaN;
   }
 
-  /** NaN: there is no such time. */
+  /** Returns NaN for an invalid time. */
   #utcMs(parts: TimeParts, year: number, bound: Bound): number {
     const localMs = localMsOf(parts, year);
     const offsetMs = parts.zone ? offsetMsOf(parts.zone) : undefined;
@@ -134,7 +134,7 @@ export class LineTimes {
     return this.#zoneOf(parts.zone?.trim() ?? "")?.toUtcMs(localMs, bound) ?? Number.NaN;
   }
 
-  /** Undefined: the line names a place that is not known. */
+  /** Returns undefined if the line names an unknown zone. */
   #zoneOf(name: string): Zone | undefined {
     if (!isDatabaseName(name)) return this.#zone;
     if (!this.#namedZones.has(name) && this.#namedZones.size < ZONES_MAX)
@@ -155,7 +155,7 @@ function isSameSecond(a: TimeParts, b: TimeParts): boolean {
   return isSameClock && a.day === b.day && a.month === b.month && a.year === b.year && a.zone === b.zone;
 }
 
-/** The parts read as UTC. NaN: there is no such time. A leap second counts as the second before it. */
+/** Interprets the parts as UTC, or returns NaN if they are invalid. A leap second maps to the second before it. */
 function localMsOf(parts: TimeParts, year: number): number {
   const month = (Number(parts.month) || MONTHS.indexOf(parts.month?.slice(0, 3).toLowerCase() ?? "") + 1) - 1;
   const [day, shownHour, minute, second] = [

@@ -1,43 +1,43 @@
 import { AREA_ZONE, PLAIN_ZONE } from "./zones.ts";
 
-/** The parts of a time as a line spells them. The names are also the groups of a `timePattern`. */
+/** The components of a timestamp as written in a line. These are also the group names of a `timePattern`. */
 export type TimeParts = {
   readonly [name in "year" | "month" | "day" | "hour" | "minute" | "second" | "fraction" | "ampm" | "zone"]?:
     | string
     | undefined;
 };
 
-/** What goes on with a letter or a hyphen is a host's name or a process id. */
+/** A token that continues with a letter or hyphen is a host name or pid, not a zone. */
 const END = String.raw`(?![\w-]|\.\w)`;
 /** What follows the zone in `date`, and in PostgreSQL's CSV log and its text log with any log_line_prefix. */
 const AFTER_ZONE = String.raw` \[|\]| \d{4}\b|,[",]|.*\b(?:LOG|INFO|NOTICE|WARNING|ERROR|FATAL|PANIC|DEBUG|DETAIL|HINT|CONTEXT|STATEMENT|QUERY|LOCATION):  `;
 const ZONE = [
   String.raw` ?(?:UTC|GMT)?[+-]\d\d?:?(?:00|30|45)`,
   String.raw` ?(?:UTC|GMT)[+-]\d\d?`,
-  // PostgreSQL and `date` write hours alone. Behind a blank, -12 may be any number, so it needs the context of one of them.
+  // PostgreSQL and `date` write only the hours. After a space, -12 could be any number, so it needs their context.
   String.raw`[+-]\d\d| \+[01]\d| -0\d| -1[0-2](?=${AFTER_ZONE})|(?<=\.\d{3}) -1[0-2]$`,
-  // PHP writes the name that it was configured with, and closes its bracket. `date` goes on with the year.
+  // PHP writes its configured zone name and a closing bracket. `date` continues with the year.
   String.raw` ${AREA_ZONE}| (?:${PLAIN_ZONE})(?=\]| \d{4}\b)`,
   String.raw`z| ?Z| utc| \(UTC\)| ?\[UTC\]| ?(?!(?:${PLAIN_ZONE})\b)[A-Z]{3,4}`,
 ].join("|");
 const CLOCK = new RegExp(
   [
     String.raw`(?<!\d)(?<hour>\d\d?):(?<minute>\d\d):(?<second>\d\d)(?!\d)(?:[.,](?<fraction>\d+)|:(?<millis>\d{3})\b)?`,
-    // Chinese has its own words for a.m. and p.m. Without the escapes, V8 would keep the bundle with two bytes for each character.
+    // Includes Chinese a.m. and p.m., escaped because otherwise V8 would store the whole bundle as a two-byte string.
     String.raw`(?:\s?(?<ampm>[AaPp]\.?[Mm]\.?|[\u4e0a\u4e0b]\u5348)${END})?`,
     `(?:(?<zone>${ZONE})${END})?`,
     String.raw`(?: (?<lateYear>\d{4})\b(?<lateZone> [+-]\d{4}\b)?)?`,
   ].join(""),
   "g",
 );
-/** A clock this early is the line's own. If it has no clear date, a later date is not the line's. */
+/** A time of day that starts this early is the line's own. If it has no clear date, later dates are ignored. */
 const OWN_CLOCK_BEFORE = 13;
 const MONTH = "(?<month>jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}";
-/** The longest date, with what separates it from the clock. */
+/** The longest date, including the separator before the time of day. */
 const DATE_CHARACTERS_MAX = 24;
 const CLOCK_CHARACTERS_MAX = 64;
 
-/** What may stand right before the clock. `03/04/2026` is not among them: it is in March or in April. */
+/** Date formats that can precede the time of day. `03/04/2026` is left out because it is ambiguous. */
 const DATES = [
   // ISO 8601, log4j, Python, Go, nginx's error log, Sophos UTM
   String.raw`(?<!\d)(?<year>\d{4})[-/.:](?<month>\d\d?)[-/.:](?<day>\d\d?)(?:[T_:-]|\s{1,2}| - )`,
@@ -45,7 +45,7 @@ const DATES = [
   String.raw`\b(?<day>\d\d?)[-/ ]${MONTH}[-/ ](?<year>\d{4}|(?<=\d\d[-/ ]\w{3}[-/ ])\d\d)(?:::?| )`,
   // Boost, network devices
   String.raw`\b(?<year>\d{4})[- ]${MONTH}(?:-| {1,2})(?<day>\d\d?) `,
-  // ctime and Apache's error log, with the year behind the clock
+  // ctime and Apache's error log, with the year after the time
   String.raw`\b(?<weekday>mon|tue|wed|thu|fri|sat|sun) ${MONTH} {1,2}(?<day>\d\d?) `,
   // syslog, java.util.logging
   String.raw`(?:\b|(?<=\dm))${MONTH} {1,2}(?<day>\d\d?),?(?: (?<year>\d{4}),?)? `,
@@ -54,13 +54,13 @@ const DATES = [
   String.raw`^[IWEF](?<year>\d{4})?(?<month>\d\d)(?<day>\d\d) `,
 ].map((source) => new RegExp(`${source}$`, "i"));
 
-/** Most lines begin like the one before them. */
+/** Cached, because most lines start like the previous one. */
 let lastDate: { readonly before: string; readonly date: Readonly<Record<string, string>> | undefined } = {
   before: "",
   date: undefined,
 };
 
-/** Finds the first date with a time of day. Its clock has to begin within the first `searched` characters. */
+/** Finds the first date with a time of day. The time must start within the first `searched` characters. */
 export function findTime(line: string, searched: number): TimeParts | undefined {
   const text = line.slice(0, searched + CLOCK_CHARACTERS_MAX);
   CLOCK.lastIndex = 0;

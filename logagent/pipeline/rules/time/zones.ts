@@ -1,12 +1,12 @@
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
-/** Zones change their offset only on a quarter of an hour. */
+/** Zones change their offset only on quarter-hour boundaries. */
 const STEP_MS = 15 * MINUTE_MS;
-/** Offsets are kept for so many steps. Asking for one is slow. */
+/** Offsets are cached per step, because Intl lookups are slow. */
 const KEPT_MAX = 1_024;
 const OFFSET = /^(?:UTC|GMT)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?$/;
 
-/** Hours ahead of UTC. Names with several common meanings (CST, IST, BST) are left to the entry's zone. */
+/** Hours ahead of UTC. For ambiguous abbreviations (CST, IST, BST) the entry's zone applies. */
 const NAMED = new Map(
   Object.entries({
     Z: 0,
@@ -53,25 +53,25 @@ const NAMED = new Map(
 
 const AMBIGUOUS = new Set(["ADT", "AST", "BST", "CST", "GST", "IST"]);
 
-/** The names of the tz database that have an area, with those of its `backward` file. */
+/** tz database names with an area, including those in its `backward` file. */
 export const AREA_ZONE = String.raw`(?:Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Brazil|Canada|Chile|Etc|Europe|Indian|Mexico|Pacific|US)/(?:[A-Z][a-z]|(?<=Etc/|Australia/)[A-Z])[\w/+-]*`;
-/** Its names without an area. Many are also ordinary words or host names. */
+/** tz database names without an area. Many are also ordinary words or host names. */
 export const PLAIN_ZONE =
   "Cuba|Egypt|Eire|GB-Eire|GB|GMT0|Greenwich|Hongkong|Iceland|Iran|Israel|Jamaica|Japan|Kwajalein|Libya|MET|NZ-CHAT|NZ|Navajo|PRC|Poland|Portugal|ROC|ROK|Singapore|Turkey|UCT|Universal|W-SU|Zulu|EST5EDT|CST6CDT|MST7MDT|PST8PDT";
 const IS_AREA_ZONE = new RegExp(`^${AREA_ZONE}$`);
 const IS_PLAIN_ZONE = new RegExp(`^(?:${PLAIN_ZONE})$`);
 
-/** Is this word a zone wherever it follows a time? */
+/** Whether this word is always a zone when it follows a time. */
 export function isZoneName(word: string): boolean {
   return NAMED.has(word) || AMBIGUOUS.has(word) || OFFSET.test(word) || IS_AREA_ZONE.test(word);
 }
 
-/** Does the text refer to the tz database, and not to an abbreviation or an offset? */
+/** Whether the text is a tz database name, as opposed to an abbreviation or offset. */
 export function isDatabaseName(text: string): boolean {
   return text.includes("/") || IS_PLAIN_ZONE.test(text);
 }
 
-/** How far a zone in a line is ahead of UTC. Undefined: the text names no zone. */
+/** The UTC offset of a zone as written in a line, or undefined if it is not a known abbreviation or an offset. */
 export function offsetMsOf(zone: string): number | undefined {
   const text = zone.replaceAll(/[ ()[\]]/g, "").toUpperCase();
   const [, sign, hours = NAMED.get(text), minutes = 0] = OFFSET.exec(text) ?? [];
@@ -80,13 +80,13 @@ export function offsetMsOf(zone: string): number | undefined {
     : (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
 }
 
-/** A zone with its daylight saving time. */
+/** A time zone, including its daylight saving rules. */
 export class Zone {
   readonly #name: string | undefined;
   readonly #offsetsMs = new Map<number, number>();
   #format: Intl.DateTimeFormat | undefined;
 
-  /** Undefined: the tz database has no such name. */
+  /** Returns undefined if the tz database has no such name. */
   static named(name: string): Zone | undefined {
     try {
       new Intl.DateTimeFormat("en", { timeZone: name });
@@ -96,12 +96,15 @@ export class Zone {
     }
   }
 
-  /** Without a name it is the zone of this process. */
+  /** Without a name, uses the process's local zone. */
   constructor(name: string | undefined) {
     this.#name = name;
   }
 
-  /** `localMs` is what a clock in the zone shows, read as UTC. In the hour that comes twice, the later one counts once it has come. */
+  /**
+   * `localMs` is local time read as UTC. In the repeated hour at the end of DST, the later instant wins once it has
+   * passed.
+   */
   toUtcMs(localMs: number, { writtenByMs }: { readonly writtenByMs: number }): number {
     const byOld = localMs - this.#offsetAt(localMs - DAY_MS);
     const byNew = localMs - this.#offsetAt(localMs + DAY_MS);
