@@ -1,7 +1,7 @@
-// The global `Buffer` is a getter, which each use would call.
+// The global `Buffer` is a getter, so importing it saves a call on every use.
 import { Buffer } from "node:buffer";
 
-/** The same memory as a Buffer. */
+/** Returns a Buffer view of the same memory. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

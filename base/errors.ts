@@ -1,11 +1,11 @@
 /**
- * An expected failure: a stable `code` for programs, and a message for people that starts with what failed and gives
- * the expected and the actual value ("Cannot open WAL segment 3: format version 2, expected 1 or less").
+ * An expected failure, with a stable `code` for programs. The message says what failed, then the actual and the
+ * expected value: "Cannot open WAL segment 3: format version 2, expected 1 or less".
  */
 export class CodedError<Code extends string = string> extends Error {
   override readonly name: string = "CodedError";
   readonly code: Code;
-  /** The config option or environment variable that is most likely wrong, where `code` does not tell. */
+  /** The config option or environment variable that is probably wrong, if `code` does not imply it. */
   declare readonly option?: string;
 
   constructor(
@@ -19,28 +19,27 @@ export class CodedError<Code extends string = string> extends Error {
   }
 }
 
-/** The `code` of an error thrown by Node ("ENOENT", "EADDRINUSE") or by us; undefined when it has none. */
+/** The `code` of a Node error ("ENOENT") or a CodedError, if there is one. */
 export function errorCode(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }
 
-/** The message of anything thrown, for a sentence that names the cause. */
+/** The message of any thrown value. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Has the disk, or the user's quota on it, no room left? */
 export function isDiskFull(error: unknown): boolean {
   return errorCode(error) === "ENOSPC" || errorCode(error) === "EDQUOT";
 }
 
-/** For `catch`, where a start goes on without what it could not write. */
+/** A `catch` handler for writes that startup can do without. */
 export function ignoreDiskFull(error: unknown): undefined {
   if (!isDiskFull(error)) throw error;
 }
 
-/** Returns the result of `action`, or undefined if it throws an error with a code. Any other error is a bug, and passes. */
+/** Returns the result of `action`, or undefined if it throws an error with a code. Other errors propagate. */
 export function unlessSystemError<T>(action: () => T): T | undefined {
   try {
     return action();
@@ -50,7 +49,7 @@ export function unlessSystemError<T>(action: () => T): T | undefined {
   }
 }
 
-/** Why a file that a person named could not be read, as a clause. */
+/** Why a file that the user named could not be read, as part of an error message. */
 export function fileProblem(error: unknown): string {
   switch (errorCode(error)) {
     case "ENOENT":

@@ -1,4 +1,4 @@
-/** A broken invariant is a bug of ours, never bad input: it is not caught, and it ends what it is in. */
+/** Always a bug, never bad input. Don't catch it. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }

@@ -2,16 +2,16 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
-/** The oldest Node that runs TypeScript as it is, without a flag or a warning. */
+/** The oldest Node that runs TypeScript without a flag or a warning. */
 const NODE_MIN = { major: 24, minor: 12 };
 /** @type {Readonly<Record<string, string>>} */
 const SYSTEM_NAMES = { darwin: "macOS", win32: "Windows" };
 
 /**
- * Starts one of the commands: its TypeScript in a clone, its built JavaScript in an installed package (where Node strips no
- * types). Plain JavaScript, so that a Node that is too old gets as far as saying so.
- *
- * @param {{ command: string, folder: string, linuxOnly?: string[] }} options the command's name, the folder that holds its main.ts, and
+ * Starts a command from its TypeScript source in a clone, or from its bundle in an installed package (where Node
+ * doesn't strip types). This file is plain JavaScript so that an outdated Node can still report the problem.
+ * @param {{ command: string, folder: string, linuxOnly?: string[] }} options the command's name, the folder that holds
+ * its main.ts, and
  *   the subcommands that need Linux
  * @returns {Promise<void>} the exit code is set when the command's main is done
  */

@@ -1,17 +1,17 @@
 import type { RE2Set } from "re2js";
 import { re2 } from "./patterns/re2.ts";
 
-/** Patterns in RE2's syntax that are all looked for at once: it costs about as much as one of them. */
+/** RE2 patterns that are matched in a single pass, at about the cost of one. */
 export class PatternSet {
   readonly #patterns: readonly string[];
   #engine: RE2Set | undefined;
 
-  /** Each pattern has to match at the start of the bytes. They are compiled at the first use. */
+  /** The patterns are anchored at the start, and compiled on first use. */
   constructor(patterns: readonly string[]) {
     this.#patterns = patterns;
   }
 
-  /** Which of the patterns, from 0, is the first that matches; undefined: none does. */
+  /** The index of the first pattern that matches, if any. */
   first(bytes: Uint8Array): number | undefined {
     this.#engine ??= compile(this.#patterns);
     const matches = this.#engine.match(bytes);

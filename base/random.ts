@@ -1,6 +1,6 @@
 import { webcrypto } from "node:crypto";
 
-/** Randomness as a port, so that a seed replays every decision made with it. */
+/** Injected wherever randomness matters, so that simulations can replay a run from a seed. */
 export interface Random {
   /** A number in [0, 1). */
   next(): number;
@@ -8,10 +8,9 @@ export interface Random {
   uint64(): bigint;
 }
 
-/** One call into the generator costs as much for 256 numbers as for one. */
+/** One getRandomValues call costs about the same for 256 numbers as for one. */
 const pool = { words: new BigUint64Array(256), left: 0 };
 
-/** The machine's randomness. */
 export const systemRandom: Random = {
   next: () => Math.random(),
   uint64: () => {
@@ -21,7 +20,7 @@ export const systemRandom: Random = {
   },
 };
 
-/** A generator that gives the same numbers for the same seed (mulberry32, 32 bits of state). */
+/** A deterministic generator (mulberry32, 32 bits of state). */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   const uint32 = () => {

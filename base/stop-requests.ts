@@ -1,21 +1,21 @@
-/** A signal, or the end of the npm that the process was started with. */
+/** A signal, or the exit of the npm process that started this one. */
 export type StopRequest = "SIGTERM" | "SIGINT" | "npm has ended";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 const PARENT_POLL_MS = 250;
 
 /**
- * Calls back each time this process is asked to stop, until the function that it returns is called.
+ * Calls `listener` on each request to stop. Returns a function that unsubscribes.
  *
- * `npx logstore` is npm, a shell, and the store. npm passes a signal on to the shell, which dies of it and tells nobody: `kill $!`
- * after `npx logstore &` would leave a store behind. So one that npm started stops when its parent has gone.
+ * `npx logstore` runs npm, a shell and the store. npm forwards a signal to the shell, which dies without forwarding it,
+ * so `kill $!` would orphan the store. A process started by npm therefore also stops when its parent exits.
  */
 export function onStopRequest(listener: (request: StopRequest) => void): () => void {
   const parent = process.ppid;
   const watch = isCommandOfNpm(process.env) ? setInterval(lookForParent, PARENT_POLL_MS).unref() : undefined;
   for (const name of SIGNALS) process.on(name, onSignal);
 
-  /** Ctrl-C reaches the shell too; its end is then no second request. */
+  /** Ctrl-C also kills the shell, which must not count as a second request. */
   function onSignal(signal: NodeJS.Signals): void {
     clearInterval(watch);
     listener(signal as (typeof SIGNALS)[number]);
@@ -32,8 +32,8 @@ export function onStopRequest(listener: (request: StopRequest) => void): () => v
 }
 
 /**
- * True when npm waits for this command: `npx logstore`, or a script of a package.json that is one of ours alone. One that a script
- * put into the background, or that a program started which npm runs, outlives its parent on purpose.
+ * Whether npm is waiting for this process: `npx logstore`, or a package.json script that runs only one of our commands.
+ * A process that was backgrounded, or started by another program, is meant to outlive its parent.
  */
 export function isCommandOfNpm(env: Readonly<Record<string, string | undefined>>): boolean {
   const script = env.npm_lifecycle_script ?? "";

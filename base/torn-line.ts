@@ -3,7 +3,7 @@ import type { DiskFile } from "./fs/disk.ts";
 const REPAIR_BLOCK_BYTES = 64 * 1024;
 const NEWLINE = 10;
 
-/** Cuts what stands behind `syncedBytes`, or if that is not known behind the last newline; returns the length that is left. */
+/** Truncates the file after the last newline within `syncedBytes` (default: all of it). Returns the new length. */
 export async function cutTornLine(file: DiskFile, syncedBytes = Number.POSITIVE_INFINITY): Promise<number> {
   const total = await file.size();
   const size = Math.min(total, syncedBytes);

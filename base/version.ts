@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from "node:fs";
 
-/** The version of the logagent package; from a clone and from a built package alike. */
+/** The version in package.json. Works in a clone and in a built package. */
 export function packageVersion(): string {
-  // Beside base/ in a clone, one folder further up from a bundle in dist/.
+  // One level up from base/ in a clone, and two from a bundle in dist/.
   const candidates = ["../package.json", "../../package.json"].map((path) => new URL(path, import.meta.url));
   const found = candidates.find((url) => existsSync(url));
   if (found === undefined) return "unknown";

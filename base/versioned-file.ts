@@ -2,26 +2,23 @@ import { CodedError, errorCode, errorMessage } from "./errors.ts";
 import { readWholeFile, writeFileAtomically } from "./fs/atomic-file.ts";
 import type { Disk } from "./fs/disk.ts";
 
-/** A small JSON file with a format version in its field `version`, replaced as a whole. */
+/** A small JSON file with a format `version` field, replaced atomically. */
 export interface VersionedFile<Content> {
   readonly path: string;
-  /**
-   * Undefined: there is none. Throws CodedError "EVERSION" for a file that a newer program wrote, and "EDAMAGED" for one
-   * that cannot be understood.
-   */
+  /** Undefined if missing. Throws CodedError "EVERSION" for a newer format, and "EDAMAGED" for invalid content. */
   read(): Promise<Content | undefined>;
   /** Durable when it resolves. */
   write(content: Content): Promise<void>;
 }
 
-/** `parse` gets what the file holds, a JSON value, and throws when it is not a `Content`. Does no I/O by itself. */
+/** Does no I/O. `parse` validates the file's JSON value, and throws if it is not a `Content`. */
 export function versionedFile<Content extends object>(options: {
   readonly disk: Disk;
   readonly path: string;
-  /** What is written, and the newest that is read. */
+  /** The format version that is written and accepted. */
   readonly version: number;
   readonly parse: (value: unknown) => Content;
-  /** The reverse of `parse`, for a content that is no JSON value. */
+  /** The inverse of `parse`, for content that is not plain JSON. */
   readonly asJson?: (content: Content) => object;
 }): VersionedFile<Content> {
   const { disk, path, version, parse, asJson = (content) => content } = options;

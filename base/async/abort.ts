@@ -1,4 +1,4 @@
-/** What `promise` gives, or the signal's reason when that comes first; then `promise` is left to itself. */
+/** Settles like `promise`, or rejects with the signal's reason if it aborts first. `promise` keeps running. */
 export async function untilAborted<T>(
   promise: Promise<T>,
   options: { readonly signal: AbortSignal },
@@ -15,12 +15,12 @@ export async function untilAborted<T>(
   }
 }
 
-/** Waits for nothing but the signal, and rejects with its reason. */
+/** Rejects with the signal's reason when it aborts. Never resolves. */
 export function rejectWhenAborted(options: Abortable): Promise<never> {
   return untilAborted(new Promise<never>(() => undefined), options);
 }
 
-/** The options of a call that waits. It rejects with the reason of the signal. */
+/** The options of a cancellable call, which rejects with the signal's reason. */
 export interface Abortable {
   readonly signal: AbortSignal;
 }

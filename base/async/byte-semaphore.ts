@@ -6,8 +6,8 @@ interface Waiter {
 }
 
 /**
- * Bounds bytes in flight. `acquire` waits, first come first served, until the bytes fit under the limit; one request
- * larger than the whole limit is let through alone, so that it cannot wait for ever.
+ * A FIFO semaphore that bounds the bytes in flight. A request larger than the limit is admitted once nothing else is
+ * held, so it cannot starve.
  */
 export class ByteSemaphore {
   #limitBytes: number;
@@ -23,31 +23,30 @@ export class ByteSemaphore {
     return this.#limitBytes;
   }
 
-  /** What is held above a lower limit stays held; 0: nothing is given out until it is resized again. */
+  /** Lowering the limit does not revoke held bytes. A limit of 0 blocks all requests until the next resize. */
   resize(limitBytes: number): void {
     invariant(limitBytes >= 0, `byte limit ${limitBytes} is not below zero`);
     this.#limitBytes = limitBytes;
     this.#wake();
   }
 
-  /** Bytes acquired and not yet released. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
 
-  /** Requests that wait. */
+  /** The number of queued requests. */
   get waiting(): number {
     return this.#waiters.length;
   }
 
-  /** Takes `bytes` at once and returns true, or takes nothing and returns false. Never overtakes a waiter. */
+  /** Acquires `bytes` without waiting. Fails if another request is queued. */
   tryAcquire(bytes: number): boolean {
     if (this.#waiters.length > 0 || !this.#fits(bytes)) return false;
     this.#heldBytes += bytes;
     return true;
   }
 
-  /** Resolves once `bytes` are taken; rejects with the signal's reason, having taken nothing. */
+  /** If the signal aborts first, rejects with its reason and acquires nothing. */
   acquire(bytes: number, options: { readonly signal: AbortSignal }): Promise<void> {
     const { signal } = options;
     if (signal.aborted) return Promise.reject(signal.reason);
@@ -70,7 +69,6 @@ export class ByteSemaphore {
     });
   }
 
-  /** Gives back what was acquired. */
   release(bytes: number): void {
     this.#heldBytes -= bytes;
     invariant(this.#heldBytes >= 0, `released ${bytes} bytes more than were held`);

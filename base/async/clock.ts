@@ -1,24 +1,23 @@
-/** A longer timer of Node would fire at once. */
+/** Node fires a timer with a longer delay immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Time as a port: what decides takes it as an argument, so that a seed replays it. */
+/** Injected wherever time matters, so that simulations can replay a run from a seed. */
 export interface Clock {
-  /** Milliseconds since an arbitrary start; never goes back. Leases, elections, timeouts and back-off use this one only. */
+  /** Milliseconds since an arbitrary origin. Use this for leases, elections, timeouts and backoff. */
   monotonicMs(): number;
-  /** Milliseconds since the Unix epoch, as the machine believes; may jump. For record timestamps and logs only. */
+  /** Milliseconds since the Unix epoch. It can jump, so use it only for timestamps. */
   wallMs(): number;
-  /** Resolves after `ms`; rejects with the signal's reason when it is aborted first. */
+  /** Resolves after `ms`, or rejects with the signal's reason. */
   sleep(ms: number, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>;
 }
 
-/** The machine's clocks. */
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   sleep: (ms, options) => sleepFor(ms, options?.signal),
 };
 
-/** Resolves after `ms`, or as soon as the signal is aborted; who waits looks which it was. */
+/** Resolves after `ms`, or as soon as the signal aborts. Check the signal to tell which. */
 export async function sleepUnlessAborted(
   clock: Pick<Clock, "sleep">,
   ms: number,
@@ -31,10 +30,10 @@ export async function sleepUnlessAborted(
   }
 }
 
-/** A timer may fire a little before its time. */
+/** Timers can fire slightly early. */
 const EARLY_MS_MAX = 10;
 
-/** The time until the next multiple of `everyMs`. Loops that sleep so long share their wake-ups, and a wake-up costs more than a look. */
+/** The time until the next multiple of `everyMs`. Aligned loops share a wake-up, which costs more than a poll. */
 export function untilGridMs(clock: Pick<Clock, "monotonicMs">, everyMs: number): number {
   return Math.ceil(everyMs + EARLY_MS_MAX - ((clock.monotonicMs() + EARLY_MS_MAX) % everyMs));
 }
@@ -50,16 +49,16 @@ function sleepFor(ms: number, signal: AbortSignal | undefined): Promise<void> {
       signal?.removeEventListener("abort", onAbort);
       resolve();
     };
-    // A deadline may pass between two looks at the clock. Node would print a warning among the lines of the log.
+    // The deadline may already have passed, and Node prints a warning for a negative delay.
     const timer = setTimeout(onTime, Math.max(0, ms));
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }
 
-/** Runs `work` in a later turn of the event loop: a port, so that a simulation decides when that is. */
+/** Runs `work` in a later turn of the event loop. Injected so that a simulation can control the order. */
 export type Later = (work: () => void) => void;
 
-/** Node's own: after the events that are there have been taken in. */
+/** Runs `work` after pending I/O events. */
 export const systemLater: Later = (work) => {
   setImmediate(work);
 };

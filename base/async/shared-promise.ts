@@ -1,6 +1,6 @@
 /**
- * One promise for all who ask, begun by the first. One that rejects is forgotten, and the next who asks begins anew: whoever
- * asked meanwhile has the rejection.
+ * Starts an async operation on first use, and shares its promise among all callers. A rejected promise is discarded, so
+ * the next call starts again.
  */
 export class SharedPromise<Value> {
   readonly #begin: () => Promise<Value>;
@@ -19,14 +19,14 @@ export class SharedPromise<Value> {
     return this.#promise;
   }
 
-  /** The next who asks begins anew; false when `promise` is not the one that is shared, any more. */
+  /** Makes the next `get()` start again. Returns false if `promise` has already been replaced. */
   forget(promise: Promise<Value>): boolean {
     if (this.#promise !== promise) return false;
     this.#promise = undefined;
     return true;
   }
 
-  /** Forgets it, and returns it. */
+  /** Removes and returns the current promise. */
   take(): Promise<Value> | undefined {
     const promise = this.#promise;
     this.#promise = undefined;

@@ -1,12 +1,12 @@
 import type { Clock, Later } from "./clock.ts";
 
-/** Longest time one piece of long work holds the event loop: heartbeats and small requests wait no longer for it. */
+/** How long a long-running job may block the event loop, and so delay heartbeats and small requests. */
 export const SLICE_MS = 10;
 
-/** Runs long work, which yields between bounded steps, to its end, and leaves the event loop to others meanwhile. */
+/** Runs a generator that yields between bounded steps to completion, without starving the event loop. */
 export type RunSteps = <Result>(steps: Generator<undefined, Result>) => Promise<Result>;
 
-/** A {@link runSlice} each turn of the event loop. */
+/** Runs one {@link runSlice} per turn of the event loop. */
 export function runInSlices({ clock, later }: { readonly clock: Clock; readonly later: Later }): RunSteps {
   return (steps) =>
     new Promise((resolve, reject) => {
@@ -23,7 +23,7 @@ export function runInSlices({ clock, later }: { readonly clock: Clock; readonly 
     });
 }
 
-/** Runs steps for `sliceMs`, to the end of the one at hand, and gives what the last of them gave. */
+/** Runs steps until `sliceMs` has passed or the generator is done, and returns the last step's result. */
 export function runSlice<Result>(
   steps: Generator<undefined, Result>,
   clock: Pick<Clock, "monotonicMs">,
@@ -36,7 +36,7 @@ export function runSlice<Result>(
   }
 }
 
-/** Runs the same work in one go, where nobody waits. */
+/** Runs all steps synchronously. */
 export function runAtOnce<Result>(steps: Generator<undefined, Result>): Result {
   for (;;) {
     const step = steps.next();
@@ -44,10 +44,10 @@ export function runAtOnce<Result>(steps: Generator<undefined, Result>): Result {
   }
 }
 
-/** Elements that are sorted, or merged, between two yields: a few milliseconds. */
+/** Elements sorted or merged between two yields, which takes a few milliseconds. */
 const ELEMENTS_A_STEP = 4096;
 
-/** The elements in order, in a new array, stably, as `Array.prototype.toSorted` gives them; in steps (a merge sort, bottom up). */
+/** Like `Array.prototype.toSorted`, but yields periodically. A stable bottom-up merge sort. */
 export function* sortInSteps<T>(
   elements: readonly T[],
   compare: (a: T, b: T) => number,

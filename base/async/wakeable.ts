@@ -1,7 +1,7 @@
 import type { Clock } from "./clock.ts";
 import { sleepUnlessAborted } from "./clock.ts";
 
-/** The pause of a loop that others may cut short. A wake-up that comes while the loop works is kept for its next pause. */
+/** An interruptible sleep for a loop. A wake-up that arrives while the loop is busy ends its next pause. */
 export class Wakeable {
   readonly #clock: Pick<Clock, "sleep">;
   #woken = new AbortController();
@@ -14,7 +14,7 @@ export class Wakeable {
     this.#woken.abort("woken");
   }
 
-  /** Resolves after `ms`, at a wake-up, or when the signal is aborted. */
+  /** Resolves after `ms`, on `wake()`, or when the signal aborts. */
   async pause(ms: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const wake = () => this.wake();

@@ -2,9 +2,8 @@ import { dirname } from "node:path";
 import type { Disk } from "./disk.ts";
 
 /**
- * Replaces a file so that a crash leaves the old content or the new, never a mixture: temporary file beside it, sync,
- * rename, sync of the folder. Durable when the promise resolves; when it rejects, the temporary file is removed if the disk allows
- * it. Content in parts is written one part after another.
+ * Replaces a file atomically: writes a temporary file, fsyncs it, renames it and fsyncs the folder. The content is
+ * durable once the promise resolves. On failure, the temporary file is removed if possible.
  */
 export async function writeFileAtomically(
   disk: Disk,
@@ -16,7 +15,7 @@ export async function writeFileAtomically(
     await writeWhole(disk, temporary, content instanceof Uint8Array ? [content] : content);
     await disk.rename(temporary, path);
   } catch (error) {
-    // Why it could not be written is what counts; what is left over is replaced by the next write.
+    // Report the write error, not the cleanup error. The next write replaces any leftover file.
     await disk.remove(temporary).catch(() => undefined);
     throw error;
   }
@@ -34,7 +33,7 @@ async function writeWhole(disk: Disk, path: string, content: readonly Uint8Array
   }
 }
 
-/** The whole content of a file; throws ENOENT when there is none. */
+/** Throws ENOENT if the file does not exist. */
 export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
   const file = await disk.open(path, { create: false });
   try {

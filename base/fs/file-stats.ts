@@ -1,33 +1,30 @@
 import { type BigIntStats, fstatSync, statSync } from "node:fs";
 
-/** The kernel makes it up, so it has no birth. */
+/** Files in procfs have no creation time (btime). */
 const NEVER_BORN = "/proc/version";
-/** So many births are remembered as true. Files that are made together share a few ticks of the kernel's clock. */
+/** The size of the cache of verified btimes. Files created together share a few kernel clock ticks. */
 const TRUE_BIRTHS_MAX = 4_096;
 
 const trueBirths = new Set<bigint>();
 
-/**
- * What the kernel says of a file; undefined: nothing is there. Of a file whose birth is not known `birthtimeNs` is 0n. Throws what
- * `stat` throws.
- */
+/** stat(2), or undefined if the path does not exist. `birthtimeNs` is 0n if the btime is unknown. */
 export function statFile(path: string): BigIntStats | undefined {
   const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
   return stats === undefined ? undefined : withoutFalseBirth(stats);
 }
 
-/** As {@link statFile}, of an open one. */
+/** Like {@link statFile}, for a file descriptor. */
 export function statOpenFile(fd: number): BigIntStats {
   return withoutFalseBirth(fstatSync(fd, { bigint: true }));
 }
 
 /**
- * Where a kernel, or the seccomp profile of a container, refuses the call statx, libuv asks by stat, which knows no births, and gives
- * the change time in their place. That moves with each write. It begins with the first refusal, whatever file that is about, and
- * lasts as long as the process: all births are false from then on, also that of a file that cannot have one.
+ * If the kernel or a seccomp profile rejects statx, libuv falls back to stat and reports the ctime as the btime, which
+ * then changes with every write. After the first rejection it does so for every file until the process exits, so a
+ * btime on a procfs file reveals the fallback.
  */
 function withoutFalseBirth(stats: BigIntStats): BigIntStats {
-  // A real birth is earlier, but for a file that was not touched since then: only of these it has to be asked.
+  // A fake btime always equals the ctime, so only that case needs the probe.
   if (stats.birthtimeNs !== stats.ctimeNs || trueBirths.has(stats.birthtimeNs)) return stats;
   if (trueBirths.size >= TRUE_BIRTHS_MAX) trueBirths.clear();
   if (areBirthsFalse()) stats.birthtimeNs = 0n;

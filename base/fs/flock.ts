@@ -12,8 +12,8 @@ export type FlockResult =
   | { readonly kind: "unavailable"; readonly reason: string };
 
 /**
- * flock(2) without waiting. Node has no such call, so the program `flock` gets a copy of the descriptor. The lock belongs to the open
- * file and not to that program: it lasts until `fd` is closed, and holds across containers.
+ * Non-blocking flock(2). Node has no binding, so flock(1) runs on an inherited copy of the descriptor. The lock belongs
+ * to the open file description: it lasts until `fd` is closed, and works across containers.
  */
 export async function tryFlock(fd: number, mode: "exclusive" | "shared"): Promise<FlockResult> {
   try {
@@ -24,7 +24,7 @@ export async function tryFlock(fd: number, mode: "exclusive" | "shared"): Promis
     });
     const [[code], said] = await Promise.all([once(child, "exit"), child.stderr ? text(child.stderr) : ""]);
     if (code === 0) return { kind: "locked" };
-    // BusyBox ends with 1 for every failure. It is silent only if the lock is taken.
+    // BusyBox exits with 1 on any failure, but prints nothing if the lock is taken.
     if (code === 1 && said === "") return { kind: "taken" };
     return { kind: "unavailable", reason: said.trim() || `flock ended with ${code}` };
   } catch (error) {

@@ -6,30 +6,30 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CodedError, errorCode, ignoreDiskFull } from "../errors.ts";
 import { tryFlock } from "./flock.ts";
 
-/** Held while a process owns a data folder; the kernel frees it when the process dies, however it dies. */
+/** An exclusive lock on a data folder. The kernel releases it when the process dies. */
 export interface FolderLock extends AsyncDisposable {
   readonly folder: string;
-  /** Why the lock does not hold against another container. Undefined: it does. */
+  /** Why the lock would not keep another container out. Undefined if it would. */
   readonly weakness: string | undefined;
   /** Idempotent. */
   release(): Promise<void>;
 }
 
 const OWNER_FILE = "owner.json";
-/** {@link isFolderLocked} holds the lock for a moment. So a taken lock is tried once more, after this time. */
+/** {@link isFolderLocked} takes the lock briefly, so a failed attempt is retried once after this delay. */
 const SECOND_TRY_MS = 250;
 
 interface Owner {
   readonly pid: number;
-  /** Field 22 of /proc/PID/stat, in clock ticks since boot: tells a process from a later one with the same pid. */
+  /** The start time (field 22 of /proc/PID/stat, in ticks since boot), which detects a reused pid. */
   readonly startTicks: string;
   readonly bootId: string;
 }
 
 /**
- * Makes `folder` (0700) and takes it for this process, by flock(2) on the folder itself. That needs no room on the disk. Two more guards
- * hold against older versions, and where there is no `flock`: an abstract unix socket, and a file that names the owner.
- * Throws CodedError "ELOCKED" when another process holds it.
+ * Creates `folder` (0700) and locks it with flock(2), which needs no disk space. An abstract Unix socket and an owner
+ * file also keep out older versions, and cover systems without flock(1). Throws CodedError "ELOCKED" if another process
+ * holds the lock.
  */
 export async function lockFolder(folder: string): Promise<FolderLock> {
   await makeFolders(folder);
@@ -46,7 +46,7 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
   if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
 
   await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
-  // Another folder, with another owner, may be at the path by then.
+  // Go through the descriptor: by then the path may lead to a different folder with a different owner.
   guards.defer(() => rm(`/proc/self/fd/${fd}/${OWNER_FILE}`, { force: true }));
   const held = guards.move();
   let released: Promise<void> | undefined;
@@ -62,7 +62,7 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
   };
 }
 
-/** Does a process own the folder? Throws what `stat` throws. */
+/** Throws if the folder cannot be stat'ed. */
 export async function isFolderLocked(folder: string): Promise<boolean> {
   if (await answers(socketName(await stat(folder, { bigint: true })))) return true;
   const owner = await readOwner(join(folder, OWNER_FILE));
@@ -75,7 +75,7 @@ export async function isFolderLocked(folder: string): Promise<boolean> {
   }
 }
 
-/** The process that owns the folder, and since when by the wall clock. Undefined: none does that can be seen from here. Throws what reading throws. */
+/** The process that owns the folder, and since when (wall clock). Undefined if no owner is visible from here. */
 export async function folderOwner(folder: string): Promise<{ pid: number; sinceMs: number } | undefined> {
   const path = join(folder, OWNER_FILE);
   const owner = await readOwner(path);
@@ -95,8 +95,8 @@ function socketName({ dev, ino }: { readonly dev: bigint; readonly ino: bigint }
 }
 
 /**
- * Makes a folder and those above it. Not by Node's `recursive`, which tries for ever, and cannot be ended, where a file
- * system answers ENOENT for a folder that it will not make (/proc, automounts).
+ * `mkdir -p`. Node's `recursive` option loops forever, and can't be cancelled, on file systems that return ENOENT for a
+ * folder that they refuse to create (/proc, automounts).
  */
 async function makeFolders(folder: string): Promise<void> {
   try {
@@ -108,7 +108,7 @@ async function makeFolders(folder: string): Promise<void> {
   }
 }
 
-/** One folder, unless it is there. */
+/** Succeeds if the folder already exists. */
 async function makeFolder(folder: string): Promise<void> {
   try {
     await mkdir(folder, { mode: 0o700 });
@@ -125,7 +125,7 @@ async function isFolder(path: string): Promise<boolean> {
   }
 }
 
-/** Listens on an abstract socket; undefined when somebody already does. */
+/** Listens on an abstract socket. Undefined if the name is already bound. */
 function bindAbstract(name: string): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer((connection) => connection.destroy());
@@ -137,7 +137,6 @@ function bindAbstract(name: string): Promise<Server | undefined> {
   });
 }
 
-/** Does somebody listen on an abstract socket? */
 function answers(name: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect({ path: `\0${name}` });
@@ -145,7 +144,7 @@ function answers(name: string): Promise<boolean> {
       connection.destroy();
       resolve(true);
     });
-    // A listener that is too busy to take it (EAGAIN) is one.
+    // EAGAIN means that there is a listener, with a full backlog.
     connection.once("error", (error) => resolve(errorCode(error) !== "ECONNREFUSED"));
   });
 }
@@ -154,7 +153,7 @@ async function readOwner(path: string): Promise<Owner | undefined> {
   try {
     return JSON.parse(await readFile(path, "utf8")) as Owner;
   } catch (error) {
-    // A file that a crash cut short names nobody; the socket still guards the folder.
+    // A crash can leave the file truncated. The socket still guards the folder.
     if (errorCode(error) === "ENOENT" || error instanceof SyntaxError) return undefined;
     throw error;
   }
@@ -170,7 +169,7 @@ function ownerOf(pid: number): Owner | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     const fieldsAfterName = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // A process that was killed and not yet waited for is there, and owns nothing any more.
+    // A zombie still has an entry in /proc, but owns nothing.
     if (/^[ZXx]$/.test(fieldsAfterName[0] ?? "")) return undefined;
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
     return { pid, startTicks: fieldsAfterName[19] ?? "", bootId };

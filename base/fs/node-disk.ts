@@ -4,7 +4,6 @@ import { errorCode } from "../errors.ts";
 import type { SharedDisk, SharedFile } from "./disk.ts";
 import { tryFlock } from "./flock.ts";
 
-/** The machine's disk. */
 export const nodeDisk: SharedDisk = {
   open: async (path, { create }) => {
     const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
@@ -58,10 +57,7 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
   };
 }
 
-/**
- * Writes all the buffers one after another at `position`. One `writev` may take a part only, and end inside a buffer:
- * the next goes on there.
- */
+/** Writes the buffers consecutively at `position`, continuing after short writes. */
 export async function writeAll(
   handle: Pick<FileHandle, "writev">,
   buffers: readonly Uint8Array[],
@@ -76,7 +72,7 @@ export async function writeAll(
   }
 }
 
-/** What is left of the buffers behind their first `bytes`. */
+/** The buffers without their first `bytes` bytes. */
 function without(buffers: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let left = bytes;
   let whole = 0;

@@ -1,14 +1,14 @@
 import { type Dirent, opendirSync, readdirSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** Reading a million names takes a second: the event loop gets its turn after so many. */
+/** Reading a million names takes a second, so yield to the event loop after this many. */
 const NAMES_PER_TURN = 2_000;
-/** A folder of this size has a thousand names or so, whatever the file system: reading it at once costs a third. */
+/** A folder of this size holds about a thousand names. Reading it in one call costs a third as much. */
 const SMALL_FOLDER_BYTES = 16 * 1024;
 
 /**
- * What is in a folder, in the kernel's order, as much of it at a time as one turn of the event loop may read: a small folder is
- * seen at one moment. Throws what `stat`, `opendir` and `readdir` throw; what was read before that has been given.
+ * Yields a folder's entries in the kernel's order, one batch per turn of the event loop. A small folder comes as a
+ * single batch. Throws the errors of `stat`, `opendir` and `readdir`, possibly after some batches.
  */
 export async function* readFolder(folder: string): AsyncGenerator<readonly Dirent[]> {
   if (statSync(folder).size <= SMALL_FOLDER_BYTES) {

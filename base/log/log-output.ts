@@ -1,19 +1,19 @@
 import { errorCode } from "../errors.ts";
 
-/** So much waits for a full disk or a reader that hangs. Further lines are dropped, and counted. */
+/** The backlog for a full disk or a stalled reader. Further lines are dropped and counted. */
 export const LOG_BACKLOG_BYTES_MAX = 1024 * 1024;
 const RETRY_MS = 100;
-/** At its end a process waits for a slow reader so many times RETRY_MS. */
+/** At exit, the process waits up to this many times RETRY_MS for a slow reader. */
 const LAST_TRIES_MAX = 50;
 
 interface LogOutputParts {
-  /** As `writeSync`: returns how many bytes were taken, or throws. */
+  /** Like `writeSync`: returns the bytes written, or throws. */
   readonly write: (bytes: Buffer) => number;
-  /** The output works again, and so many lines are missing in it. */
+  /** Called once the output has recovered, with the number of dropped lines. */
   readonly onDropped: (lines: number) => void;
 }
 
-/** Where a process's own log goes. A line is written before the call returns if the output takes it. It never throws and never waits. */
+/** The destination of a process's own log. Writes synchronously if it can and buffers otherwise. Never throws. */
 export class LogOutput {
   readonly #parts: LogOutputParts;
   readonly #backlog: Buffer[] = [];
@@ -35,14 +35,14 @@ export class LogOutput {
     this.#drain();
   }
 
-  /** For the end of the process: its last line often says why it ends. This call does wait. */
+  /** Blocks until the backlog is written. Call it at exit, because the last line often gives the reason. */
   flush(): void {
     const never = new Int32Array(new SharedArrayBuffer(4));
     for (let tries = 0; tries < LAST_TRIES_MAX && this.#drain() === "EAGAIN"; tries += 1)
       Atomics.wait(never, 0, 0, RETRY_MS);
   }
 
-  /** Returns the code of the error that has stopped it. */
+  /** Returns the code of the error that interrupted it, if any. */
   #drain(): string | undefined {
     clearTimeout(this.#retry);
     try {

@@ -9,13 +9,13 @@ export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal"] a
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /**
- * The one pino root of a process, made in its `main`; everything else gets a child with fixed fields. It writes to stderr, so
- * that what a command prints for a program stays alone on stdout: JSON lines, and at a terminal lines for people. Each line is
- * written before the call returns, so that the last one before a crash is there. WARN: recovered, nothing lost. ERROR: data at
- * risk, or a person is needed.
+ * Creates the root logger, once per process. It writes to stderr, leaving stdout for command output: JSON lines, or
+ * pretty-printed lines on a terminal. Writes are synchronous, so the last line before a crash is not lost.
+ *
+ * WARN means recovered with nothing lost. ERROR means that data is at risk or an operator is needed.
  */
 export function createLogger(options: { readonly name: string; readonly level: LogLevel }): Logger {
-  // Node makes a pipe non-blocking when `process.stderr` is first used. So a reader that hangs does not stop the process.
+  // Accessing `process.stderr` makes a pipe non-blocking, so a stalled reader cannot block the process.
   const { fd, isTTY } = process.stderr;
   const stderr = new LogOutput({
     write: (bytes) => writeSync(fd, bytes),
@@ -30,7 +30,7 @@ export function createLogger(options: { readonly name: string; readonly level: L
   return log;
 }
 
-/** Colours as Node decides on them: NO_COLOR, FORCE_COLOR and TERM count. */
+/** Colours follow Node's rules for NO_COLOR, FORCE_COLOR and TERM. */
 function terminalLines(stderr: pino.DestinationStream): pino.DestinationStream {
   const hasColors = process.stderr.hasColors();
   return { write: (line) => stderr.write(readableLine(line, { hasColors })) };

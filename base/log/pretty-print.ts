@@ -3,7 +3,7 @@ import { printable } from "../text/printable.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
-/** By pino's numbers. */
+/** Keyed by pino's level numbers. */
 const LEVELS: Readonly<Record<number, readonly [word: string, style: Style]>> = {
   10: ["TRACE", "gray"],
   20: ["DEBUG", "gray"],
@@ -13,7 +13,7 @@ const LEVELS: Readonly<Record<number, readonly [word: string, style: Style]>> = 
   60: ["FATAL", ["red", "bold"]],
 };
 const LEVEL_WIDTH = 5;
-/** Text that needs no quotes to be seen as one value. */
+/** Values that need no quotes. */
 const PLAIN = /^[^\s"'=\\\p{C}]+$/u;
 
 interface Entry {
@@ -26,8 +26,8 @@ interface Entry {
 }
 
 /**
- * One JSON line of the log as a person reads it: `13:04:05.678 INFO  logstore stopping signal=SIGTERM`. The time is local. A
- * stack follows on lines of its own. Text of others (a path, a broker's message) can't steer the terminal.
+ * Formats a JSON log line for a terminal, in local time: `13:04:05.678 INFO  logstore stopping signal=SIGTERM`. A stack
+ * trace follows on separate lines. Control characters are escaped, because values may be untrusted.
  */
 export function readableLine(json: string, options: { readonly hasColors: boolean }): string {
   const { level, time, daemon, msg = "", stack, ...fields } = JSON.parse(json) as Entry;

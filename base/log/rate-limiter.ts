@@ -5,7 +5,7 @@ interface Line {
   suppressed: number;
 }
 
-/** Lets each line into the log once an interval. Lines are known by their messages, which are constant and few. */
+/** Allows each log message once per interval. Messages must be constants, because they are the map's keys. */
 export class LogLimits {
   readonly #clock: Clock;
   readonly #intervalMs: number;
@@ -16,7 +16,7 @@ export class LogLimits {
     this.#intervalMs = options.intervalMs;
   }
 
-  /** How often this line was left out since it was written last, when it may be written now; undefined when it may not. */
+  /** Undefined if the message must be suppressed. Otherwise, how often it was suppressed since it was last logged. */
   admit(message: string): number | undefined {
     const atMs = this.#clock.monotonicMs();
     const last = this.#lines.get(message);
@@ -28,7 +28,6 @@ export class LogLimits {
     return last?.suppressed ?? 0;
   }
 
-  /** What comes next is news. */
   reset(): void {
     this.#lines.clear();
   }

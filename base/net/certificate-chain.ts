@@ -3,10 +3,10 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 
 const CHAIN_MAX = 8;
 
-/** The certificate of the other side, and those of its authorities. */
+/** The peer's certificate, followed by its issuers. */
 export function chainOf(socket: TLSSocket): readonly X509Certificate[] {
   const chain = new Set<DetailedPeerCertificate>();
-  // The last one is its own issuer.
+  // A root certificate is its own issuer.
   for (
     let at = socket.getPeerCertificate(true);
     at?.raw !== undefined && !chain.has(at) && chain.size < CHAIN_MAX;
@@ -16,7 +16,7 @@ export function chainOf(socket: TLSSocket): readonly X509Certificate[] {
   return [...chain].map(({ raw }) => new X509Certificate(raw));
 }
 
-/** Its name, and from when to when it is valid. */
+/** The certificate's name and validity period. */
 export function lifeOf(certificate: X509Certificate) {
   return {
     name: certificate.subject?.split("\n").at(-1) ?? "without a subject",

@@ -1,5 +1,5 @@
 const RENEW_MS = 30 * 86_400_000;
-/** A certificate that lasts only days is renewed by a program. It is late when no more than this share of its life is left. */
+/** Short-lived certificates are renewed automatically, and are overdue with this share of their lifetime left. */
 const RENEW_SHARE = 0.2;
 
 /** Whether a certificate should have been renewed by now. */

@@ -4,12 +4,12 @@ import { connect, type Server } from "node:net";
 import { errorCode, errorMessage } from "../errors.ts";
 import type { SocketAddress } from "./address.ts";
 
-/** A whole fleet connects at once after a restart. The kernel lowers this to net.core.somaxconn. */
+/** A whole fleet reconnects at once after a restart. The kernel caps this at net.core.somaxconn. */
 const BACKLOG_MAX = 65_535;
 
 /**
- * Makes a server listen, and resolves with its port; a socket in the file system has port 0. The socket that a killed process has
- * left is replaced. Any other file stays, and so does a socket that is in use. Rejects with Node's error (EADDRINUSE, EACCES, …).
+ * Starts listening and resolves with the port (0 for a Unix socket). Replaces a stale socket file, but never a live
+ * socket or any other file. Rejects with Node's error (EADDRINUSE, EACCES, …).
  */
 export async function listenOn(server: Server, address: SocketAddress): Promise<number> {
   const place = "path" in address ? { path: address.path } : { host: address.host, port: address.port };
@@ -19,7 +19,7 @@ export async function listenOn(server: Server, address: SocketAddress): Promise<
   return typeof bound === "object" && bound !== null ? bound.port : 0;
 }
 
-/** What an error of {@link listenOn} means, as a clause for a person. */
+/** Explains an error from {@link listenOn}, as part of a message. */
 export function whyNotListening(error: unknown, address: SocketAddress): string {
   const reason = errorMessage(error);
   const known = Object.entries("path" in address ? PATH_PROBLEMS : PORT_PROBLEMS);
@@ -33,7 +33,7 @@ const PORT_PROBLEMS = {
 };
 const PATH_PROBLEMS = {
   EADDRINUSE: "another process listens there, or a file that is no socket has that name",
-  // libuv reports a missing folder in this way too.
+  // libuv also reports a missing folder as EACCES.
   EACCES: "its folder is not there, or this user may not write to it",
 };
 

@@ -1,20 +1,20 @@
-// Finds servers by the SRV records of DNS (RFC 2782), under the names that etcd uses.
+// Service discovery through DNS SRV records (RFC 2782), with etcd's service names.
 
 import dns from "node:dns";
 import { errorMessage } from "../errors.ts";
 import { type HostPort, hostPortText } from "./address.ts";
 
-/** How long one name server may take for its first answer. Each further try waits longer. */
+/** The timeout of the first query to a name server. Retries wait longer. */
 const QUERY_TIMEOUT_MS = 2000;
 const QUERY_TRIES_MAX = 2;
 
 /**
- * The servers that a name such as `_etcd-client._tcp.example.com` stands for, the preferred ones first. Hosts have no
- * dot at their end. It rejects if the name has no SRV record, or if DNS does not answer.
+ * Resolves a name such as `_etcd-client._tcp.example.com` to its servers, in order of preference and without trailing
+ * dots. Rejects if there is no SRV record or DNS does not respond.
  */
 export type ResolveSrv = (name: string) => Promise<readonly HostPort[]>;
 
-/** Asks the name servers of this process: those of the system, or those that `dns.setServers` has set. */
+/** Uses the system's name servers, or those set with `dns.setServers`. */
 export const systemResolveSrv: ResolveSrv = async (name) => {
   const resolver = new dns.promises.Resolver({ timeout: QUERY_TIMEOUT_MS, tries: QUERY_TRIES_MAX });
   resolver.setServers(dns.getServers());
@@ -22,17 +22,17 @@ export const systemResolveSrv: ResolveSrv = async (name) => {
   return records
     .toSorted((a, b) => a.priority - b.priority || b.weight - a.weight)
     .map((record) => ({ host: record.name.replace(/\.$/, ""), port: record.port }))
-    .filter(({ host }) => host !== ""); // The target "." says that nobody offers the service.
+    .filter(({ host }) => host !== ""); // The target "." means that the service is not available.
 };
 
 export interface SrvQuery {
   readonly domain: string;
-  /** Tells clusters of one domain apart: `_etcd-client-ssl-NAME`. Empty or absent: no suffix. */
+  /** An optional suffix that distinguishes clusters in one domain: `_etcd-client-ssl-NAME`. */
   readonly serviceName?: string | undefined;
   readonly resolve: ResolveSrv;
 }
 
-/** The name to ask for, such as `_etcd-server-ssl-blue._tcp.example.com`. */
+/** The name to query, such as `_etcd-server-ssl-blue._tcp.example.com`. */
 export function srvName(
   service: "etcd-client" | "etcd-server",
   { scheme, domain, serviceName }: Omit<SrvQuery, "resolve"> & { readonly scheme: "http" | "https" },
@@ -41,8 +41,8 @@ export function srvName(
 }
 
 /**
- * The client URLs of a domain's cluster: `https://` for each record of `_etcd-client-ssl`, then `http://` for each of
- * `_etcd-client`. One of the two names is enough. It rejects, with both reasons, if both fail.
+ * The client URLs of a domain's cluster: `https://` for each `_etcd-client-ssl` record, then `http://` for each
+ * `_etcd-client` record. Rejects only if both lookups fail.
  */
 export async function clientEndpointsBySrv({ resolve, ...where }: SrvQuery): Promise<string[]> {
   const answers = await Promise.allSettled(

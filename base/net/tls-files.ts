@@ -3,18 +3,18 @@ import { readFile } from "node:fs/promises";
 import { createSecureContext, getCACertificates } from "node:tls";
 import { errorMessage } from "../errors.ts";
 
-/** Contents of PEM files, as Node's TLS takes them. */
+/** The contents of PEM files. */
 export interface TlsFiles {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
   readonly key?: Buffer;
 }
 
-/** A file that cannot be read, or that no connection can be made with. */
+/** A TLS file that is unreadable or invalid. */
 export interface TlsFileProblem {
   readonly name: keyof TlsFiles;
   readonly path: string;
-  /** Its message is a clause about the file. */
+  /** Its message describes the file ("it is encrypted, …"). */
   readonly cause: unknown;
 }
 
@@ -24,12 +24,12 @@ const CERTIFICATE =
   /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[\s\S]*?-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 const PRIVATE_KEY = /-----BEGIN (?:[A-Z0-9]+ )*PRIVATE KEY-----/;
 const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED/m;
-/** First byte of whatever is in DER, the binary form. */
+/** The first byte of any DER-encoded certificate or key. */
 const DER_SEQUENCE = 0x30;
 
 /**
- * What a connection is made with: the files of {@link readNamedTlsFiles}, and always a `ca`. Where no file is named for it, `ca`
- * holds the authorities of the system and those of Node. They take a while to load, so call this only for a connection with TLS.
+ * Like {@link readNamedTlsFiles}, but `ca` defaults to the system's and Node's CAs. Those are slow to load, so call
+ * this only for connections that use TLS.
  */
 export async function readTlsFiles(
   paths: TlsPaths,
@@ -39,14 +39,14 @@ export async function readTlsFiles(
   return { ...files, ca: files.ca ?? defaultAuthorities() };
 }
 
-/** The paths for a connection to the store. gRPC has a variable for its authorities, and ignores it once it is given a `ca`. */
+/** Defaults `ca` to gRPC's environment variable, which grpc-js ignores once it is given a `ca`. */
 export function withGrpcAuthorities(paths: TlsPaths): TlsPaths {
   return { ...paths, ca: paths.ca ?? (process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH || undefined) };
 }
 
 /**
- * Reads the files that the options name, and holds them to what TLS asks of them: a bad one is found here, and not by a
- * connection that never comes. Rejects with what `problem` makes of the first that cannot be used.
+ * Reads and validates the files, so that a bad one fails now instead of at connection time. Rejects with the error that
+ * `problem` creates for the first unusable file.
  */
 export async function readNamedTlsFiles(
   paths: TlsPaths,
@@ -69,20 +69,20 @@ export async function readNamedTlsFiles(
   return { ...ca, ...cert, ...key };
 }
 
-/** Node reads them once in the life of a process. */
+/** Cached: Node reads its CA stores only once per process. */
 let authorities: Buffer | undefined;
 
 function defaultAuthorities(): Buffer {
   if (authorities !== undefined) return authorities;
-  // A `ca` replaces what Node trusts by default: its bundled authorities, and those of NODE_EXTRA_CA_CERTS.
+  // Passing `ca` replaces Node's defaults: its bundled CAs and NODE_EXTRA_CA_CERTS.
   const all = [...getCACertificates("default"), ...getCACertificates("system")];
-  // Most are there several times, with lines of different lengths. Each connection would parse each copy.
+  // Most CAs appear several times with different line lengths, and each connection would parse every copy.
   const distinct = new Map(all.map((pem) => [pem.replaceAll("\n", ""), pem]));
   authorities = Buffer.from([...distinct.values()].join("\n"));
   return authorities;
 }
 
-/** Throws an Error whose message is a clause about the file. */
+/** Throws an Error whose message describes the file. */
 function checkCertificates(bytes: Buffer): void {
   const text = pemText(bytes, "openssl x509 -inform der -in FILE -out FILE.pem");
   const blocks = text.match(CERTIFICATE);
@@ -121,11 +121,11 @@ function checkKey(bytes: Buffer, cert: Buffer | undefined, certPath: string | un
   if (!new X509Certificate(cert).checkPrivateKey(key)) {
     throw new Error(`it is not the key of the certificate in ${certPath}`);
   }
-  // What else the library refuses, such as a key that is too short.
+  // Catches whatever else OpenSSL rejects, such as a key that is too short.
   createSecureContext({ cert, key: bytes });
 }
 
-/** Throws for the binary form, with the command that makes text of it. */
+/** Throws for DER, suggesting the command that converts it. */
 function pemText(bytes: Buffer, conversion: string): string {
   if (bytes[0] === DER_SEQUENCE && !bytes.includes("-----BEGIN")) {
     throw new Error(`it is in DER, the binary form, expected PEM text (${conversion})`);

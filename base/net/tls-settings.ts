@@ -1,4 +1,4 @@
-/** A file, and the flag that has named it. */
+/** A path and the flag that set it. */
 export interface NamedPath {
   readonly path: string;
   readonly flag: string;
@@ -11,28 +11,28 @@ export interface KeyPairPaths {
 
 export type TlsVersion = "TLSv1.2" | "TLSv1.3";
 
-/** How the store secures its connections with clients, or those with members. */
+/** The store's TLS settings for one side: clients or peers. */
 export interface TlsSettings {
-  /** Undefined: it has no certificate, and can only dial. */
+  /** The server certificate. Without one, TLS is only available for outgoing connections. */
   readonly own: KeyPairPaths | undefined;
-  /** What it shows when it dials. */
+  /** The client certificate for outgoing connections. */
   readonly dialing: KeyPairPaths | undefined;
-  /** Undefined: those of the system. */
+  /** Undefined: the system's CAs. */
   readonly authorities: NamedPath | undefined;
   readonly revoked: NamedPath | undefined;
-  /** Whoever connects must show a certificate that an authority has signed. */
+  /** Incoming connections must present a certificate signed by a trusted CA. */
   readonly requiresCertificate: boolean;
-  /** Empty: any. */
+  /** Allowed common names. Empty: any. */
   readonly allowedNames: readonly string[];
   readonly allowedHosts: readonly string[];
-  /** That certificate must name the address that its holder connects from. */
+  /** The client certificate must match the address that the connection comes from. */
   readonly checksAddress: boolean;
-  /** Its common name counts as the user. */
+  /** The client certificate's common name is the user name. */
   readonly namesUser: boolean;
-  /** `own` is made at the first start, for these hosts. Then no certificate of a dialed member is checked. */
+  /** Auto-TLS: `own` is generated for these hosts at first start, and dialed peers are not verified. */
   readonly selfSigned: { readonly hosts: readonly string[]; readonly years: number } | undefined;
   readonly minVersion: TlsVersion;
   readonly maxVersion: TlsVersion;
-  /** In OpenSSL's notation. Undefined: those of Node. */
+  /** An OpenSSL cipher list. Undefined: Node's default. */
   readonly ciphers: string | undefined;
 }

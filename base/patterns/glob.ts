@@ -1,30 +1,30 @@
 import { CodedError } from "../errors.ts";
 
-/** A compiled path pattern. Matching takes time proportional to pattern × path, whatever the pattern: it may come from afar. */
+/** A compiled glob. Patterns may be untrusted, so matching always takes O(pattern × path) time. */
 export interface Glob {
   readonly pattern: string;
-  /** The folder below which every match lies; the whole path when the pattern has no wildcard. */
+  /** The folder that contains every match, or the whole path if there is no wildcard. */
   readonly literalPrefix: string;
   readonly isLiteral: boolean;
   readonly segments: readonly Segment[];
-  /** Does the whole absolute path match? */
+  /** `path` must be absolute. */
   matches(path: string): boolean;
 }
 
-/** One folder level of a pattern. */
+/** One path component of a pattern. */
 export type Segment =
   | { readonly kind: "literal"; readonly name: string }
   | { readonly kind: "wild"; matches(name: string): boolean }
-  /** `**`: any number of folders, also none. */
+  /** `**`: zero or more folders. */
   | { readonly kind: "any-depth" };
 
-/** What `{a,b}` may expand to, so that a pattern of 4 KiB cannot become millions. */
+/** Limits brace expansion, which could otherwise turn a 4 KiB pattern into millions. */
 const EXPANSIONS_MAX = 64;
 
 /**
- * Compiles an absolute pattern: `*`, `?` and `[a-z]` (`[!a-z]`) within a folder name, `**` across folders, `{a,b}`, and `\`
- * before a character that is meant literally. A name that starts with a dot matches only a segment that does so too,
- * unless `dot`. Throws GlobError.
+ * Compiles an absolute pattern into one Glob per brace expansion. Supports `*`, `?`, `[a-z]` and `[!a-z]` within a
+ * component, `**` across components, `{a,b}`, and `\` as the escape. Wildcards match a leading dot only with `dot`.
+ * Throws GlobError.
  */
 export function compileGlob(pattern: string, options: { readonly dot?: boolean } = {}): readonly Glob[] {
   if (!pattern.startsWith("/"))
@@ -32,19 +32,16 @@ export function compileGlob(pattern: string, options: { readonly dot?: boolean }
   return expandBraces(pattern).map((plain) => compilePlain(pattern, plain, options.dot ?? false));
 }
 
-/** The text as a part of a pattern that matches it alone. */
 export function escapeGlob(text: string): string {
   return text.replace(/[\\*?[\]{},]/g, "\\$&");
 }
 
-/** True when one of the patterns matches the path. */
 export function matchesAny(globs: readonly Glob[], path: string): boolean {
   return globs.some((glob) => glob.matches(path));
 }
 
-/** A pattern that cannot be used; the message names it. */
 export class GlobError extends CodedError<"EGLOB"> {
-  /** The reason alone, for where the pattern is named already. */
+  /** The reason without the pattern, for messages that already name it. */
   readonly why: string;
 
   constructor(pattern: string, why: string) {
@@ -81,8 +78,8 @@ function compilePlain(pattern: string, plain: string, dot: boolean): Glob {
 }
 
 /**
- * Whether a name in this folder matches one of the patterns, all of which were compiled with `dot`: what a folder with many names asks
- * of each, for their folder is looked at once. Undefined: none does.
+ * Returns a matcher for the names in `folder`, so that the folder's own path is matched only once. Undefined if no name
+ * in it can match. The globs must have been compiled with `dot`.
  */
 export function matcherIn(folder: string, globs: readonly Glob[]): ((name: string) => boolean) | undefined {
   const last: Segment[] = [];
@@ -98,7 +95,7 @@ export function matcherIn(folder: string, globs: readonly Glob[]): ((name: strin
   return last.length === 0 ? undefined : (name) => last.some((segment) => matchName(segment, name));
 }
 
-/** The classic star loop, with `**` as the star and names as the letters. */
+/** The classic greedy wildcard algorithm, with `**` as the star and path components as the characters. */
 function matchPath(segments: readonly Segment[], path: string, dot: boolean): boolean {
   const names = path === "" || path.includes("/") ? path.split("/").filter((name) => name !== "") : [path];
   let at = 0;
@@ -136,7 +133,7 @@ function matchName(segment: Segment, name: string): boolean {
   }
 }
 
-/** A letter test, or `undefined` for `*`. */
+/** A test for one character, or `undefined` for `*`. */
 type Token = ((char: string) => boolean) | undefined;
 
 function compileSegment(pattern: string, part: string, dot: boolean): Segment {
@@ -170,7 +167,7 @@ function compileSegment(pattern: string, part: string, dot: boolean): Segment {
   return { kind: "wild", matches: (name) => (showsDot || !name.startsWith(".")) && matches(name) };
 }
 
-/** Nearly all patterns are like `*.log` or `app-*`, and need no letter tests. Undefined: this one is not. */
+/** Fast path for the common patterns with a single star, such as `*.log` or `app-*`. */
 function aroundOneStar(part: string): ((name: string) => boolean) | undefined {
   const [, before, after] = /^([^*?[\\]*)\*([^*?[\\]*)$/.exec(part) ?? [];
   if (before === undefined || after === undefined) return undefined;
@@ -212,7 +209,7 @@ function matchTokens(tokens: readonly Token[], chars: readonly string[]): boolea
   return at === tokens.length;
 }
 
-/** `{a,b}` written out, innermost first; a pair of braces without a comma stands for itself. */
+/** Expands `{a,b}`, innermost first. Braces without a comma are literal. */
 function expandBraces(pattern: string): readonly string[] {
   refuseLoneBraces(pattern);
   const done: string[] = [];
@@ -242,7 +239,7 @@ interface BraceGroup {
   readonly close: number;
 }
 
-/** The first `{`…`}` with a comma of its own that is closed. */
+/** The first `{…}` to close that has a comma at its own level. */
 function innermostGroup(pattern: string): BraceGroup | undefined {
   const groups: Omit<BraceGroup, "close">[] = [];
   for (const { char, at } of braceMarks(pattern)) {
@@ -274,7 +271,7 @@ function loneBrace(pattern: string, at: number, brace: string, partner: string):
   );
 }
 
-/** Of a pattern with a class that does not end in its folder level. */
+/** The error for a character class that is not closed within its path component. */
 function loneBracket(pattern: string): GlobError {
   let from = 0;
   for (const part of pattern.split("/")) {
@@ -291,11 +288,11 @@ function loneBracket(pattern: string): GlobError {
     }
     from += part.length + 1;
   }
-  // What braces make of it has one.
+  // The unclosed bracket appears only after brace expansion.
   return new GlobError(pattern, 'it has a "[" without "]"');
 }
 
-/** Braces and commas that are neither escaped nor in a class. */
+/** Yields the braces and commas that are neither escaped nor inside a character class. */
 export function* braceMarks(
   pattern: string,
 ): Generator<{ readonly char: "{" | "}" | ","; readonly at: number }> {
@@ -307,9 +304,9 @@ export function* braceMarks(
   }
 }
 
-/** Where the class ends that begins at `open`; -1: nowhere. */
+/** The index of the `]` that closes the class at `open`, or -1. */
 export function classEnd(chars: string | readonly string[], open: number): number {
   const isNegated = chars[open + 1] === "!" || chars[open + 1] === "^";
-  // A "]" that comes first is meant as it is.
+  // A leading "]" is literal.
   return chars.indexOf("]", open + (isNegated ? 3 : 2));
 }

@@ -2,20 +2,18 @@ import type { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
 import { CodedError } from "../errors.ts";
 import { re2 } from "./re2.ts";
 
-/** Characters of a pattern. */
 export const PATTERN_CHARACTERS_MAX = 1024;
-/** Steps of a compiled pattern: a byte of a line costs at most so many. */
+/** Limits the size of the compiled program, and so the cost per input byte. */
 export const PATTERN_STEPS_MAX = 500;
-/** Patterns kept for whoever asks for the same text again: entries of a config mostly share theirs, and their mistakes. */
+/** The size of the cache of compiled patterns and compile errors. Config entries often share patterns. */
 const KNOWN_MAX = 256;
 
-/** In a longer pattern nobody counts to a place: what stands there is shown. */
+/** Errors in longer patterns quote an excerpt along with the position. */
 const COUNTED_CHARACTERS_MAX = 40;
 const EXCERPT_CHARACTERS = 20;
 
 const known = new Map<string, LinearPattern | PatternError>();
 
-/** A pattern that cannot be used. */
 export class PatternError extends CodedError<"EBADPATTERN"> {
   readonly problem: string;
 
@@ -26,12 +24,12 @@ export class PatternError extends CodedError<"EBADPATTERN"> {
 }
 
 /**
- * A regular expression in RE2's syntax, matched in time linear in the bytes: no back-references, no look-around. It works on
- * UTF-8 as it is; a byte that is not UTF-8 counts as one character that only `.` and negated classes match.
+ * A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. It matches UTF-8 bytes directly.
+ * An invalid byte counts as one character, which only `.` and negated classes match.
  */
 export class LinearPattern {
   readonly text: string;
-  /** The size of the compiled pattern. One search costs at most this many steps per byte. */
+  /** The size of the compiled program. A search costs at most this many steps per byte. */
   readonly steps: number;
   readonly #engine: RE2JS;
 
@@ -42,7 +40,7 @@ export class LinearPattern {
     this.#engine = engine;
   }
 
-  /** Is there a match anywhere in `bytes`? */
+  /** Whether there is a match anywhere in `bytes`. */
   test(bytes: Uint8Array): boolean {
     return this.#engine.test(bytes);
   }
@@ -56,7 +54,7 @@ export class LinearPattern {
   }
 }
 
-/** What is wrong with a pattern, and at which character, from 1; undefined when it compiles. */
+/** The compile error with its 1-based position, or undefined if the pattern is valid. */
 export function patternProblem(text: string): string | undefined {
   try {
     compilePattern(text);
@@ -110,7 +108,6 @@ function problemOf(text: string, error: RE2JSException): string {
   return `${description}${bracket} at character ${character}${excerpt(text, at)}`;
 }
 
-/** What stands at the place, where a person would have to count to it. */
 function excerpt(text: string, at: number): string {
   if (text.length <= COUNTED_CHARACTERS_MAX) return "";
   const rest = text.slice(at, at + EXCERPT_CHARACTERS);
@@ -118,12 +115,12 @@ function excerpt(text: string, at: number): string {
 }
 
 /**
- * The engine tells a fragment at most, not where it stands. Mostly it is there once. Otherwise, as the engine reads from left to
- * right, it is the first one up to which the pattern fails in the same way: those before it are well, those behind it not read.
+ * Locates a syntax error. RE2 reports only the offending fragment, which may occur several times. Since it parses left
+ * to right, a binary search finds the first occurrence whose prefix fails with the same error.
  */
 function startOf(text: string, error: RE2JSSyntaxException): number {
   const fragment = error.getPattern();
-  // Nothing but the end is wrong: its last character is a backslash.
+  // The pattern ends with a backslash.
   if (fragment === null) return text.length - 1;
   const isWhole = fragment === text;
   const starts = isWhole ? Array.from({ length: text.length }, (_, at) => at) : startsOf(fragment, text);
@@ -131,7 +128,7 @@ function startOf(text: string, error: RE2JSSyntaxException): number {
   let [first, last] = [0, starts.length - 1];
   while (first < last) {
     const middle = Math.floor((first + last) / 2);
-    // One character less than the next one needs.
+    // Stop one character short of the end of the next occurrence.
     const beginning = text.slice(0, (starts[middle + 1] ?? 0) + fragmentLength - 1);
     const failure = failureOf(beginning);
     const isSame =
@@ -149,7 +146,7 @@ function startsOf(part: string, text: string): number[] {
   return starts;
 }
 
-/** The innermost bracket that is still open at the end. */
+/** The index of the innermost unclosed bracket. */
 function openBracket(text: string): number {
   const open: number[] = [];
   for (let at = 0; at < text.length; at++) {
@@ -166,7 +163,7 @@ function openBracket(text: string): number {
   return open.at(-1) ?? 0;
 }
 
-/** Where the class ends that begins at `open`; -1: nowhere. A "]" that comes first, and one of `[:digit:]`, do not end it. */
+/** The index of the `]` that closes the class at `open`, or -1. Skips a leading `]` and `[:digit:]`. */
 function classEnd(text: string, open: number): number {
   const end = /\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]/sy;
   end.lastIndex = open + 1;
@@ -183,15 +180,15 @@ function failureOf(text: string): RE2JSSyntaxException | undefined {
   }
 }
 
-/** A pattern whose named groups are asked for. */
+/** A pattern with named capture groups. */
 export interface GroupPattern {
-  /** In the order in which they are written. */
+  /** In the order of the pattern. */
   readonly names: readonly string[];
-  /** What the groups hold in the first match in `text`, empty where one took no part; undefined: there is no match. */
+  /** The captures of the first match, or undefined if there is none. A group that didn't participate is empty. */
   groupsIn(text: string): ReadonlyMap<string, string> | undefined;
 }
 
-/** `(?P<name>…)` or `(?<name>…)` in RE2's syntax, with the limits of every pattern. Throws PatternError. */
+/** Like {@link compilePattern}, for `(?P<name>…)` or `(?<name>…)` groups. Throws PatternError. */
 export function compileGroups(text: string): GroupPattern {
   compilePattern(text);
   const engine = re2().RE2JS.compile(text);

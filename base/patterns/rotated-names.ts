@@ -1,62 +1,61 @@
-/** What programs put behind the name of a file that they have compressed. */
+/** The file extensions of compressors and archivers. */
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
 const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;
-/** A number, a date, a time, and several of them in a row; or `old`. Caddy writes the reason of the rotation behind the time. */
+/** A rotation mark: numbers, dates and times in a row, or `old`. Caddy appends the reason (`-size`, `-time`). */
 const MARKS = new RegExp(
   `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)`,
   "g",
 );
-/** What may stand behind the mark: `.log`, `.log.json`. */
+/** What may follow the mark: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const SEPARATORS = "._-";
-/** A name up to its last extension that has something behind it. */
+/** A name up to the last extension that has a suffix: `a.log` in `a.log.Mon`. */
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
-/** `2026-11-21`, `20261121`: within a name, a smaller number may be that of another program's file. */
+/** `2026-11-21`, `20261121`. Inside a name, a shorter number may identify another program's file instead. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
-/** A date in the names of folders: `2026-12-19`, `2026/12/9`, `2026-12`. */
+/** A date in folder names: `2026-12-19`, `2026/12/9`, `2026-12`. */
 export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
 const ONE_NUMBER = /^\d+$/;
 const LAST_NUMBER = /\d+(?=\D*$)/;
-/** `220261121`, `2-20261121`: the number of a program's instance, and a date. A time in seconds since 1970 is none. */
+/** An instance number followed by a date: `220261121`, `2-20261121`. Unix timestamps don't match. */
 const NUMBER_AND_DATE = /^(?!1[6-9]\d{8}$)\d{1,5}?(?=[._-]?20\d\d[._-]?[01]\d[._-]?[0-3]\d(?!\d))/;
-/** svlogd and multilog write into `current`, and name what is full by its time (TAI64N). */
+/** svlogd and multilog write to `current`, and name rotated files by a TAI64N timestamp. */
 const TAI_NAME = /^@([\da-f]{24})(?:\.[a-z])?$/;
-/** What the file that is written to may have where its generations have a mark: `app.0.log`, `svc_rCURRENT.log`. */
+/** What a live file may have in place of a mark: `app.0.log`, `svc_rCURRENT.log`. */
 const LIVE_MARKS = /CURRENT|(?<!\d)0+(?!\d)/g;
-/** A number below counts generations, the youngest first; from here on it is a date. */
+/** Smaller numbers are rotation counters (lowest is newest). Larger ones are dates. */
 const DATES_FROM = 10_000;
 
-/** A cheap look before a thorough one. */
+/** A cheap pre-filter for MARKS. */
 const MAY_HAVE_MARKS = /\d|old/;
 
-/** One way to read a name as one that rotation has given. */
+/** One interpretation of a name as that of a rotated file. The examples are for `app-2.log`. */
 export interface GenerationName {
-  /** The name without the mark. */
+  /** The name before rotation: `app.log`. */
   readonly before: string;
-  /** What rotation put into the name. */
+  /** What rotation added: `2`. */
   readonly mark: string;
-  /** The name with `*` in place of the mark and what separates it. */
+  /** The name with `*` in place of the mark and its separator: `app*.log`. */
   readonly gap: string;
-  /** The name with signs in place of the mark's numbers: the generations of one log are written alike. */
+  /** The name with placeholders for the mark's numbers, which all generations of a log share: `app-#.log`. */
   readonly form: string;
-  /** The mark stands behind a whole name: hardly another program's file is called that. */
+  /** The mark follows a complete name (`app.log.2`), so this is unlikely to be another program's file. */
   readonly isAppended: boolean;
 }
 
-/** Is it called like a file that some program has compressed? */
 export function isCompressedName(path: string): boolean {
   return COMPRESSED.test(path);
 }
 
-/** The path without the ending of a compressed file. */
+/** The path without its compression extension. */
 export function uncompressedPath(path: string): string {
   return path.replace(COMPRESSED, "");
 }
 
 /**
- * The names from which rotation may make the one of `path`, the longest first: `a.log` of `a.log.1`, `a.log-20261121`, `a-1.log`, `a2.log`,
- * `a.2026-11-21.log`, `20261121-a.log`, and of the same compressed. For some it is no more than possible.
+ * Every way to read `path` as a rotated file, longest original name first. `a.log` is a candidate for `a.log.1`,
+ * `a.log-20261121`, `a-1.log`, `a2.log`, `a.2026-11-21.log`, `20261121-a.log` and their compressed forms.
  */
 export function namesBefore(path: string): readonly GenerationName[] {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
@@ -79,7 +78,7 @@ export function namesBefore(path: string): readonly GenerationName[] {
   });
 }
 
-/** The names that `path` continues without a mark: `a.log` of `a.log.gz`, and perhaps of `a.log.Mon` or `a.log-f3a9`. */
+/** Candidates for a name without a mark: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
 export function unmarkedNamesBefore(path: string): readonly GenerationName[] {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
   const unmarked = (before: string, isAppended: boolean) => ({
@@ -96,7 +95,7 @@ export function unmarkedNamesBefore(path: string): readonly GenerationName[] {
   ];
 }
 
-/** The gaps of a name at which a program writes, where its generations have other marks in the same place. */
+/** The `gap` forms of a live file's name that has a mark of its own: `app*.log` for `app.0.log`. */
 export function gapsOfLiveName(name: string): readonly string[] {
   return [...name.matchAll(LIVE_MARKS)].map(({ 0: mark, index }) => {
     const from = SEPARATORS.includes(name[index - 1] ?? "none") ? index - 1 : index;
@@ -105,8 +104,8 @@ export function gapsOfLiveName(name: string): readonly string[] {
 }
 
 /**
- * The names that a file had before rotation, where its own leaves no doubt: `app.log` of `app.log.1`, `app.log.2.gz` and
- * `app-20261121.log`; but `app-2.log` may as well be written by a second program.
+ * The names that a file certainly had before rotation: `app.log` for `app.log.1`, `app.log.2.gz` and
+ * `app-20261121.log`, but not for `app-2.log`, which a second program may be writing.
  */
 export function clearNamesBefore(name: string): readonly string[] {
   if (!MAY_HAVE_MARKS.test(name) && !isCompressedName(name)) return [];
@@ -116,41 +115,41 @@ export function clearNamesBefore(name: string): readonly string[] {
   return isCompressedName(name) ? [uncompressedPath(name), ...before] : before;
 }
 
-/** The paths of those names, in the folder of `path`. */
+/** Like {@link unambiguousLiveNames}, as paths in the folder of `path`. */
 export function clearPathsBefore(path: string): readonly string[] {
   const nameAt = path.lastIndexOf("/") + 1;
   return clearNamesBefore(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
-/** The keys under which the generations of the log at `path` are found: the `before` or the `gap` of their names. */
+/** The lookup keys for the generations of the log at `path`. They match a generation's `before` or `gap`. */
 export function keysOfLog(path: string): readonly string[] {
   const name = path.slice(path.lastIndexOf("/") + 1);
   return [name, ...gapsOfLiveName(name)];
 }
 
-/** Is `path` named like a generation of the log at `log`? */
+/** Whether `path` is named like a rotated generation of `log`. */
 export function isNamedAfter(path: string, { log }: { readonly log: string }): boolean {
   const keys = keysOfLog(log);
   if (uncompressedPath(path) === log) return path !== log;
   return namesBefore(path).some(({ before, gap }) => keys.includes(before) || keys.includes(gap));
 }
 
-/** Does a mark begin with a year and a month? */
+/** Whether a mark begins with a year and a month. */
 export function isDate(mark: string): boolean {
   return DATE.test(mark);
 }
 
-/** Is a name a date or a time, and nothing else? */
+/** Whether a name consists only of a date or timestamp. */
 export function isOnlyDate(name: string): boolean {
   return DATE_IN_NAME.exec(name)?.[0] === name;
 }
 
-/** Does a mark have a number before its date? That number may belong to the name of another log. */
+/** Whether a mark has a number before its date. That number may be part of another log's name. */
 export function isNumberAndDate(mark: string): boolean {
   return !isDate(mark) && NUMBER_AND_DATE.test(mark);
 }
 
-/** Orders what rotation put into the names of one path's files: the older one first. */
+/** Orders the marks of one log's generations, oldest first. */
 export function compareMarks(a: string, b: string): number {
   const [numbersA, numbersB] = [numbersIn(a), numbersIn(b)];
   const length = Math.max(numbersA.length, numbersB.length);
@@ -163,7 +162,7 @@ export function compareMarks(a: string, b: string): number {
   return 0;
 }
 
-/** Of several marks in a row, some may belong to the name: where each of them begins, with what separates it, the last first. */
+/** The possible starts of the mark, separator included, last first. Earlier numbers may belong to the name. */
 function startsOfMarks(name: string, from: number, end: number): readonly number[] {
   const starts: number[] = [];
   for (let at = end - 1; at > from; at -= 1) if (SEPARATORS.includes(name[at] ?? "")) starts.push(at);
@@ -171,11 +170,11 @@ function startsOfMarks(name: string, from: number, end: number): readonly number
   const dateAt = from + (NUMBER_AND_DATE.exec(name.slice(from, end))?.[0].length ?? 0);
   if (dateAt > from && !isSeparator(dateAt) && !isDate(name.slice(from))) starts.push(dateAt);
   if (!isSeparator(from - 1)) return [...starts, from];
-  // pm2 writes two: `app__2026-11-21.log`.
+  // pm2 uses two separators: `app__2026-11-21.log`.
   return [...starts, from - 1, ...(isSeparator(from - 2) ? [from - 2] : [])];
 }
 
-/** `20261121-a.log`: a date in front, and what separates it. A number there is a part of the name. */
+/** Parses a leading date, as in `20261121-a.log`. Any other leading number is part of the name. */
 function frontMark(name: string, mark: string): readonly GenerationName[] {
   const before = name.slice(mark.length + 1);
   if (!isDate(mark) || !SEPARATORS.includes(name[mark.length] ?? "none") || !/^[A-Za-z]/.test(before))
@@ -184,7 +183,7 @@ function frontMark(name: string, mark: string): readonly GenerationName[] {
   return [{ before, mark, gap: `*${before}`, form: formOf(mark) + separator + before, isAppended: false }];
 }
 
-/** The text with `@` in place of each number that is long enough for a date, and `#` in place of the others. */
+/** Replaces numbers that are long enough to be dates with `@`, and other numbers with `#`. */
 export function formOf(mark: string): string {
   return mark
     .replace(MONTHS, "#")
@@ -192,16 +191,16 @@ export function formOf(mark: string): string {
     .replace(/\d+(?:-(?:size|time)$)?/g, "#");
 }
 
-/** Guesses what rotation changes in any name: its date with the numbers right behind it, or else its last number. `form` is the same for all. */
+/** Guesses which part of a name rotation changes: a date and the numbers after it, or else the last number. */
 export function changingPartOf(path: string): Pick<GenerationName, "mark" | "form"> {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
   const { 0: mark = "", index = 0 } = DATE_IN_NAME.exec(name) ?? LAST_NUMBER.exec(name) ?? {};
-  // A long number behind a date may be a port, and a short one is none.
+  // A long number after a date may be a port, so it gets a different form from a short one.
   const form = formOf(mark) + (isDate(mark) && /\D\d{4,}$/.test(mark) ? "#" : "");
   return { mark, form: name.slice(0, index) + form + name.slice(index + mark.length) };
 }
 
 function numbersIn(mark: string): readonly number[] {
-  // A sort asks many times, and most marks are one number.
+  // Fast path: sorting calls this often, and most marks are a single number.
   return ONE_NUMBER.test(mark) ? [Number(mark)] : (mark.match(/\d+/g) ?? []).map(Number);
 }

@@ -2,38 +2,38 @@ import { type Clock, sleepUnlessAborted } from "../async/clock.ts";
 import { errorMessage } from "../errors.ts";
 import type { Logger } from "../log/logger.ts";
 
-/** The pause between two reports doubles from the first to the second: the status changes most after a start. */
+/** The report interval doubles from the minimum to the maximum, because the status changes most after startup. */
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 15_000;
-/** Signs of life within one `WatchdogSec=`. Three of them may come late. */
+/** Watchdog pings per `WatchdogSec=`, so that three can be late. */
 const SIGNS_PER_LIMIT = 4;
 /** systemd drops a message of more than 4,096 bytes. */
 const STATUS_CHARS_MAX = 512;
 
-/** What a program tells its service manager. No call waits or throws. */
+/** Reports to the service manager. No method blocks or throws. */
 export interface Notifier extends Disposable {
-  /** The start is over. From now on `status` is asked at each report. A later call replaces it. */
+  /** Reports that startup is complete. `status` is polled for each later report. Call again to replace it. */
   ready(status: () => string): void;
   stopping(): void;
 }
 
 export interface NotifierOptions {
-  /** Throws if the message was not taken. */
+  /** Throws if the message could not be sent. */
   readonly send: (message: string) => void;
-  /** `WatchdogSec=`. Undefined: nobody watches. */
+  /** `WatchdogSec=`, or undefined if the watchdog is off. */
   readonly watchdogMs: number | undefined;
-  /** A sign of life is given only after this has resolved. It must not reject. */
+  /** A liveness check that must resolve before each watchdog ping. It must not reject. */
   readonly proveAlive: () => Promise<unknown>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Reports to systemd from `ready()` on. What systemd did not take goes into the next report: its queue can be full while a machine boots. */
+/** Reports to systemd from `ready()` on. Its queue can be full during boot, so unsent state is sent again. */
 export class SystemdNotifier implements Notifier {
   readonly #options: NotifierOptions;
   readonly #closed = new AbortController();
   #phase: { readonly line: "READY=1" | "STOPPING=1"; readonly status: () => string } | undefined;
-  /** The lines that systemd has. */
+  /** The state that was last sent successfully. */
   #told: readonly string[] = [];
   #isFailing = false;
 
@@ -86,7 +86,7 @@ export class SystemdNotifier implements Notifier {
   }
 }
 
-/** A status may quote a config or a broker. A newline in it would begin another order to systemd. */
+/** A status may quote a config or a broker, and a newline would inject another sd_notify assignment. */
 function oneLine(text: string): string {
   return text.slice(0, STATUS_CHARS_MAX).replaceAll(/\p{Cc}/gu, " ");
 }

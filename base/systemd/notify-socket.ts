@@ -6,9 +6,8 @@ const MSG_DONTWAIT = 0x40;
 const PATH_BYTES_MAX = 108;
 
 /**
- * Resolves with a function that sends one message to systemd (sd_notify(3)). It never waits, and throws if the message was not taken.
- * systemd listens only to the main process, and Node has no Unix datagrams. So it calls the C library. The socket lasts as long as
- * the process.
+ * Returns a non-blocking function that sends one sd_notify(3) message, or throws. It calls libc, because Node has no
+ * Unix datagram sockets and systemd accepts messages only from the main process. The socket is never closed.
  */
 export async function openNotifySocket(socketPath: string): Promise<(message: string) => void> {
   const address = addressOf(socketPath);
@@ -21,7 +20,7 @@ export async function openNotifySocket(socketPath: string): Promise<(message: st
     if (result < 0) throw new Error(strerror(koffi.errno()));
     return result;
   };
-  // It is kept, so that a process that has run out of descriptors can still say that it is alive.
+  // Keep the socket open, so that the watchdog is still pinged when the process runs out of descriptors.
   const fd = checked(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   return (message) => {
     const bytes = Buffer.from(message);
@@ -29,7 +28,7 @@ export async function openNotifySocket(socketPath: string): Promise<(message: st
   };
 }
 
-/** A `sockaddr_un`. A name with `@` in front is abstract. */
+/** Builds a `sockaddr_un`. A leading `@` means the abstract namespace. */
 function addressOf(socketPath: string): Buffer {
   const name = Buffer.from(socketPath.replace(/^@/, "\0"));
   if (name.length >= PATH_BYTES_MAX)

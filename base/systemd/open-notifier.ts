@@ -11,8 +11,8 @@ const NOBODY: Notifier = {
 };
 
 /**
- * The way to the systemd that started this process. Without one it does nothing, and loads nothing. It takes systemd's variables out
- * of `env`, or child processes would report too: journalctl tells its exit status. Never rejects.
+ * Connects to systemd, or returns a no-op notifier if systemd did not start this process. Removes systemd's variables
+ * from `env`, or child processes such as journalctl would send notifications too. Never rejects.
  */
 export async function openNotifier(env: NodeJS.ProcessEnv, logger: Logger): Promise<Notifier> {
   const socket = env.NOTIFY_SOCKET;
@@ -30,7 +30,7 @@ export async function openNotifier(env: NodeJS.ProcessEnv, logger: Logger): Prom
   }
 }
 
-/** As sd_watchdog_enabled(3). Undefined: this process is not watched. */
+/** Like sd_watchdog_enabled(3). Undefined if the watchdog is off for this process. */
 export function watchdogMsOf(env: Readonly<NodeJS.ProcessEnv>, pid: number): number | undefined {
   const { WATCHDOG_USEC: microseconds = "", WATCHDOG_PID: watched = String(pid) } = env;
   return /^[1-9]\d*$/.test(microseconds) && watched === String(pid)
@@ -38,7 +38,7 @@ export function watchdogMsOf(env: Readonly<NodeJS.ProcessEnv>, pid: number): num
     : undefined;
 }
 
-/** A process whose threads are all stuck still runs its timers, but reads and writes no file. A busy pool answers in its turn. */
+/** Timers still fire when every libuv thread is stuck, so the liveness check goes through the thread pool. */
 function passThreadPool(): Promise<unknown> {
   return new Promise((resolve) => access("/", resolve));
 }

@@ -3,7 +3,6 @@ export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
-/** Names in one sentence. */
 const NAMES_SHOWN_MAX = 5;
 
 /** `a, b, c, d, e and 7 more` */

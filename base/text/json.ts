@@ -1,4 +1,4 @@
-/** The value of a JSON text, which may come as UTF-8. Undefined: there is no text, or it is no JSON. */
+/** Parses JSON from a string or UTF-8 bytes. Undefined if the input is missing or malformed. */
 export function jsonOf(text: string | Uint8Array | undefined): unknown {
   if (text === undefined) return undefined;
   try {

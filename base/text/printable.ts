@@ -14,7 +14,7 @@ export function printable(text: string): string {
   );
 }
 
-/** As {@link printable}, but keeps line feeds and tabs. Escape a name that is part of a line first, or it can forge a row. */
+/** Like {@link printable}, but keeps newlines and tabs. Escape embedded names first, or they can forge a line. */
 export function printableLines(text: string): string {
   return text.replace(/[^\n\t]+/g, (part) => printable(part));
 }

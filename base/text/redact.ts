@@ -33,7 +33,7 @@ export function redactUrls(message: string): string {
     .replace(/(?<!unixs?)(:\/\/[\w.-]+:)(?!\d{1,5}\b|port\b|PORT\b)[^\s"]+/g, `$1${MASK}`);
 }
 
-/** Masks `--user=root:hunter2` and `--password=hunter2` in a finished message, where a mistake has made them the value of something else. */
+/** Masks `--user=root:hunter2` and `--password=hunter2` in a message that quotes them as another flag's value. */
 export function redactLoginFlags(message: string): string {
   return message.replace(/(user=[^\s:]*:|password=|--password(?=\w))[^\s'"]+/g, `$1${MASK}`);
 }
