@@ -3,9 +3,8 @@ import type { Clock } from "../../base/async/clock.ts";
 export const BEAT_MS = 1_000;
 
 /**
- * `ms`, and then on to the next whole second of the wall clock. A request that comes alone costs a store several times what it costs
- * among others: a wake-up, and for a write a sync of the disk. So clients whose clocks agree send what can wait in the same moments.
- * A clock that is wrong or jumps costs only that saving.
+ * `ms`, extended to the next whole second of the wall clock. An isolated request costs the store a wake-up and, for a
+ * write, an fsync. Aligning non-urgent requests across clients lets it batch them. Clock skew only loses that saving.
  */
 export function untilBeatMs(clock: Pick<Clock, "wallMs">, ms = 0): number {
   const nowMs = clock.wallMs();

@@ -46,7 +46,6 @@ import type {
   RoleResult,
 } from "./types.ts";
 
-/** The methods that manage users and roles (rpc.proto Auth). */
 export const AUTH_METHODS = {
   enable: method("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest, AuthEnableResponse),
   disable: method("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest, AuthDisableResponse),
@@ -86,7 +85,7 @@ export const AUTH_METHODS = {
   ),
 } as const;
 
-/** By their number in auth.proto. */
+/** Indexed by their enum values in auth.proto. */
 const PERMISSION_TYPES = ["READ", "WRITE", "READWRITE"] as const;
 
 interface UserAndRole {
@@ -94,7 +93,7 @@ interface UserAndRole {
   readonly role: string;
 }
 
-/** Users and roles (rpc.proto Auth). No change is sent a second time when its answer got lost. */
+/** The Auth service: users and roles. Changes are not retried if the response is lost. */
 export class AuthCalls {
   readonly #context: CallContext;
 
@@ -102,7 +101,7 @@ export class AuthCalls {
     this.#context = context;
   }
 
-  /** The store asks for a login from now on. It refuses unless the user root has the role root. */
+  /** Fails unless the user root has the role root. */
   enable(options: CallOptions): Promise<AuthChangeResult> {
     return this.#change(AUTH_METHODS.enable, {}, once("turn logins on", options));
   }
@@ -117,7 +116,7 @@ export class AuthCalls {
     return { ...answer, header: headerOf(answer) };
   }
 
-  /** Without a password the user can log in only by a certificate. */
+  /** A user without a password can only log in with a client certificate. */
   userAdd(
     name: string,
     options: CallOptions & { readonly password: string | undefined },

@@ -3,28 +3,28 @@ import type { Connection } from "./connection.ts";
 import { type Failure, failureOf, isTokenOutdated } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
-/** A user of the store and the password, or a token that somebody else has fetched. */
+/** A user name and password, or an existing token. */
 export type Credentials = Login | { readonly token: string };
 
 interface Login {
   readonly user: string;
   readonly password: string;
-  /** A store without users is an error. Otherwise calls go without a token there, and may count as those of the certificate. */
+  /** Fail if auth is disabled. By default, calls then go without a token, and the client certificate may apply. */
   readonly needsUsers?: boolean;
 }
 
-/** The token as one try has got it. */
+/** The token that one attempt used. */
 export interface Token {
-  /** Empty where the store asks for none. */
+  /** Empty if auth is disabled. */
   readonly text: string;
-  /** It was fetched for this try. */
+  /** It was fetched for this attempt. */
   readonly isFresh: boolean;
 }
 
 const NO_TOKEN = "";
 export const NOT_ENABLED = "etcdserver: authentication is not enabled";
 
-/** The token that the store gives for a name and a password (rpc.proto Authenticate), fetched when first needed. */
+/** Caches the token from the Authenticate RPC, which is fetched on first use. */
 export class AuthToken {
   readonly #credentials: Credentials;
   #token: string | undefined;
@@ -45,16 +45,19 @@ export class AuthToken {
     return { text: this.#token, isFresh };
   }
 
-  /** A try with `token` has failed. Forgets the token if another one may help, and returns whether that is so. */
+  /**
+   * Discards `token` after a failed attempt if it may be the cause. Returns true if it was rejected and a new one may
+   * work.
+   */
   forget(token: Token, failure: Failure): boolean {
     if ("token" in this.#credentials) return false;
-    // etcd does not refuse a token from another history. It waits for the Raft index in that token, and answers nothing.
+    // etcd does not reject a token from another history. It blocks, waiting for the Raft index in the token.
     const mayBeForeign = failure.transient && !failure.answered;
-    // The store may have got users since it said that it has none.
+    // Auth may have been enabled since.
     const mayBeNeeded = token.text === NO_TOKEN && failure.code === "Rejected";
     if ((mayBeForeign || mayBeNeeded) && this.#token === token.text) this.#token = undefined;
     if (failure.code !== "Unauthenticated") return false;
-    // A fresh token that is refused is no reason to fetch another one, unless users or roles have changed again.
+    // If a fresh token is rejected, another won't help, unless users or roles have just changed again.
     if (token.isFresh && !isTokenOutdated(failure.detail)) return false;
     // Another call may have replaced it already.
     if (this.#token === token.text) this.#token = undefined;
@@ -73,14 +76,14 @@ export class AuthToken {
     try {
       return (await options.connection.unary(METHODS.authenticate, { name: user, password }, call)).token;
     } catch (error) {
-      // A store that nobody has to sign in to serves everybody, as etcd's client sees it.
+      // Like etcd's client, continue without a token if auth is disabled.
       if (!needsUsers && failureOf(error).detail === NOT_ENABLED) return NO_TOKEN;
       throw error;
     }
   }
 }
 
-/** The headers of a call: the token, where the client signs in. */
+/** The gRPC metadata of a call, with the token if there is one. */
 export function callMetadata(token: Token | undefined): Metadata {
   const metadata = new Metadata();
   if (token !== undefined && token.text !== NO_TOKEN) metadata.set("token", token.text);

@@ -10,7 +10,7 @@ import { type Failure, failureOf } from "./failure.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
 
-/** A timer may fire this much before its time. */
+/** Timers can fire this much early. */
 const TIMER_SLACK_MS = 5;
 
 /** What every call of one client shares. */
@@ -23,19 +23,18 @@ export interface CallContext {
 }
 
 export interface CallPlan {
-  /** What is being done, for the message: "read key /a". */
+  /** The action, for error messages: "read key /a". */
   readonly what: string;
   /**
-   * May the store be asked again when the answer got lost? Reads, and what twice does no harm. Everything else is sent
-   * again only where it provably did not leave (etcd client `retry.go`: write at most once).
+   * Whether it is safe to retry after a lost response. Other requests are retried only if they provably were not sent
+   * (at-most-once writes, as in `retry.go` of etcd's client).
    */
   readonly repeatable: boolean;
   readonly signal: AbortSignal;
-  /** Ask this connection and no other; the caller closes it. */
+  /** Use only this connection. The caller closes it. */
   readonly connection?: Connection;
 }
 
-/** What one try may use. */
 export interface Try {
   readonly connection: Connection;
   readonly metadata: Metadata;
@@ -43,7 +42,7 @@ export interface Try {
   readonly signal: AbortSignal;
 }
 
-/** One request, one answer, with retries as the plan allows. Throws ClientError, or the signal's reason. */
+/** A unary RPC, retried as the plan allows. Throws ClientError, or the signal's reason. */
 export function callUnary<Request, Response>(
   context: CallContext,
   method: Method<Request, Response>,
@@ -53,7 +52,7 @@ export function callUnary<Request, Response>(
   return callWithRetries(context, plan, (attempt) => attempt.connection.unary(method, request, attempt));
 }
 
-/** Runs `attempt` at one endpoint after another until it succeeds, may not be repeated, or the limits are reached. */
+/** Runs `attempt` on one endpoint after another until it succeeds, is unsafe to retry, or reaches a limit. */
 export async function callWithRetries<Result>(
   context: CallContext,
   plan: CallPlan,
@@ -68,7 +67,7 @@ export async function callWithRetries<Result>(
     if ("result" in outcome) return outcome.result;
     const { connection, failure } = outcome;
     const leftMs = deadline.atMs - clock.monotonicMs();
-    // A try that the call's deadline has cut short says less about the endpoint than the one before it.
+    // If the call's deadline cut this attempt short, the endpoint's previous error is more informative.
     const isCutShort = leftMs < TIMER_SLACK_MS && !failure.answered && tried.has(connection.endpoint.text);
     if (!isCutShort) tried.set(connection.endpoint.text, failure.detail);
     const waitMs = backoffMs(Math.floor(tries / connections.endpointCount), backoffLimits(limits), random);
@@ -88,7 +87,7 @@ export function backoffLimits(limits: ClientLimits): { readonly baseMs: number; 
   return { baseMs: limits.backoffBaseMs, maxMs: limits.backoffMaxMs };
 }
 
-/** A learner has refused the request before it did anything, and there are other endpoints to ask. */
+/** A learner rejected the request without executing it, and there are other endpoints to try. */
 export function isLearnerAmongOthers(context: CallContext, failure: Failure): boolean {
   return failure.code === "NotSupportedForLearner" && context.connections.endpointCount > 1;
 }
@@ -97,7 +96,7 @@ async function tryOnce<Result>(
   context: CallContext,
   plan: CallPlan,
   options: {
-    /** The first DNS lookup of each endpoint moves it back by the time that the lookup took. */
+    /** Extended by the duration of each endpoint's first DNS lookup. */
     readonly deadline: { atMs: number };
     readonly tried: ReadonlyMap<string, string>;
     readonly attempt: (attempt: Try) => Promise<Result>;
@@ -128,7 +127,7 @@ async function tryOnce<Result>(
   } catch (error) {
     signal.throwIfAborted();
     const found = failureOf(error);
-    // Signing in may have failed half-way; the request itself had not begun.
+    // If authentication failed, the request itself was never sent.
     const failure = { ...found, left: found.left && begun };
     const isWrongMember = plan.connection === undefined && isLearnerAmongOthers(context, failure);
     if (!failure.transient && !isWrongMember) context.connections.succeeded(connection);

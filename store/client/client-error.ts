@@ -2,13 +2,13 @@ import { CodedError } from "../../base/errors.ts";
 import type { ClientErrorCode } from "./types.ts";
 
 /**
- * A call to the store that failed. The message starts with what failed and names the endpoints tried and the cause;
- * `detail` is the cause alone (the store's own words, where it answered), for programs that print as etcdctl does.
+ * A failed call to the store. The message names the action, the endpoints tried and the cause. `detail` is only the
+ * cause (the store's own text if it responded), for output in etcdctl's format.
  */
 export class ClientError extends CodedError<ClientErrorCode> {
   override readonly name = "ClientError";
   readonly detail: string;
-  /** The store did not act on the request, or acting twice is harmless: the caller may send it again. */
+  /** Safe to send again: the store did not execute the request, or it is idempotent. */
   readonly retryable: boolean;
 
   constructor(
@@ -22,12 +22,11 @@ export class ClientError extends CodedError<ClientErrorCode> {
   }
 }
 
-/** For `catch`, where a "no" of the store will do: the revision is compacted, the key is forbidden, the lease is gone. */
+/** A `catch` handler that ignores rejections by the store, such as a compacted revision or an expired lease. */
 export function ignoreRefusal(error: unknown): undefined {
   if (!(error instanceof ClientError) || !REFUSALS.includes(error.code)) throw error;
 }
 
-/** The login has no right to these keys. */
 export function isDenied(error: unknown): boolean {
   return error instanceof ClientError && error.detail.endsWith("etcdserver: permission denied");
 }
@@ -40,7 +39,7 @@ const REFUSALS: readonly ClientErrorCode[] = [
   "Rejected",
 ];
 
-/** The store ended a watch, in its own words, and the stream may still stand. It is the `cause` of that watch's ClientError. */
+/** The store cancelled a watch, possibly without closing the stream. Becomes the `cause` of a ClientError. */
 export class WatchRefused extends Error {
   override readonly name = "WatchRefused";
 }

@@ -60,7 +60,7 @@ import { watch } from "./watch.ts";
 export interface StoreClientOptions {
   /** `http://host:port`, `https://host:port`, `host:port`, `unix://path` or `unixs://path`; at least one. */
   readonly endpoints: readonly string[];
-  /** TLS also for `host:port` and `unix://path`. */
+  /** Use TLS for `host:port` and `unix://path` too. */
   readonly tlsByDefault?: boolean;
   readonly limits?: Partial<ClientLimits>;
   readonly messageLimits?: MessageLimits;
@@ -68,18 +68,18 @@ export interface StoreClientOptions {
   readonly credentials?: Credentials;
   readonly clock?: Clock;
   readonly random?: Random;
-  /** Told of changes of the connection only; nobody waits on it, and it must not throw. */
+  /** Called when the connection state changes. It is not awaited and must not throw. */
   readonly onConnectionState?: (state: ConnectionState) => void;
 }
 
 /**
- * A client of the store, or of any etcd. It holds one connection, made when first needed, and goes to the next endpoint
- * when that fails. Calls throw {@link ClientError}, or the signal's reason.
+ * A client for logstore or etcd. It connects lazily to one endpoint, and fails over to the next. Calls throw {@link
+ * ClientError}, or the signal's reason.
  */
 export class StoreClient implements Disposable {
-  /** Who belongs to the cluster, and who leads. */
+  /** Membership changes and leadership transfer. */
   readonly cluster: ClusterCalls;
-  /** Users, roles, and whether the store asks for a login. */
+  /** Users, roles, and enabling auth. */
   readonly auth: AuthCalls;
   readonly #context: CallContext;
   readonly #defaults: EndpointDefaults;
@@ -91,12 +91,11 @@ export class StoreClient implements Disposable {
     this.#context = context;
   }
 
-  /** No I/O. Throws CodedError "EINVAL" for an endpoint or a limit that makes no sense. */
+  /** Does no I/O. Throws CodedError "EINVAL" for an invalid endpoint or limit. */
   static create(options: StoreClientOptions): StoreClient {
     return new StoreClient(callContextOf(options), { tlsByDefault: options.tlsByDefault });
   }
 
-  /** One key. */
   async get(
     key: Bytes,
     options: CallOptions & Pick<RangeOptions, "revision" | "serializable">,
@@ -105,13 +104,13 @@ export class StoreClient implements Disposable {
     return { header, kv: kvs[0] };
   }
 
-  /** Keys of a range; without `prefix`, `fromKey` and `rangeEnd`, the one key. */
+  /** Reads a range, or a single key if none of `prefix`, `fromKey` and `rangeEnd` is set. */
   async range(key: Bytes, options: CallOptions & RangeOptions): Promise<RangeResult> {
     const plan = { what: `read key ${shown(key)}`, repeatable: true, signal: options.signal };
     return rangeResult(await this.#unary(METHODS.range, rangeRequest(key, options), plan));
   }
 
-  /** As {@link range}. The store sends the answer in pieces, and so needs less memory for it. */
+  /** Like {@link range}, but the store streams the response in chunks, which takes less of its memory. */
   async rangeStream(key: Bytes, options: CallOptions & RangeOptions): Promise<RangeResult> {
     const plan = { what: `read key ${shown(key)}`, repeatable: true, signal: options.signal };
     return rangeResult(await rangeInPieces(this.#context, rangeRequest(key, options), plan));
@@ -132,7 +131,7 @@ export class StoreClient implements Disposable {
     return txnResult(await this.#unary(METHODS.txn, txnRequest(transaction), plan));
   }
 
-  /** `physical`: answer only when the records are gone from the disk. */
+  /** With `physical`, the response waits until the old revisions are deleted from the backend. */
   async compact(
     revision: number,
     options: CallOptions & { readonly physical?: boolean },
@@ -142,14 +141,14 @@ export class StoreClient implements Disposable {
     return { header: headerOf(await this.#unary(METHODS.compact, request, plan)) };
   }
 
-  /** Follows keys from a revision on; see {@link WatchItem}. Retries until the signal is aborted. */
+  /** Watches keys and reconnects until the signal aborts. See {@link WatchItem}. */
   watch(options: WatchOptions): AsyncIterable<WatchItem> {
     return watch(this.#context, options);
   }
 
   /**
-   * `id` 0n or absent: the store chooses. `mayBeLonger`: see {@link FLEET_LEASE_KEY}. Asked twice when an answer got lost; the lease
-   * nobody knows of runs out.
+   * The store picks the id if `id` is 0n or absent. For `mayBeLonger`, see {@link FLEET_LEASE_KEY}. A retry after a
+   * lost response can leave an orphaned lease, which just expires.
    */
   async leaseGrant(
     ttlSeconds: number,
@@ -169,7 +168,7 @@ export class StoreClient implements Disposable {
     return { header: headerOf(await this.#unary(METHODS.leaseRevoke, { ID: id }, plan)) };
   }
 
-  /** Renews once. {@link LeaseKeeper} does it for as long as it takes. */
+  /** Renews the lease once. {@link LeaseKeeper} renews continuously. */
   leaseKeepAlive(id: bigint, options: KeepAliveOptions): Promise<LeaseKeepAliveResult> {
     return keepAliveOnce(this.#context, id, options);
   }
@@ -189,7 +188,7 @@ export class StoreClient implements Disposable {
     return { header: headerOf(answer), ids: answer.leases.map((lease) => lease.ID) };
   }
 
-  /** `linearizable`: as the leader knows it, and not as whoever is asked does. */
+  /** With `linearizable: false`, returns the member's local view, which may be stale. */
   async memberList(options: CallOptions & { readonly linearizable?: boolean }): Promise<MemberListResult> {
     const plan = { what: "list members", repeatable: true, signal: options.signal };
     const request = { linearizable: options.linearizable ?? true };
@@ -202,7 +201,7 @@ export class StoreClient implements Disposable {
     return alarmsResult(await this.#unary(METHODS.alarm, request, plan));
   }
 
-  /** Ends one alarm; the result names it, or nothing if there was no such alarm. */
+  /** The result lists the alarm, or is empty if it was not active. */
   async disarmAlarm(alarm: Alarm, options: CallOptions): Promise<AlarmsResult> {
     const plan = { what: `end alarm ${alarm.type}`, repeatable: true, signal: options.signal };
     const request = {
@@ -213,7 +212,7 @@ export class StoreClient implements Disposable {
     return alarmsResult(await this.#unary(METHODS.alarm, request, plan));
   }
 
-  /** Of one member, over a connection of its own. */
+  /** Queries one member, on a dedicated connection. */
   status(endpoint: string, options: CallOptions): Promise<StatusResult> {
     return this.#at(endpoint, async (connection) => {
       const plan = { what: "read the member's status", repeatable: true, signal: options.signal, connection };
@@ -221,7 +220,7 @@ export class StoreClient implements Disposable {
     });
   }
 
-  /** Of one member, over a connection of its own; `revision` 0: newest. */
+  /** Queries one member, on a dedicated connection. Revision 0 means the latest. */
   hashKv(endpoint: string, options: CallOptions & { readonly revision?: number }): Promise<HashKvResult> {
     return this.#at(endpoint, async (connection) => {
       const plan = { what: "hash the keys", repeatable: true, signal: options.signal, connection };
@@ -235,7 +234,7 @@ export class StoreClient implements Disposable {
     });
   }
 
-  /** One member gives back the room of what was compacted. It is not asked again: it may still be at work. */
+  /** Defragments one member's database. Never retried, because the first request may still be running. */
   defragment(endpoint: string, options: CallOptions): Promise<void> {
     return this.#at(endpoint, async (connection) => {
       const plan = { what: "defragment the member", repeatable: false, signal: options.signal, connection };
@@ -243,7 +242,7 @@ export class StoreClient implements Disposable {
     });
   }
 
-  /** Closes the connection and ends watches; calls under way end as they may, new ones throw. Idempotent. */
+  /** Closes the connection and ends all watches. Calls in flight may finish, and new ones throw. Idempotent. */
   close(): void {
     this.#context.connections.close();
   }
@@ -276,7 +275,7 @@ function shown(key: Bytes): string {
   return JSON.stringify(toBuffer(key).toString("utf8").slice(0, SHOWN_CHARACTERS_MAX));
 }
 
-/** Makes what all calls of one client share. Throws like {@link StoreClient.create}. */
+/** Throws like {@link StoreClient.create}. */
 export function callContextOf(options: StoreClientOptions): CallContext {
   const { onConnectionState = () => undefined, clock = systemClock, random = systemRandom } = options;
   if (options.endpoints.length === 0) {

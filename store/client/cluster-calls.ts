@@ -10,7 +10,7 @@ import type {
   MemberListResult,
 } from "./types.ts";
 
-/** Changes of the cluster (rpc.proto Cluster, MoveLeader and Downgrade). None is sent a second time when an answer got lost. */
+/** The Cluster service, MoveLeader and Downgrade. None is retried if the response is lost. */
 export class ClusterCalls {
   readonly #context: CallContext;
 
@@ -18,7 +18,7 @@ export class ClusterCalls {
     this.#context = context;
   }
 
-  /** The new member is part of the cluster at once, and is to be started with state "existing". */
+  /** The member joins the configuration immediately. Start it with `--initial-cluster-state existing`. */
   async add(
     peerUrls: readonly string[],
     options: CallOptions & { readonly isLearner?: boolean },
@@ -41,19 +41,19 @@ export class ClusterCalls {
     return listOf(await callUnary(this.#context, METHODS.memberUpdate, request, plan));
   }
 
-  /** A learner becomes a voter. */
+  /** Promotes a learner to a voter. */
   async promote(id: bigint, options: CallOptions): Promise<MemberListResult> {
     const plan = once(`promote member ${id.toString(16)}`, options);
     return listOf(await callUnary(this.#context, METHODS.memberPromote, { ID: id }, plan));
   }
 
-  /** Only the leader can be asked. */
+  /** Must be sent to the leader. */
   async moveLeader(to: bigint, options: CallOptions): Promise<void> {
     const plan = once(`move the leader to ${to.toString(16)}`, options);
     await callUnary(this.#context, METHODS.moveLeader, { targetID: to }, plan);
   }
 
-  /** `version`: the one to go back to, such as "3.6". "cancel" takes none. */
+  /** `version` is the target, such as "3.6". "cancel" needs none. */
   async downgrade(
     action: DowngradeAction,
     options: CallOptions & { readonly version?: string },

@@ -21,36 +21,36 @@ import { resolvedTarget, withDialSockets } from "./grpc-hooks.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
 
-/** What a TLS connection is made with; PEM. */
+/** Certificates and keys are in PEM format. */
 export interface TlsOptions {
-  /** Absent: only the authorities of Node. `readTlsFiles` adds those of the system. */
+  /** Defaults to Node's bundled CAs. `readTlsFiles` adds the system's. */
   readonly ca?: Buffer;
-  /** The client's certificate and key, where the store asks for one. */
+  /** The client certificate and key, for mutual TLS. */
   readonly cert?: Buffer;
   readonly key?: Buffer;
-  /** Take any certificate; for tests. */
+  /** Accept any server certificate. For tests only. */
   readonly skipVerify?: boolean;
 }
 
-/** Asked anew for each connection, so that files that were renewed or mended are used; may throw. */
+/** Called for each new connection, so that renewed or fixed files take effect. May throw. */
 export type TlsSource = (endpoint: Pick<Endpoint, "text">) => Promise<TlsOptions>;
 
-/** The largest message in each direction. Absent or 0: the limit of etcd's own client. */
+/** Maximum message sizes. Absent or 0: the defaults of etcd's client. */
 export interface MessageLimits {
   readonly sendBytesMax?: number;
   readonly receiveBytesMax?: number;
 }
 
-/** Messages to the store, in bytes; etcd takes no larger ones (`--max-request-bytes` and its allowance). */
+/** etcd's default `--max-request-bytes`, plus its allowance for gRPC overhead. */
 const SEND_BYTES_MAX = 2 * 1024 * 1024;
-/** Answers, in bytes: what etcd's own client takes. */
+/** The same as in etcd's client. */
 const RECEIVE_BYTES_MAX = 2 ** 31 - 1;
-/** grpc-js closes a channel that had no call for a while; a client that is there is there to be used. */
+/** Disables the idle timeout after which grpc-js closes a channel. */
 const CHANNEL_IDLE_MS = 2 ** 31 - 1;
 
 /**
- * One HTTP/2 connection to one endpoint, made when it is first used. When it breaks it is thrown away and another one is
- * made: when to try again is decided in one place, and not by the library's own back-off.
+ * A lazily opened HTTP/2 connection to one endpoint. A broken channel is replaced, not reused, so that our retry logic
+ * decides when to reconnect instead of grpc-js's backoff.
  */
 export class Connection {
   readonly endpoint: Endpoint;
@@ -60,9 +60,9 @@ export class Connection {
   readonly #closing = new AbortController();
   readonly #silent = new AbortController();
   #hasConnected = false;
-  /** The current channel has been connected. */
+  /** The current channel has connected at least once. */
   #isChannelUsed = false;
-  /** Those that the current channel opened before it connected. */
+  /** The sockets that the current channel opened while connecting. */
   readonly #dialSockets = new Set<Socket>();
 
   constructor(endpoint: Endpoint, options: ConnectionOptions) {
@@ -70,34 +70,32 @@ export class Connection {
     this.#options = options;
   }
 
-  /** Closed by {@link close}, or never usable again. */
   get closed(): boolean {
     return this.#closing.signal.aborted;
   }
 
-  /** Aborted by {@link close}. A stream that stands open without work would keep the socket. */
+  /** Aborted by {@link close}. Idle streams must end then, or they would keep the socket open. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
 
-  /** Aborted by {@link giveUp}. A stream that would wait for ever has to end then. */
+  /** Aborted by {@link giveUp}. Streams must end then, or they would hang forever. */
   get silent(): AbortSignal {
     return this.#silent.signal;
   }
 
-  /** The other side has greeted, and the connection still stands. */
+  /** The HTTP/2 handshake is complete and the connection is still open. */
   get isConnected(): boolean {
     return this.#client?.getChannel().getConnectivityState(false) === connectivityState.READY;
   }
 
-  /** It was connected at some time. */
   get hasConnected(): boolean {
     return this.#hasConnected || this.isConnected;
   }
 
   /**
-   * Resolves when it is connected, or has failed to connect: a call then leaves at once, or fails at once with the reason
-   * and without leaving. The timeout starts after the DNS lookup. Throws TransportTrouble, or the signal's reason.
+   * Resolves once the connection attempt has succeeded or failed, so that a call is either sent immediately or fails
+   * without being sent. The timeout starts after the DNS lookup. Throws TransportError, or the signal's reason.
    */
   async settled(options: SettleOptions): Promise<void> {
     const { signal, timeoutMs } = options;
@@ -128,7 +126,7 @@ export class Connection {
     });
   }
 
-  /** Calls `listener` once, when a connection that stands breaks or is closed by the other side. */
+  /** Calls `listener` once, when the established connection breaks or the peer closes it. */
   onBroken(listener: () => void): void {
     const channel = this.#settledClient.getChannel();
     if (this.closed || channel.getConnectivityState(false) !== connectivityState.READY) return;
@@ -137,7 +135,7 @@ export class Connection {
     });
   }
 
-  /** One request, one answer. Rejects with a gRPC ServiceError, or the signal's reason. */
+  /** Rejects with a gRPC ServiceError, or the signal's reason. */
   unary<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -165,7 +163,7 @@ export class Connection {
     });
   }
 
-  /** Requests and answers as they come. The caller ends it or cancels it. */
+  /** Opens a bidirectional stream, which the caller must end or cancel. */
   stream<Request, Response>(
     method: Method<Request, Response>,
     metadata: Metadata,
@@ -178,7 +176,7 @@ export class Connection {
     );
   }
 
-  /** Calls under way go on to their end; new ones do not start. Idempotent. */
+  /** Calls in flight may finish, but no new ones start. Idempotent. */
   close(): void {
     if (this.closed) return;
     this.#closing.abort("closed");
@@ -186,13 +184,13 @@ export class Connection {
     this.#client?.close();
   }
 
-  /** Closes it, because a call on it has got no answer. */
+  /** Closes the connection because a call on it got no response. */
   giveUp(reason: string): void {
     this.close();
     this.#silent.abort(new TransportTrouble(reason, { left: true }));
   }
 
-  /** Makes a channel for the endpoint's current addresses, unless there is a usable one. */
+  /** Creates a channel to the endpoint's current addresses, unless a usable one exists. */
   async #prepare(options: { readonly signal: AbortSignal }): Promise<void> {
     // The name may point elsewhere by now, and the TLS files may have been renewed.
     if (this.#isChannelUsed && !this.closed && !this.isConnected) {
@@ -204,11 +202,12 @@ export class Connection {
     await untilAborted(this.#opening, options);
   }
 
-  /** Starts to connect if it is idle. */
+  /** Starts connecting if the channel is idle. */
   #dial(): connectivityState {
     const onSocket = (socket: Socket) => {
       if (this.#isChannelUsed) return;
-      // The library may dial after the close. Node tells of a socket before `connect`, which would revive a destroyed one.
+      // grpc-js may dial after close(). Node publishes the socket before `connect`, which would revive it if destroyed
+      // now.
       if (this.closed) process.nextTick(() => socket.destroy());
       this.#dialSockets.add(socket);
       socket.once("close", () => this.#dialSockets.delete(socket));
@@ -227,7 +226,7 @@ export class Connection {
       const { target, options } = await this.#target();
       const client = new Client(target, secure, { ...channelOptions(this.#options), ...options });
       if (this.closed) client.close();
-      // Calls that are under way on the previous channel still finish.
+      // Calls in flight on the previous channel still finish.
       this.#client?.close();
       this.#client = client;
     } catch (error) {
@@ -272,7 +271,7 @@ export class Connection {
 export interface SettleOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** For an endpoint with a host name: called when its lookup has succeeded or failed, or at once if it is connected. */
+  /** Only for host names: called when the DNS lookup ends, or immediately if already connected. */
   readonly onLookupEnd?: () => void;
 }
 
@@ -309,9 +308,9 @@ function channelOptions({ limits, messageLimits }: ConnectionOptions): ChannelOp
     "grpc.max_send_message_length": messageLimits?.sendBytesMax || SEND_BYTES_MAX,
     "grpc.max_receive_message_length": messageLimits?.receiveBytesMax || RECEIVE_BYTES_MAX,
     "grpc.client_idle_timeout_ms": CHANNEL_IDLE_MS,
-    // A pool shared with other channels would carry one endpoint's back-off over to a new connection.
+    // A shared pool would carry an endpoint's backoff over to a new connection.
     "grpc.use_local_subchannel_pool": 1,
-    // The store is on the machine's own network; etcd's client goes through no proxy either.
+    // The store is on the local network, so ignore HTTP proxy settings.
     "grpc.enable_http_proxy": 0,
     "grpc.enable_channelz": 0,
   };

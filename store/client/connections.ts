@@ -22,22 +22,22 @@ export interface ConnectionsOptions {
 }
 
 /**
- * The one connection in use and, when it fails, the next endpoint's. The first endpoint is drawn at random, so that a
- * fleet spreads over the members; after that the client stays where it is for as long as it is served there.
- * An endpoint that is slow to connect gets the others as rivals, and the first that connects takes its place.
+ * Holds the active connection and fails over between endpoints. The first endpoint is random, which spreads a fleet
+ * across the members, and the client stays there while it works. If an endpoint is slow to connect, the others race it
+ * and the first to connect wins.
  */
 export class Connections {
   readonly #options: ConnectionsOptions;
   #at: number;
   #current: Connection | undefined;
   #told: ConnectionState | undefined;
-  /** Of this one it was told that it broke. */
+  /** The connection whose loss has already been reported. */
   #broken: Connection | undefined;
-  /** They are dialled beside the current one. */
+  /** Connections that are racing the current one. */
   readonly #rivals = new Set<Connection>();
   /**
-   * These have connected and then failed, since the last success. They get their turn, but are no rivals: a learner nearby would
-   * win each time against a voter far away.
+   * Endpoints that connected but then failed, since the last success. They stay in the rotation but don't race: a
+   * nearby learner would always beat a distant voter.
    */
   readonly #unhelpful = new Set<Endpoint>();
   readonly #closing = new AbortController();
@@ -51,12 +51,12 @@ export class Connections {
     return this.#options.endpoints.length;
   }
 
-  /** Aborted by {@link close}, with the error that says so: what stands open ends. */
+  /** Aborted by {@link close}, with a ClientError as the reason. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
 
-  /** The connection to use now; the caller waits with {@link settled}. Throws when the client was closed. */
+  /** The active connection. Await {@link settled} before using it. Throws if the client is closed. */
   current(): Connection {
     this.closing.throwIfAborted();
     if (this.#current === undefined || this.#current.closed) {
@@ -66,7 +66,7 @@ export class Connections {
     return this.#current;
   }
 
-  /** Waits and throws as {@link Connection.settled} does. Resolves with `connection`, or with a rival that has taken its place. */
+  /** Like {@link Connection.settled}. Resolves with `connection`, or with the one that won the race against it. */
   async settled(connection: Connection, options: SettleOptions): Promise<Connection> {
     const timer = setTimeout(() => this.#dialRivals(connection), this.#options.limits.dialAloneMs);
     try {
@@ -78,12 +78,12 @@ export class Connections {
     return connection.closed && this.#current?.isConnected ? this.#current : connection;
   }
 
-  /** A connection of its own to one endpoint; the caller closes it. */
+  /** A dedicated connection to one endpoint. The caller closes it. */
   open(endpoint: Endpoint): Connection {
     return new Connection(endpoint, this.#options);
   }
 
-  /** `connection` serves. */
+  /** Records a successful call on `connection`. */
   succeeded(connection: Connection): void {
     if (connection !== this.#current) return;
     this.#unhelpful.clear();
@@ -92,7 +92,7 @@ export class Connections {
     this.#tell({ kind: "connected", endpoint });
     this.#broken = undefined;
     connection.onBroken(() => {
-      // A call or a watch that was under way tells why, and is heard of first.
+      // Deferred, so that a call or watch in flight can report a more specific reason first.
       setImmediate(() => {
         if (connection !== this.#current) return;
         this.#broken = connection;
@@ -102,14 +102,14 @@ export class Connections {
   }
 
   /**
-   * `connection` does not serve: it is closed, and the next endpoint is the current one. Where the only endpoint
-   * `answered`, and has no leader say, the connection is kept.
+   * Closes `connection` and moves on to the next endpoint. If the only endpoint responded with an error, such as "no
+   * leader", the connection is kept.
    */
   failed(
     connection: Connection,
     failure: { readonly reason: string; readonly retryInMs: number; readonly answered: boolean },
   ): void {
-    // Others that used the same connection have moved on already.
+    // Another caller has already failed over.
     if (connection !== this.#current) return;
     this.#closeRivals();
     if (connection.hasConnected) this.#unhelpful.add(connection.endpoint);
@@ -145,13 +145,13 @@ export class Connections {
     const rival = this.open(endpoint);
     this.#rivals.add(rival);
     try {
-      // Closing the rival ends the wait.
+      // Closing the connection ends the wait.
       await rival.settled({
         timeoutMs: this.#options.limits.dialTimeoutMs,
         signal: new AbortController().signal,
       });
     } catch (error) {
-      // The endpoint gives its reason when its turn comes.
+      // The error will be reported when this endpoint's turn comes.
       if (!(error instanceof TransportTrouble)) throw error;
     }
     this.#rivals.delete(rival);
@@ -159,7 +159,7 @@ export class Connections {
     this.#current = rival;
     this.#at = this.#options.endpoints.indexOf(endpoint);
     this.#closeRivals();
-    // This wakes the calls that wait for it.
+    // This wakes the calls that are waiting for it.
     slow.close();
   }
 

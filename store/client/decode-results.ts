@@ -33,12 +33,12 @@ const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 
 
 const EMPTY_RANGE: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 };
 
-/** From the messages of rpc.proto to what the client gives. A header that is not there is all zeros. */
+/** A missing header reads as all zeros. */
 export function headerOf(message: { readonly header: ResponseHeader | undefined }): Header {
   return message.header ?? NO_HEADER;
 }
 
-/** The generated message has the shape of {@link KeyValue}, field by field: nothing is copied. */
+/** The generated message has the same shape as {@link KeyValue}, so nothing is copied. */
 export function keyValueOf(message: KeyValueMessage): KeyValue {
   return message;
 }

@@ -41,7 +41,6 @@ const RESULT = {
   "<": Compare_CompareResult.LESS,
 } as const;
 
-/** From the client's words to the messages of rpc.proto. */
 export function rangeRequest(key: Bytes, options: RangeOptions): RangeRequest {
   return {
     ...keyRange(key, options),
@@ -82,7 +81,7 @@ export function txnRequest(transaction: Transaction): TxnRequest {
   };
 }
 
-/** Whether a transaction changes nothing, whichever branch runs: then it may be sent again. */
+/** Whether neither branch writes, which makes the transaction safe to retry. */
 export function isReadOnly(transaction: Transaction): boolean {
   return [...(transaction.success ?? []), ...(transaction.failure ?? [])].every(
     (operation) => operation.kind === "range" || (operation.kind === "txn" && isReadOnly(operation)),

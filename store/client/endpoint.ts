@@ -1,17 +1,17 @@
 import { CodedError } from "../../base/errors.ts";
 import { redactValue } from "../../base/text/redact.ts";
 
-/** Where a member of the store listens for clients. */
+/** The client address of a store member. */
 export interface Endpoint {
-  /** As the user wrote it; logs and messages show this. */
+  /** As the user wrote it, for logs and messages. */
   readonly text: string;
-  /** "host:port", an IPv6 address in brackets; or "unix:path". */
+  /** "host:port" (IPv6 in brackets) or "unix:path". */
   readonly address: string;
   readonly tls: boolean;
   /** Only for a Unix socket. */
   readonly socket?: {
     readonly path: string;
-    /** What the store's certificate must name. As for etcd's client, it is the file's name without a port. */
+    /** The name to verify the certificate against. As in etcd's client, it is the file name without a port. */
     readonly serverName: string;
   };
 }
@@ -21,12 +21,11 @@ export interface EndpointDefaults {
 }
 
 /**
- * Reads `host:port`, `http://host:port`, `https://host:port`, `unix://path` or `unixs://path`; a socket needs no `//`. With
- * `tlsByDefault`, all but `http://` have TLS. Throws CodedError "EINVAL" that says what is wrong with it; nothing is resolved
- * or connected.
+ * Parses `host:port`, `http://host:port`, `https://host:port`, `unix://path` or `unixs://path` (`//` is optional for
+ * sockets). With `tlsByDefault`, all but `http://` use TLS. Throws CodedError "EINVAL".
  */
 export function parseEndpoint(text: string, { tlsByDefault = false }: EndpointDefaults = {}): Endpoint {
-  // `unix:2379` is a host with that name, and its port.
+  // `unix:2379` is a host named "unix" and a port.
   const [, socketScheme, path] = /^(unixs?):(?!\d+$)(?:\/\/)?(.*)$/s.exec(text.trim()) ?? [];
   if (path === "") throw invalid(text, `no path, expected ${socketScheme}://path`);
   if (path !== undefined) {

@@ -4,24 +4,24 @@ import { withoutTlsNoise } from "../../base/net/tls-errors.ts";
 import { GRPC_CODE, STORE_ERRORS, type StoreErrorCode } from "../proto/errors.ts";
 import type { ClientErrorCode } from "./types.ts";
 
-/** How one try at one endpoint failed. */
+/** A failed attempt on one endpoint. */
 export interface Failure {
   readonly code: ClientErrorCode;
-  /** The store's words, or the transport's, without the wrapping of the library. */
+  /** The error text of the store or the transport, without grpc-js's wrapping. */
   readonly detail: string;
-  /** False only where the request provably did not leave this process, or was turned away unread: then even a write may be sent again. */
+  /** False only if the request provably was not sent, or was rejected unexecuted. Even a write may be retried then. */
   readonly left: boolean;
-  /** Another try, or another endpoint, may succeed. */
+  /** A retry or another endpoint may succeed. */
   readonly transient: boolean;
-  /** The store itself said no: the connection is good. */
+  /** The error came from the store, so the connection is healthy. */
   readonly answered: boolean;
   readonly cause: unknown;
 }
 
-/** Trouble on the way to the store and back, that no gRPC status tells of; another try may do better. */
+/** A transient transport failure that has no gRPC status. */
 export class TransportTrouble extends Error {
   override readonly name = "TransportTrouble";
-  /** As in {@link Failure}. */
+  /** See {@link Failure.maybeSent}. */
   readonly left: boolean;
 
   constructor(message: string, options: { readonly left: boolean; readonly cause?: unknown }) {
@@ -34,21 +34,21 @@ const CODE_BY_TEXT: ReadonlyMap<string, StoreErrorCode> = new Map(
   Object.entries(STORE_ERRORS).map(([code, [, text]]) => [text, code as StoreErrorCode]),
 );
 
-/** What grpc-js says when a call ended before it had a connection to leave by. */
+/** grpc-js's messages for a call that ended before it had a connection. */
 const NOT_SENT = /^(No connection established|Channel closed before call started)/;
 
-/** etcd's words for a request without (good) credentials; it does not always use the status code of its own for them. */
+/** etcd's messages for missing or bad credentials. It doesn't always use the UNAUTHENTICATED status for them. */
 const NOT_AUTHENTICATED = /^etcdserver: (invalid auth token|user name is empty|authentication failed)/;
 
 const PERMISSION_DENIED = "etcdserver: permission denied";
 
-/** Users or roles have changed since the token was given. An older etcd has the second wording. */
+/** Users or roles have changed since the token was issued. Older etcd versions use the second wording. */
 const OUTDATED_TOKEN = /^(etcdserver: revision of auth store is old|auth: revision in header is old)/;
 
-/** What grpc-js throws for a call on a connection that was closed while the call was about to begin. */
+/** What grpc-js throws if the channel was closed just before a call started. */
 const SHUT_DOWN = "Channel has been shut down";
 
-/** OpenSSL's words for two common mistakes, and ours. It puts them among addresses and the names of its source files. */
+/** Clearer messages for two common misconfigurations, by the OpenSSL text that identifies them. */
 const TLS_PROBLEMS = [
   [
     "alert certificate required",
@@ -57,7 +57,7 @@ const TLS_PROBLEMS = [
   ["wrong version number", "TLS: wrong version number; the store speaks without TLS at this address"],
 ] as const;
 
-/** grpc-js passes on only the text of a socket's error. These are the codes that Node gives the same errors. */
+/** grpc-js passes on only the text of a socket error. This maps it back to Node's error code. */
 const SOCKET_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/altnames/, "ERR_TLS_CERT_ALTNAME_INVALID"],
   [/certificate has expired/, "CERT_HAS_EXPIRED"],
@@ -66,7 +66,7 @@ const SOCKET_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/ alert /, "ERR_SSL_SSL/TLS_ALERT_BAD_CERTIFICATE"],
 ];
 
-/** Node's code for the network or TLS error behind a failure's `cause`. Undefined: it is not known. */
+/** Node's code for the network or TLS error behind a failure's `cause`, if known. */
 export function socketErrorCode(cause: unknown): string | undefined {
   if (cause instanceof TransportTrouble)
     return cause.cause === undefined ? "ETIMEDOUT" : errorCode(cause.cause);
@@ -79,7 +79,7 @@ export function socketErrorCode(cause: unknown): string | undefined {
   );
 }
 
-/** Reads what a try threw: a gRPC status, or trouble before there was one. Throws anything else on: it is a bug. */
+/** Classifies a gRPC or transport error. Anything else is a bug, and is rethrown. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof TransportTrouble) {
     const { message: detail, left } = error;
@@ -101,17 +101,17 @@ export function failureOf(error: unknown): Failure {
   };
 }
 
-/** The code of the store's error with these words, if it is one of the table. */
+/** Looks up an error text in STORE_ERRORS. */
 export function storeErrorCode(text: string): StoreErrorCode | undefined {
   return CODE_BY_TEXT.get(text);
 }
 
-/** The store's words say that it did not take the credentials of a request, and so did not carry it out. */
+/** Whether the store rejected the request's credentials, and so did not execute it. */
 export function isNotAuthenticated(detail: string): boolean {
   return NOT_AUTHENTICATED.test(detail) || isTokenOutdated(detail);
 }
 
-/** The store's words say that the token is older than the last change of users or roles. */
+/** Whether the token predates the last change to users or roles. */
 export function isTokenOutdated(detail: string): boolean {
   return OUTDATED_TOKEN.test(detail);
 }
@@ -121,7 +121,7 @@ function isServiceError(error: unknown): error is ServiceError {
 }
 
 function codeOf(error: ServiceError, detail: string): ClientErrorCode {
-  // Callers renew a token, or take a "no", by these two codes, whatever name the store's table has for the words.
+  // Callers depend on these two codes, whatever name the store's error table has for the text.
   if (isNotAuthenticated(detail)) return "Unauthenticated";
   if (detail === PERMISSION_DENIED) return "Rejected";
   const known = CODE_BY_TEXT.get(detail);
@@ -144,22 +144,22 @@ function isTransient(error: ServiceError): boolean {
     case GRPC_CODE.deadlineExceeded:
       return true;
     case GRPC_CODE.canceled:
-      // Not ours: an aborted signal is looked at before the failure is.
+      // Not cancelled by us: callers check their signal before they classify the error.
       return true;
     case GRPC_CODE.internal:
-      // How grpc-js tells of a stream that a dying server or proxy reset.
+      // How grpc-js reports a stream that a dying server or proxy reset.
       return error.details.startsWith("Received RST_STREAM");
     default:
       return false;
   }
 }
 
-/** "No connection established. Last error: connect ECONNREFUSED 127.0.0.1:1. Resolution note: " → the middle part. */
+/** Extracts the cause from "No connection established. Last error: CAUSE. Resolution note: ". */
 function readableDetail(details: string): string {
   const known = TLS_PROBLEMS.find(([words]) => details.includes(words));
   if (known !== undefined) return known[1];
   const lastError = /Last error: (?:Error: )?(.*?)\.? Resolution note:/s.exec(details)?.[1];
-  // The library puts the time into some; a reason that is the same must read the same.
+  // Strip grpc-js's timestamp, so that repeated failures compare equal.
   if (lastError !== undefined) return withoutTlsNoise(lastError.replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, ""));
   if (details.startsWith("Deadline exceeded")) return "no answer in time";
   return details;

@@ -51,10 +51,10 @@ subscribe("net.client.socket", (message) => {
 });
 
 /**
- * Runs `dial`, and tells `onSocket` of each socket that is opened because of it, now or later.
+ * Runs `dial`, and calls `onSocket` for every socket that it opens, now or later.
  *
- * grpc-js cannot give up a dial: the socket outlives its channel for as long as the other side is silent. Such a socket keeps
- * the process from ending. The library does not hand it out, so Node is asked for it.
+ * grpc-js cannot cancel a dial: while the peer is unresponsive, the socket outlives its channel and keeps the process
+ * alive. grpc-js doesn't expose the socket, so it is taken from Node's diagnostics channel.
  */
 export function withDialSockets<Result>(onSocket: (socket: Socket) => void, dial: () => Result): Result {
   return listeners.run(onSocket, dial);

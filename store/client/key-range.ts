@@ -4,12 +4,12 @@ import type { Bytes, KeyRange } from "./types.ts";
 const ZERO = Buffer.from([0]);
 const EMPTY = Buffer.alloc(0);
 
-/** A view of the same bytes; text is encoded. */
+/** Encodes a string as UTF-8. Bytes are not copied. */
 export function toBuffer(bytes: Bytes): Buffer {
   return typeof bytes === "string" ? Buffer.from(bytes, "utf8") : asBuffer(bytes);
 }
 
-/** `key` and `range_end` of a request (rpc.proto RangeRequest); an empty key as a prefix, or as a start, is every key. */
+/** The `key` and `range_end` of a request. With `prefix` or `fromKey`, an empty key selects all keys. */
 export function keyRange(key: Bytes, range: KeyRange): { key: Buffer; rangeEnd: Buffer } {
   const start = toBuffer(key);
   if (range.rangeEnd !== undefined) return { key: start, rangeEnd: toBuffer(range.rangeEnd) };
@@ -18,7 +18,7 @@ export function keyRange(key: Bytes, range: KeyRange): { key: Buffer; rangeEnd: 
   return { key: start, rangeEnd: range.prefix ? prefixEnd(start) : ZERO };
 }
 
-/** The first key after all that start with `prefix`; "\0" (no end) when every byte of it is 0xff. */
+/** The first key after all keys with this prefix, or "\0" (unbounded) if every byte is 0xff. */
 export function prefixEnd(prefix: Uint8Array): Buffer {
   for (let last = prefix.length - 1; last >= 0; last--) {
     const byte = prefix[last] as number;

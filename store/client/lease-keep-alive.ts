@@ -8,11 +8,11 @@ import { METHODS } from "./method.ts";
 import type { CallOptions, LeaseKeepAliveResult } from "./types.ts";
 
 export interface KeepAliveOptions extends CallOptions {
-  /** The stream stays open for the next renewal, which then costs the store less. It keeps the process alive until the client is closed. */
+  /** Reuse the stream for the next renewal, which is cheaper for the store. It keeps the process alive until close(). */
   readonly keepsStream?: boolean | undefined;
 }
 
-/** For each connection at most one, on which no renewal is under way. */
+/** At most one idle stream per connection. */
 const spares = new WeakMap<Connection, RenewalStream>();
 
 /** Renews a lease once. Each renewal may go to another endpoint. Throws ClientError, or the signal's reason. */
@@ -36,7 +36,7 @@ export function keepAliveOnce(
   });
 }
 
-/** A stream goes by the token that it was opened with. */
+/** A stream is bound to the token that it was opened with. */
 function takeSpare(attempt: Try): RenewalStream | undefined {
   const spare = spares.get(attempt.connection);
   spares.delete(attempt.connection);
@@ -45,7 +45,7 @@ function takeSpare(attempt: Try): RenewalStream | undefined {
   return undefined;
 }
 
-/** One renewal at a time. Our side stays open: etcd's grpc-proxy drops the renewals of a stream that has ended. */
+/** Sends one renewal at a time. It never half-closes, because etcd's grpc-proxy would drop the renewal. */
 class RenewalStream {
   readonly token: string;
   readonly #call: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
@@ -92,7 +92,7 @@ class RenewalStream {
     this.#call.cancel();
   }
 
-  /** A renewal that is under way goes on to its end, as other calls do. */
+  /** Like other calls, a renewal in flight may finish. */
   readonly #closeIfSpare = (): void => {
     if (this.#answer === undefined) this.close();
   };

@@ -6,37 +6,36 @@ import { BEAT_MS, untilBeatMs } from "./align.ts";
 import type { StoreClient } from "./client.ts";
 import { ClientError } from "./client-error.ts";
 
-/** What becomes of a lease that is kept; each change is told once. */
+/** Each change is reported once. */
 export type LeaseState =
   | { readonly kind: "held"; readonly id: bigint; readonly ttlSeconds: number }
-  /** The keys under it are gone, or going: put them again under the one that is granted next. */
+  /** The lease's keys are deleted, or about to be. Put them again under the next lease. */
   | { readonly kind: "lost"; readonly id: bigint; readonly reason: string };
 
 export interface LeaseKeeperOptions {
   readonly client: Pick<StoreClient, "leaseGrant" | "leaseKeepAlive" | "leaseRevoke">;
   readonly ttlSeconds: number;
-  /** A store with many leases may grant a longer TTL. */
+  /** Lets a store with many leases grant a longer TTL. */
   readonly mayBeLonger?: boolean;
-  /** For one of thousands, with a TTL of many seconds: it renews after two thirds of it, on the beat of beat.ts, on one stream. */
+  /** For one of thousands of long leases: renew after two thirds of the TTL, on a whole second, and reuse one stream. */
   readonly isOfFleet?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
-  /** Nobody waits on it, and it must not throw. */
+  /** It is not awaited and must not throw. */
   readonly onState?: (state: LeaseState) => void;
-  /** A grant or a renewal that failed and is tried again. */
+  /** Called when a grant, renewal or revocation fails. */
   readonly onTrouble?: (message: string) => void;
 }
 
-/** Renewals are spread over this part of their interval, so that clients that started as one do not renew as one. */
+/** The fraction of the interval over which renewals are spread, to desynchronize clients that started together. */
 const JITTER = 0.2;
-/** Between tries while the store does not answer. */
 const RETRY = { baseMs: 200, maxMs: 10_000 };
-/** The waits of a renewal are so short that this many fit into a third of the TTL, which may be all that is left. */
+/** Caps the backoff so that this many attempts fit into the last third of the TTL. */
 const RENEWAL_TRIES_MIN = 3;
 
 /**
- * Holds a lease for as long as it runs: grants one, renews it after one or two thirds of its TTL, and when the store says that it is
- * gone, grants another. Only the store decides that: after a long silence the first renewal that gets through tells.
+ * Keeps a lease alive: grants it, renews it after one or two thirds of its TTL, and grants a new one if it expires.
+ * Only the store decides that it has expired, so after an outage the first successful renewal request tells.
  */
 export class LeaseKeeper implements AsyncDisposable {
   readonly #options: LeaseKeeperOptions;
@@ -46,7 +45,7 @@ export class LeaseKeeper implements AsyncDisposable {
   readonly #running: Promise<void>;
   #id: bigint | undefined;
   #granted = pending<bigint>();
-  /** Aborted when the lease that is held turns out to be gone. */
+  /** Aborted when the current lease is reported lost. */
   #gone = new AbortController();
 
   private constructor(options: LeaseKeeperOptions) {
@@ -56,17 +55,17 @@ export class LeaseKeeper implements AsyncDisposable {
     this.#running = this.#run();
   }
 
-  /** Starts at once; the first grant is under way when it returns. */
+  /** The first grant is in flight when this returns. */
   static start(options: LeaseKeeperOptions): LeaseKeeper {
     return new LeaseKeeper(options);
   }
 
-  /** The lease that is held; undefined while there is none. */
+  /** The current lease, if any. */
   get id(): bigint | undefined {
     return this.#id;
   }
 
-  /** Resolves with the lease, once there is one. Rejects with the signal's reason, or when the keeper was closed. */
+  /** Waits for a lease. Rejects if the signal aborts or the keeper is closed. */
   async held(options: { readonly signal: AbortSignal }): Promise<bigint> {
     options.signal.throwIfAborted();
     const { promise, reject } = Promise.withResolvers<never>();
@@ -79,14 +78,14 @@ export class LeaseKeeper implements AsyncDisposable {
     }
   }
 
-  /** The store told somebody else that it does not know lease `id`: another one is granted now. */
+  /** Call this if another request found that lease `id` no longer exists. A new one is granted immediately. */
   reportLost(id: bigint): void {
     if (id === this.#id) this.#gone.abort();
   }
 
   /**
-   * Stops renewing, and revokes the lease, so that the keys under it are gone at once; without an answer within the
-   * signal's time they go when the lease runs out. Idempotent; throws nothing.
+   * Stops renewing and revokes the lease, which deletes its keys. If the signal aborts first, the lease is left to
+   * expire. Idempotent, and never throws.
    */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     this.#stopping.abort(new Error("the lease keeper was closed"));
@@ -132,7 +131,7 @@ export class LeaseKeeper implements AsyncDisposable {
     return lease;
   }
 
-  /** Returns why the lease is gone. */
+  /** Returns the reason why the lease was lost. */
   async #renewUntilGone(lease: {
     readonly id: bigint;
     readonly ttlSeconds: number;
@@ -157,14 +156,14 @@ export class LeaseKeeper implements AsyncDisposable {
     }
   }
 
-  /** A fleet is spread once, by its first renewals. Each early one after that would only cost the store. */
+  /** A fleet's renewals are jittered only once. Renewing early after that would just add load on the store. */
   #untilRenewalMs(thirdMs: number, { isFirst }: { readonly isFirst: boolean }): number {
     if (!this.#options.isOfFleet) return thirdMs * (1 - JITTER * this.#random.next());
     const share = isFirst ? this.#random.next() : 1;
     return untilBeatMs(this.#clock, Math.max(0, 2 * thirdMs * share - BEAT_MS));
   }
 
-  /** Runs `act` until it succeeds, with waits in between, whatever the store's reason is: a person may mend it meanwhile. */
+  /** Retries `act` with backoff after any ClientError, because an operator may fix the cause in the meantime. */
   async #persist<Result>(
     signal: AbortSignal,
     act: () => Promise<Result>,
@@ -188,7 +187,7 @@ export class LeaseKeeper implements AsyncDisposable {
   }
 }
 
-/** A promise that nobody may be waiting on when it is rejected. */
+/** A promise whose rejection is never reported as unhandled. */
 function pending<Value>(): PromiseWithResolvers<Value> {
   const resolvers = Promise.withResolvers<Value>();
   resolvers.promise.catch(() => undefined);

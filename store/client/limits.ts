@@ -1,27 +1,26 @@
 import { CodedError } from "../../base/errors.ts";
 
-/** Limits of the store's client. Times are in milliseconds. */
+/** Timeouts and retry limits of the store client. */
 export interface ClientLimits {
-  /** To reach one endpoint after its DNS lookup: TCP, TLS, HTTP/2. */
+  /** For connecting to one endpoint (TCP, TLS and HTTP/2), not counting the DNS lookup. */
   readonly dialTimeoutMs: number;
-  /** One endpoint is dialled alone for so long. Then the others are dialled too, and the first that connects is used. */
+  /** The first endpoint's head start. After it, the others are dialled too and the first to connect wins. */
   readonly dialAloneMs: number;
-  /** For one endpoint to answer a request; then another endpoint is asked, where asking again is safe. */
+  /** For one attempt. After it, the request is retried on another endpoint if that is safe. */
   readonly tryTimeoutMs: number;
-  /** For a call with all its tries and waits, not counting the first DNS lookup of each endpoint. */
+  /** For a whole call including retries, not counting the first DNS lookup of each endpoint. */
   readonly callTimeoutMs: number;
-  /** Tries of one call after the first. */
   readonly retriesMax: number;
-  /** Waits between rounds over the endpoints: full jitter below a ceiling that doubles from the first to the second. */
+  /** Exponential backoff with full jitter. The ceiling doubles with each round over the endpoints. */
   readonly backoffBaseMs: number;
   readonly backoffMaxMs: number;
-  /** A connection that was silent for so long is asked whether it lives (HTTP/2 ping), while a request or a watch is open. etcd refuses less than 5 s. */
+  /** Idle time before an HTTP/2 ping, while a call or watch is open. etcd rejects less than 5 s. */
   readonly keepAliveTimeMs: number;
-  /** How long it has for the answer, before it is given up. */
+  /** How long to wait for the ping's response before dropping the connection. */
   readonly keepAliveTimeoutMs: number;
 }
 
-/** The one place of their defaults. Not a schema: programs set them, no person does, and a short command would load zod for it. */
+/** Not a zod schema: only programs set these, and short commands should not have to load zod. */
 const DEFAULTS: ClientLimits = {
   dialTimeoutMs: 2_000,
   dialAloneMs: 200,
@@ -34,7 +33,7 @@ const DEFAULTS: ClientLimits = {
   keepAliveTimeoutMs: 10_000,
 };
 
-/** The limits with their defaults. Throws CodedError "EINVAL" for one that makes no sense. */
+/** Applies the defaults. Throws CodedError "EINVAL" for an invalid limit. */
 export function clientLimits(given: Partial<ClientLimits>): ClientLimits {
   for (const [name, value] of Object.entries(given)) {
     const isValid = name === "retriesMax" ? Number.isSafeInteger(value) && value >= 0 : value > 0;

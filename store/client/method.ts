@@ -49,7 +49,7 @@ import {
   WatchResponse,
 } from "../proto/gen/rpc.ts";
 
-/** A method of the store as the transport needs it: where it is, and how its messages are written and read. */
+/** A gRPC method's path and codecs. */
 export interface Method<Request, Response> {
   readonly path: string;
   readonly serialize: (message: Request) => Buffer;
@@ -77,7 +77,6 @@ export function method<Request, Response>(
   };
 }
 
-/** The methods that the client calls (rpc.proto). */
 export const METHODS = {
   range: method("/etcdserverpb.KV/Range", RangeRequest, RangeResponse),
   rangeStream: method("/etcdserverpb.KV/RangeStream", RangeRequest, RangeStreamResponse),

@@ -3,7 +3,7 @@ import { type CallContext, type CallPlan, callWithRetries, type Try } from "./ca
 import { TransportTrouble } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
-/** Reads a range by RangeStream, and joins the pieces. A stream that breaks is read again from its start. */
+/** Reads a range with RangeStream and joins the chunks. A broken stream is retried from the start. */
 export function rangeInPieces(
   context: CallContext,
   request: RangeRequest,
@@ -18,7 +18,7 @@ async function read(
 ): Promise<RangeResponse> {
   signal.throwIfAborted();
   const call = connection.stream(METHODS.rangeStream, metadata);
-  // An error after the iteration was left is the answer to our own cancel.
+  // Our own cancel() emits an error after the iteration has ended.
   call.on("error", () => undefined);
   const cancel = () => call.cancel();
   signal.addEventListener("abort", cancel, { once: true });

@@ -11,7 +11,7 @@ export interface KeyValue {
   readonly lease: bigint;
 }
 
-/** Who answered, and at which revision the store was then (rpc.proto ResponseHeader). Ids are unsigned. */
+/** The responding member and its revision (rpc.proto ResponseHeader). Ids are unsigned. */
 export interface Header {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -21,32 +21,33 @@ export interface Header {
 
 export interface WatchEvent {
   readonly type: "put" | "delete";
-  /** For a delete: the key and the revision of the deletion. */
+  /** For a delete, only the key and the revision of the deletion. */
   readonly kv: KeyValue;
-  /** Present when asked for and not compacted. */
+  /** Present if requested and not compacted. */
   readonly prevKv: KeyValue | undefined;
 }
 
 /**
- * What a watch yields. `events` come in whole revisions, in order, each once, also across broken streams and other
- * endpoints; `revision` is the last one in them. `created` comes first, once. `progress`: everything up to `revision` has
- * been delivered. `compacted` ends the watch: what lies between the last revision seen and `compactRevision` can't be had
- * as events; read the key again and watch from the revision read + 1. It is also what a watch says when it meets a store
- * whose history is not the one it followed (a restored backup, another cluster at the same address).
+ * What a watch yields.
+ * - `created` comes first, once.
+ * - `events` has whole revisions, in order and exactly once, even across reconnects. `revision` is the last one.
+ * - `progress` means that everything up to `revision` has been delivered.
+ * - `compacted` ends the watch: read the keys again and watch from that revision + 1. It is also sent if the store's
+ *   history has changed, as after a restore or when another cluster has the same address.
  */
 export type WatchItem =
   | {
       readonly kind: "created";
       readonly revision: number;
       readonly header: Header;
-      /** Only with `besides`: `logstore` itself serves the stream, and no gRPC proxy. So the stream ends with that store. */
+      /** Only with `extraRanges`: logstore serves the stream without a gRPC proxy, so the stream ends if it stops. */
       readonly isDirect?: true;
     }
   | {
       readonly kind: "events";
       readonly revision: number;
       readonly events: readonly WatchEvent[];
-      /** Only `logstore` says so, and only with `besides`: every range has now had its events up to `revision`, and no later one. */
+      /** Only from logstore, with `extraRanges`: all ranges have had their events up to `revision`, and none after. */
       readonly isComplete?: true;
       readonly header: Header;
     }
@@ -61,31 +62,31 @@ export interface WatchedRange {
 
 export interface WatchOptions extends WatchedRange {
   /**
-   * More ranges on the same stream; only from now on, and with `resumes: false`. `created` comes when all are watched. The order of
-   * the events holds for each range alone.
+   * More ranges on the same stream. Requires `resumes: false` and no `startRevision`. `created` arrives once all are
+   * watched. Events are ordered only within each range.
    */
   readonly besides?: readonly WatchedRange[];
-  /** Absent: from now. */
+  /** Absent: start after the current revision. */
   readonly startRevision?: number;
   readonly prevKv?: boolean;
   readonly filters?: readonly ("noput" | "nodelete")[];
   readonly progressNotify?: boolean;
-  /** Each event "request" asks the store for a `progress`. None comes while the watch is behind, or has no stream. */
+  /** Dispatch "request" to ask for a `progress` item. None arrives while the watch is behind or disconnected. */
   readonly progressRequests?: EventTarget;
-  /** False: the watch ends when a stream that was created breaks. The next stream may reach a store with another history. */
+  /** If false, the watch ends when an established stream breaks, since the next store may have another history. */
   readonly resumes?: boolean;
   readonly signal: AbortSignal;
 }
 
-/** Why a call to the store failed: what the store answered, or why there is no answer. */
+/** The store's error, or the reason why there was no response. */
 export type ClientErrorCode =
   | StoreErrorCode
-  | "Unreachable" // no endpoint answered within the deadline
-  | "DeadlineExceeded" // a request left, and no answer came in time
+  | "Unreachable" // no endpoint responded before the deadline
+  | "DeadlineExceeded" // the request was sent, but timed out
   | "Unauthenticated"
-  | "Rejected"; // any other status of the server
+  | "Rejected"; // any other gRPC status
 
-/** State of the connection to the store, for logs and status; told on change only. */
+/** The connection state, for logs and status. Reported only when it changes. */
 export type ConnectionState =
   | { readonly kind: "connected"; readonly endpoint: string }
   | {
@@ -95,19 +96,19 @@ export type ConnectionState =
       readonly retryInMs: number;
     };
 
-/** A key or a value: text is sent as UTF-8. */
+/** A key or value. Strings are sent as UTF-8. */
 export type Bytes = string | Uint8Array;
 
-/** Everything that waits can be given up: the promise then rejects with the signal's reason. */
+/** A call rejects with the signal's reason when it aborts. */
 export interface CallOptions {
   readonly signal: AbortSignal;
 }
 
-/** Which keys an operation is about; at most one of the three. None: the one key. */
+/** Selects the keys of an operation. Set at most one field, or none for a single key. */
 export interface KeyRange {
-  /** Every key that starts with the key; an empty key is a prefix of all. */
+  /** All keys with this prefix. An empty key selects everything. */
   readonly prefix?: boolean;
-  /** Every key from the key on. */
+  /** All keys greater than or equal to the key. */
   readonly fromKey?: boolean;
   /** [key, rangeEnd) */
   readonly rangeEnd?: Bytes;
@@ -117,13 +118,13 @@ export type SortTarget = "key" | "version" | "create" | "mod" | "value";
 
 /** rpc.proto RangeRequest. */
 export interface RangeOptions extends KeyRange {
-  /** Keys at most; 0 or absent: all. */
+  /** The maximum number of keys. 0 or absent: no limit. */
   readonly limit?: number;
-  /** Read as of this revision; absent: newest. */
+  /** The revision to read at. Absent: the latest. */
   readonly revision?: number;
   readonly sortOrder?: "ascend" | "descend";
   readonly sortTarget?: SortTarget;
-  /** Take the answer of whichever member is asked, perhaps stale, also when there is no leader. */
+  /** Read the member's local state, which may be stale but works without a leader. */
   readonly serializable?: boolean;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;
@@ -135,13 +136,13 @@ export interface RangeOptions extends KeyRange {
 
 /** rpc.proto PutRequest. */
 export interface PutOptions {
-  /** 0n or absent: none, which also detaches the key from the lease it had. */
+  /** 0n or absent: no lease, which also detaches the key from its previous one. */
   readonly lease?: bigint;
-  /** Answer with what was there. */
+  /** Return the previous key-value. */
   readonly prevKv?: boolean;
-  /** Keep the stored value; the given one must be empty. */
+  /** Keep the stored value. The given value must be empty. */
   readonly ignoreValue?: boolean;
-  /** Keep the stored lease; none must be given. */
+  /** Keep the stored lease. `lease` must not be set. */
   readonly ignoreLease?: boolean;
 }
 
@@ -150,7 +151,7 @@ export interface DeleteOptions extends KeyRange {
   readonly prevKv?: boolean;
 }
 
-/** One test of a transaction, on each key of the range (rpc.proto Compare). */
+/** A condition of a transaction, tested on every key in the range (rpc.proto Compare). */
 export type Compare = {
   readonly key: Bytes;
   readonly rangeEnd?: Bytes;
@@ -161,14 +162,13 @@ export type Compare = {
   | { readonly target: "lease"; readonly operand: bigint }
 );
 
-/** One operation of a transaction. */
 export type Operation =
   | ({ readonly kind: "range"; readonly key: Bytes } & RangeOptions)
   | ({ readonly kind: "put"; readonly key: Bytes; readonly value: Bytes } & PutOptions)
   | ({ readonly kind: "delete"; readonly key: Bytes } & DeleteOptions)
   | ({ readonly kind: "txn" } & Transaction);
 
-/** All of `compare` must hold (none at all holds) for `success` to run, otherwise `failure` runs. */
+/** Runs `success` if every comparison holds (or there are none), and `failure` otherwise. */
 export interface Transaction {
   readonly compare?: readonly Compare[];
   readonly success?: readonly Operation[];
@@ -177,16 +177,16 @@ export interface Transaction {
 
 export interface GetResult {
   readonly header: Header;
-  /** Undefined: there is no such key at the header's revision. */
+  /** Undefined if the key does not exist. */
   readonly kv: KeyValue | undefined;
 }
 
 export interface RangeResult {
   readonly header: Header;
   readonly kvs: readonly KeyValue[];
-  /** The limit cut the answer. */
+  /** The limit truncated the result. */
   readonly more: boolean;
-  /** Keys in the range, whatever the limit left out. */
+  /** The number of keys in the range, regardless of the limit. */
   readonly count: number;
 }
 
@@ -197,12 +197,12 @@ export interface PutResult {
 
 export interface DeleteResult {
   readonly header: Header;
-  /** Keys. */
+  /** The number of deleted keys. */
   readonly deleted: number;
   readonly prevKvs: readonly KeyValue[];
 }
 
-/** The answer to one operation of a transaction; inside of one, headers hold the revision alone. */
+/** The result of one operation in a transaction. Its header has only the revision. */
 export type OperationResult =
   | ({ readonly kind: "range" } & RangeResult)
   | ({ readonly kind: "put" } & PutResult)
@@ -211,7 +211,7 @@ export type OperationResult =
 
 export interface TxnResult {
   readonly header: Header;
-  /** Which branch ran. */
+  /** True if the `success` branch ran. */
   readonly succeeded: boolean;
   /** One for each operation of that branch, in order. */
   readonly responses: readonly OperationResult[];
@@ -234,17 +234,17 @@ export interface LeaseRevokeResult {
 export interface LeaseKeepAliveResult {
   readonly header: Header;
   readonly id: bigint;
-  /** 0: there is no such lease (any more). */
+  /** 0 if the lease does not exist. */
   readonly ttlSeconds: number;
 }
 
 export interface LeaseTimeToLiveResult {
   readonly header: Header;
   readonly id: bigint;
-  /** Seconds left; -1: there is no such lease. */
+  /** The remaining TTL, or -1 if the lease does not exist. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** Asked for with `keys`. */
+  /** The attached keys, if requested with `keys`. */
   readonly keys: readonly Buffer[];
 }
 
@@ -255,7 +255,7 @@ export interface LeasesResult {
 
 export interface MemberInfo {
   readonly id: bigint;
-  /** Empty: it has not started yet. */
+  /** Empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -278,7 +278,7 @@ export interface StatusResult {
   readonly dbSize: number;
   readonly dbSizeInUse: number;
   readonly dbSizeQuota: number;
-  /** Member id; 0n: none is known. */
+  /** The leader's member id, or 0n if unknown. */
   readonly leader: bigint;
   readonly raftIndex: number;
   readonly raftTerm: number;
@@ -307,7 +307,6 @@ export interface HashKvResult {
   readonly hashRevision: number;
 }
 
-/** The answer to a change of users or roles. */
 export interface AuthChangeResult {
   readonly header: Header;
 }
@@ -315,11 +314,11 @@ export interface AuthChangeResult {
 export interface AuthStatusResult {
   readonly header: Header;
   readonly enabled: boolean;
-  /** Grows with each change of users or roles. */
+  /** Increases with each change to users or roles. */
   readonly authRevision: number;
 }
 
-/** Of users, or of roles. */
+/** User or role names. */
 export interface NamesResult {
   readonly header: Header;
   readonly names: readonly string[];
@@ -329,7 +328,7 @@ export interface NamesResult {
 export interface Permission {
   readonly type: "READ" | "WRITE" | "READWRITE";
   readonly key: Buffer;
-  /** Empty: the one key. "\0": no end. */
+  /** Empty: a single key. "\0": unbounded. */
   readonly rangeEnd: Buffer;
 }
 
@@ -342,6 +341,6 @@ export type DowngradeAction = "validate" | "enable" | "cancel";
 
 export interface DowngradeResult {
   readonly header: Header;
-  /** What the cluster speaks now, such as "3.7". */
+  /** The current cluster version, such as "3.7". */
   readonly version: string;
 }

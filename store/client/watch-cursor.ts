@@ -4,16 +4,16 @@ import { headerOf, keyValueOf } from "./decode-results.ts";
 import type { Header, WatchEvent, WatchItem } from "./types.ts";
 
 /**
- * Where a watch is: the next revision it wants, which every stream that carries it starts from. Pure: takes the responses
- * of one stream after another and gives items in whole revisions, in order, each once.
+ * Tracks the next revision of a watch across reconnects, and turns the responses of successive streams into items with
+ * whole revisions, in order and exactly once. Does no I/O.
  */
 export class WatchCursor {
-  /** 0: from now, until the store says when that is. */
+  /** 0 until the store has reported its current revision. */
   #nextRevision: number;
-  /** The newest revision that any header told of: a store that is behind it is not the store that was followed. */
+  /** The highest revision in any header. A store below it is lagging, or has a different history. */
   #seenRevision = 0;
   #clusterId: bigint | undefined;
-  /** Events of a revision that is not complete yet; never more than one revision of them. */
+  /** The buffered events of an incomplete (fragmented) revision. */
   #held: WatchEvent[] = [];
 
   constructor(startRevision: number | undefined) {
@@ -28,14 +28,14 @@ export class WatchCursor {
     return this.#seenRevision;
   }
 
-  /** Forgets half a revision that a broken stream left: the next stream brings it again, whole. */
+  /** Drops the partial revision of a broken stream. The next stream delivers it in full. */
   restart(): void {
     this.#held = [];
   }
 
   /**
-   * The store's answer to the create request. "created": the first one; "resumed": the history goes on; "behind": the
-   * member that answers is behind what was seen, or its store was replaced; "replaced": another cluster answers.
+   * Handles the response to a create request. "behind" means that the member is lagging or was restored from a backup,
+   * and "replaced" that a different cluster responded.
    */
   created(header: Header): "created" | "resumed" | "behind" | "replaced" {
     const first = this.#clusterId === undefined;
@@ -47,7 +47,7 @@ export class WatchCursor {
     return first ? "created" : "resumed";
   }
 
-  /** A response with events, or none (progress). Undefined: nothing is complete. */
+  /** Handles an event or progress response. Undefined if no revision is complete yet. */
   accept(response: WatchResponse): WatchItem | undefined {
     const header = headerOf(response);
     this.#seenRevision = Math.max(this.#seenRevision, header.revision);
@@ -69,13 +69,13 @@ export class WatchCursor {
   }
 
   #progress(header: Header): WatchItem | undefined {
-    // In the middle of a revision the header says more than was delivered.
+    // In the middle of a revision, the header is ahead of what was delivered.
     if (this.#held.length > 0) return undefined;
     this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
     return { kind: "progress", revision: header.revision, header };
   }
 
-  /** All but the last revision: more of that one may follow. */
+  /** Takes all but the last revision, which may continue in the next fragment. */
   #takeWholeRevisions(): WatchEvent[] {
     const last = this.#held.at(-1)?.kv.modRevision;
     return this.#take(this.#held.findIndex((event) => event.kv.modRevision === last));
@@ -103,7 +103,7 @@ function watchEvent(message: EventMessage): WatchEvent {
   };
 }
 
-/** The ranges that are watched on one stream. The store answers their creation in order, and names each by an id from then on. */
+/** The watchers on one stream. The store confirms their creation in order, and assigns each a watch id. */
 export class StreamRanges {
   readonly #first: WatchCursor;
   readonly #count: number;
@@ -118,7 +118,7 @@ export class StreamRanges {
     return this.#byId.size >= this.#count;
   }
 
-  /** Of the range that a response is about. One that is about the whole stream goes to the first. */
+  /** The cursor that a response belongs to. Stream-wide responses go to the first. */
   cursorOf({ created, canceled, watchId }: WatchResponse): WatchCursor {
     if (created && !canceled)
       this.#byId.set(watchId, this.#byId.size === 0 ? this.#first : new WatchCursor(undefined));

@@ -15,13 +15,12 @@ import { METHODS } from "./method.ts";
 import type { Header, WatchItem, WatchOptions } from "./types.ts";
 import { StreamRanges, WatchCursor } from "./watch-cursor.ts";
 
-/** etcd puts this before its words where a gRPC status is the reason why it ends a watch. */
+/** etcd's prefix for a cancel reason that comes from a gRPC status. */
 const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
 /**
- * Follows a range of keys, over as many streams as it takes: when one breaks, or its member has lost the leader, the next
- * endpoint is asked from the next revision on. Ends after `compacted`. Throws ClientError when the store refuses the
- * watch, and the signal's reason.
+ * Watches a range. If the stream breaks or its member loses the leader, resumes from the next revision on the next
+ * endpoint. Ends after `compacted`. Throws ClientError if the store rejects the watch, or the signal's reason.
  */
 export async function* watch(context: CallContext, wanted: WatchOptions): AsyncGenerator<WatchItem, void> {
   const { connections, clock, limits, random } = context;
@@ -54,7 +53,7 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
       const hasBadToken = token !== undefined && context.auth?.forget(token, failure);
       const again = failure.transient || isLearnerAmongOthers(context, failure) || hasBadToken;
       if (!again) throw refused(options, { failure, endpoint: connection.endpoint.text });
-      // A stream that served for a while says nothing about the next one; one that breaks at once says "slow down".
+      // Reset the backoff after a long-lived stream, but not after one that broke immediately.
       if (clock.monotonicMs() - openedAtMs > limits.backoffMaxMs) failures = 0;
       const round = Math.floor(failures / connections.endpointCount);
       const waitMs = backoffMs(round, backoffLimits(limits), random);
@@ -72,15 +71,15 @@ interface StreamOptions {
   readonly options: WatchOptions;
 }
 
-/** One stream. Throws when it ends, however it ends, unless `compacted` was its last item. */
+/** Runs one stream. Always ends by throwing, unless the caller stops after `compacted`. */
 async function* watchStream(context: CallContext, stream: StreamOptions): AsyncGenerator<WatchItem, void> {
   const { connection, cursor, options } = stream;
   const { signal } = options;
-  // The listener below would not hear of it.
+  // The listener below would miss an earlier abort.
   signal.throwIfAborted();
   cursor.restart();
   const metadata = callMetadata(stream.token);
-  // A member cut off from the leader then ends the stream, instead of leaving it silent.
+  // Makes a member that has lost its leader end the stream, instead of leaving it silent.
   metadata.set("hasleader", "true");
   if (options.besides !== undefined) metadata.set(COMPLETE_WATCH_KEY, "true");
   const call = connection.stream(METHODS.watch, metadata);
@@ -138,8 +137,8 @@ async function* itemsOf(
 }
 
 /**
- * A member told of an older revision than was seen before. It may only be behind: then the leader knows better. When even
- * a linearizable read is behind, the store was replaced by an older one, and its history is another.
+ * Handles a member whose revision is lower than one already seen. It may just be lagging. If a linearizable read is
+ * behind too, the store was restored to an older state and its history has diverged.
  */
 async function* checkHistory(
   context: CallContext,
@@ -175,9 +174,9 @@ function createRequest(options: Omit<WatchOptions, "signal">, startRevision: num
   return { requestUnion: { $case: "createRequest", value } };
 }
 
-/** The stream's messages; leaves cancelling to the caller. */
+/** The caller must cancel the stream. */
 function responses(call: ClientDuplexStream<WatchRequest, WatchResponse>): AsyncIterable<WatchResponse> {
-  // An error after the iteration was left is the answer to our own cancel.
+  // Our own cancel() emits an error after the iteration has ended.
   call.on("error", () => undefined);
   return call;
 }

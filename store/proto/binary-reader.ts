@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError } from "../../base/errors.ts";
 
-/** What an absent bytes field decodes to. Shared by all messages; there is nothing in it to change. */
+/** The shared value of absent bytes fields. */
 export const EMPTY_BYTES: Buffer = Buffer.alloc(0);
 
 const GROUP_DEPTH_MAX = 100;
@@ -11,18 +11,18 @@ const TWO_32 = 2 ** 32;
 const words = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads protobuf's wire format, as the generated decoders ask for it (protobuf.dev, "Encoding").
+ * Reads the protobuf wire format for the generated decoders (protobuf.dev, "Encoding").
  *
- * `bytes()` gives views: a decoded message shares memory with its input, which must not change while the message is in
- * use, and lives as long as any of its fields. Who keeps one small field for long copies it.
+ * `bytes()` returns views, so a decoded message shares memory with its input. Don't modify the input while the message
+ * is in use. Copy any small field that you keep, or it pins the whole input.
  *
- * Throws CodedError PROTO_MALFORMED where the input is not a message.
+ * Throws CodedError PROTO_MALFORMED for invalid input.
  */
 export class BinaryReader {
   readonly buf: Buffer;
   readonly len: number;
   pos = 0;
-  /** The generated decoders count their nesting here, and refuse more than 100 levels. */
+  /** The generated decoders track their nesting depth here, up to a limit of 100. */
   __tsProtoDecodeDepth = 0;
   #low = 0;
   #high = 0;
@@ -67,8 +67,8 @@ export class BinaryReader {
   }
 
   /**
-   * An int64 as a number. Outside the safe integers it gives the nearest safe one: no counter of the store gets there, so
-   * that a limit or revision of 2^63 - 1, which clients do send, keeps its meaning.
+   * An int64 clamped to the safe integers. No counter in the store gets that high, so a limit or revision of 2^63 - 1,
+   * which clients do send, keeps its meaning.
    */
   safeInt64(): number {
     const first = this.buf[this.pos]!;
@@ -80,7 +80,7 @@ export class BinaryReader {
     return nearestSafe((this.#high | 0) * TWO_32 + this.#low);
   }
 
-  /** A uint64 as a number; above the safe integers, the greatest of them. */
+  /** A uint64 clamped to the safe integers. */
   safeUint64(): number {
     this.#varint();
     return nearestSafe(this.#high * TWO_32 + this.#low);
@@ -105,7 +105,7 @@ export class BinaryReader {
     return text;
   }
 
-  /** Passes over the value of a field nobody knows, given its whole tag. */
+  /** Skips the value of an unknown field, given its full tag. */
   skip(tag: number, depth = 0): void {
     if (tag >>> 3 === 0) throw malformed(`field number 0 at byte ${this.pos}`);
     switch (tag & 7) {
@@ -129,7 +129,7 @@ export class BinaryReader {
     }
   }
 
-  /** Ends a message: its last field must stop where the message does. */
+  /** Checks that the last field ended exactly at the end of the message. */
   assertEnd(end: number): void {
     if (this.pos !== end) throw malformed(`a field ends at byte ${this.pos}, its message at ${end}`);
   }
@@ -147,7 +147,7 @@ export class BinaryReader {
     }
   }
 
-  /** Moves over `length` bytes and returns where they start. */
+  /** Skips `length` bytes and returns their start. */
   #advance(length: number): number {
     const start = this.pos;
     const end = start + length;

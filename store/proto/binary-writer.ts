@@ -1,9 +1,9 @@
 import { CodedError } from "../../base/errors.ts";
 import { varintBytes } from "./varint.ts";
 
-/** Small messages are written one behind the other into a slab, and stay there. One that is kept holds its whole slab. */
+/** Small messages are written consecutively into a shared slab. Keeping one pins the whole slab. */
 const SLAB_BYTES = 32 * 1024;
-/** A message that outgrows its buffer gets this much more than it needs, for the small fields behind a large one. */
+/** Extra space when a buffer grows, for the small fields that follow a large one. */
 const SPARE_BYTES = 256;
 /** Below this a byte loop is faster than a call to copy. */
 const LOOP_BYTES_MAX = 24;
@@ -12,7 +12,7 @@ const TWO_32 = 2 ** 32;
 const EMPTY = Buffer.alloc(0);
 const words = new DataView(new ArrayBuffer(8));
 
-/** Where the next writer begins. A writer owns the rest of the slab from its constructor to finish(). */
+/** The free space for the next writer, which owns it from its constructor until finish(). */
 let freeSlab: Buffer = EMPTY;
 let freeFrom = 0;
 
@@ -22,14 +22,14 @@ interface Fork {
 }
 
 /**
- * Writes protobuf's wire format, as the generated encoders ask for it (protobuf.dev, "Encoding"). One message a writer:
- * `finish()` ends it. Throws CodedError PROTO_RANGE for an integer that its field cannot hold.
+ * Writes the protobuf wire format for the generated encoders (protobuf.dev, "Encoding"). Each writer encodes one
+ * message, and ends with `finish()`. Throws CodedError PROTO_RANGE if an integer does not fit its field.
  */
 export class BinaryWriter {
   #target = freeSlab;
   #start = freeFrom;
   #pos = freeFrom;
-  /** The innermost open part. `at` counts from the start of the message. */
+  /** The innermost open length-delimited field. `at` is relative to the start of the message. */
   #fork: Fork | undefined;
 
   constructor() {
@@ -37,7 +37,7 @@ export class BinaryWriter {
     freeFrom = 0;
   }
 
-  /** The message. Its bytes are the caller's. */
+  /** Returns the encoded message, which the caller owns. */
   finish(): Buffer {
     const result = this.#target.subarray(this.#start, this.#pos);
     this.#leaveSlab(this.#pos);
@@ -47,17 +47,17 @@ export class BinaryWriter {
     return result;
   }
 
-  /** Begins a length-delimited part; join() ends it and puts its length before it. */
+  /** Begins a length-delimited field. join() ends it and writes the length prefix. */
   fork(): this {
     this.#reserve(1);
-    this.#pos += 1; // one byte for the length, which most parts need
+    this.#pos += 1; // most lengths fit into one byte
     this.#fork = { at: this.#pos - this.#start, outer: this.#fork };
     return this;
   }
 
   join(): this {
     if (this.#fork === undefined) throw new Error("BinaryWriter.join() without fork()");
-    // First, because it may move the message.
+    // Reserve first, because that may move the message.
     this.#reserve(4);
     const start = this.#start + this.#fork.at;
     this.#fork = this.#fork.outer;
@@ -91,7 +91,7 @@ export class BinaryWriter {
     return this;
   }
 
-  /** A safe integer, or any bigint of 64 bits with sign. */
+  /** Accepts a safe integer or a signed 64-bit bigint. */
   int64(value: number | bigint): this {
     this.#reserve(10);
     if (typeof value === "bigint") {
@@ -105,7 +105,7 @@ export class BinaryWriter {
     return this;
   }
 
-  /** A safe integer, or any bigint of 64 bits without sign. */
+  /** Accepts a non-negative safe integer or an unsigned 64-bit bigint. */
   uint64(value: number | bigint): this {
     this.#reserve(10);
     if (typeof value === "bigint") {
@@ -119,12 +119,12 @@ export class BinaryWriter {
     return this;
   }
 
-  /** Copies the bytes, which stay the caller's. */
+  /** Copies the bytes. */
   bytes(value: Uint8Array): this {
     return this.uint32(value.length).raw(value);
   }
 
-  /** Copies fields that are marshalled already. */
+  /** Copies fields that are already encoded. */
   raw(value: Uint8Array): this {
     const { length } = value;
     this.#reserve(length);
@@ -161,7 +161,7 @@ export class BinaryWriter {
     this.#pos = length;
   }
 
-  /** The buffer of a large message is shared with no other. */
+  /** Frees the rest of a slab for the next writer. The buffer of a large message is not shared. */
   #leaveSlab(from: number): void {
     if (this.#target.length !== SLAB_BYTES) return;
     freeSlab = this.#target;

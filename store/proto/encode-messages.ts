@@ -1,11 +1,11 @@
 import { varintBytes, writeField } from "./varint.ts";
 
-/** Laid out between two yields: about a millisecond. */
+/** Bytes copied between two yields, which takes about a millisecond. */
 const BYTES_A_STEP = 1024 * 1024;
 
 /**
- * A repeated message field, from messages that are marshalled already: one copy of each, and no decoding. `tag` is the
- * field's key, below 0x80. The result is the caller's.
+ * Encodes a repeated message field from messages that are already encoded, copying each once. `tag` must be below 0x80.
+ * The caller owns the result.
  */
 export function encodeMessages(tag: number, messages: readonly Uint8Array[]): Buffer {
   const target = Buffer.allocUnsafe(fieldBytes(messages));
@@ -14,7 +14,7 @@ export function encodeMessages(tag: number, messages: readonly Uint8Array[]): Bu
   return target;
 }
 
-/** The same between two other parts of a message, in steps: an answer may hold a gigabyte. */
+/** Like {@link encodeMessages}, between two encoded parts. Yields periodically: a response can be a gigabyte. */
 export function* encodeMessagesBetween(
   before: Uint8Array,
   { tag, messages }: { readonly tag: number; readonly messages: readonly Uint8Array[] },
@@ -40,7 +40,7 @@ function fieldBytes(messages: readonly Uint8Array[]): number {
   return total;
 }
 
-/** Returns the place behind it. */
+/** Returns the offset after the written bytes. */
 function writeMessage(
   target: Buffer,
   start: number,

@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
 
-/** gRPC status codes that the store answers with (grpc/grpc `statuscodes.md`). */
+/** gRPC status codes (grpc/grpc `statuscodes.md`). */
 export const GRPC_CODE = {
   ok: 0,
   canceled: 1,
@@ -23,7 +23,7 @@ export const GRPC_CODE = {
 
 export type GrpcCode = (typeof GRPC_CODE)[keyof typeof GRPC_CODE];
 
-/** The one table from a store error to the exact status code and text that etcd answers; clients match on the text. */
+/** The exact status code and text that etcd returns for each error. Clients match on the text. */
 export const STORE_ERRORS = {
   EmptyKey: [GRPC_CODE.invalidArgument, "etcdserver: key is not provided"],
   KeyNotFound: [GRPC_CODE.invalidArgument, "etcdserver: key not found"],
@@ -54,12 +54,12 @@ export const STORE_ERRORS = {
     GRPC_CODE.unavailable,
     "etcdserver: request timed out, possibly due to connection lost",
   ],
-  // etcd lets reads wait for its lock meanwhile, however long; a client tries an unavailable member again.
+  // etcd blocks reads during the install. UNAVAILABLE makes clients retry instead.
   InstallingSnapshot: [GRPC_CODE.unavailable, "logstore: installing a snapshot"],
   Corrupt: [GRPC_CODE.dataLoss, "etcdserver: corrupt cluster"],
   MemberExist: [GRPC_CODE.failedPrecondition, "etcdserver: member ID already exist"],
   PeerURLExist: [GRPC_CODE.failedPrecondition, "etcdserver: Peer URLs already exists"],
-  // The code is what etcd's server really sends, which forgets the one that its table has.
+  // etcd's server really sends UNKNOWN here, not the code in its own error table.
   MemberNotEnoughStarted: [
     GRPC_CODE.unknown,
     "etcdserver: re-configuration failed due to not enough started members",
@@ -85,7 +85,7 @@ export const STORE_ERRORS = {
 
 export type StoreErrorCode = keyof typeof STORE_ERRORS;
 
-/** The same for users, roles and logins. A client has codes of its own for these. */
+/** The same for auth errors. The client maps these to its own codes. */
 export const AUTH_ERRORS = {
   RootUserNotExist: [GRPC_CODE.failedPrecondition, "etcdserver: root user does not exist"],
   RootRoleNotExist: [GRPC_CODE.failedPrecondition, "etcdserver: root user does not have root role"],
@@ -116,7 +116,7 @@ export function isStoreErrorCode(code: string): code is StoreErrorCode {
   return Object.hasOwn(STORE_ERRORS, code);
 }
 
-/** A request that the store refuses, with etcd's status code and words. */
+/** A rejected request, with etcd's status code and text. */
 export class StoreError extends CodedError<StoreErrorCode | AuthErrorCode> {
   override readonly name = "StoreError";
   readonly grpcCode: GrpcCode;

@@ -1,14 +1,14 @@
 /**
- * Metadata with which a LeaseGrant says that it is one of a fleet's, and takes a longer TTL than it asks for. The answer has the TTL
- * that counts, as always (etcd rpc.proto LeaseGrantResponse). etcd ignores the metadata.
+ * The metadata key that marks a LeaseGrant as part of a fleet, so the store may grant a longer TTL than requested. As
+ * always, the response has the effective TTL. etcd ignores this metadata.
  */
 export const FLEET_LEASE_KEY = "logstore-fleet-lease";
 
-/** The store lengthens no lease beyond this. A rollout bakes for two minutes by default, and must see a dead agent by then. */
+/** The cap on extended TTLs. A rollout bakes for two minutes by default, and must detect a dead agent by then. */
 export const FLEET_TTL_SECONDS_MAX = 90;
 
 /**
- * Metadata with which a Watch stream asks for `WatchResponse.complete`. etcd ignores it, and no gRPC proxy passes it on. Without the
- * mark, a client of several ranges has to read them to get one revision of all.
+ * The metadata key with which a Watch stream requests `WatchResponse.complete`. etcd ignores it, and gRPC proxies don't
+ * forward it. Without that flag, a client must re-read its ranges to get them all at one revision.
  */
 export const COMPLETE_WATCH_KEY = "logstore-complete-watch";

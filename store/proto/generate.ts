@@ -1,5 +1,5 @@
-// Writes store/proto/gen from the .proto files beside it: `npm run proto`. buf compiles them itself, so that no protoc is
-// needed. ts-proto's code is then put on our own reader and writer; docs/adr/0001-protobuf-generator.md says why.
+// Generates store/proto/gen from the .proto files (`npm run proto`). buf compiles them, so protoc is not needed.
+// ts-proto's output is then adapted to our reader and writer; see docs/adr/0001-protobuf-generator.md.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,12 +17,12 @@ const REWRITES: readonly Rewrite[] = [
   },
   // The writer checks the range itself, and for a JS_NUMBER field in a oneof the generated check does not compile.
   { pattern: /^ *if \(BigInt\.as(?:Int|Uint)N\(64,.*\{\n *throw new [^;]*;\n *\}\n/gm, replacement: "" },
-  // Numbers go to and from the wire as numbers, not through bigint and decimal text.
+  // Encode and decode numbers directly, not through bigint and decimal text.
   { pattern: /\.(u?int64)\(BigInt\((message\.\w+)\)\)/g, replacement: ".$1($2)" },
   { pattern: /longToNumber\(reader\.int64\(\)\)/g, replacement: "reader.safeInt64()" },
   { pattern: /longToNumber\(reader\.uint64\(\)\)/g, replacement: "reader.safeUint64()" },
   { pattern: /^function longToNumber[\s\S]*?\n\}\n\n/m, replacement: "" },
-  // The reader gives Buffers already, and an empty one needs no allocation.
+  // The reader already returns Buffers, and an empty one needs no allocation.
   { pattern: /Buffer\.from\(reader\.bytes\(\)\)/g, replacement: "reader.bytes()" },
   { pattern: /Buffer\.alloc\(0\)/g, replacement: "EMPTY_BYTES" },
   // Malformed input is an error, not the end of the message.
@@ -36,12 +36,12 @@ const REWRITES: readonly Rewrite[] = [
   },
 ];
 
-/** Were any of these left, the generator's output has changed and REWRITES must follow. */
+/** If any of these remains, ts-proto's output has changed and REWRITES needs an update. */
 const LEFTOVER =
   /longToNumber|Buffer\.(?:from|alloc)\(|BigInt\(message|@bufbuild|as(?:Int|Uint)N|skip\(tag & 7\)|tag === 0/;
 
 const here = import.meta.dirname;
-const base = process.argv[2] ?? here; // a test generates elsewhere and compares
+const base = process.argv[2] ?? here; // a test generates into another folder and compares
 const gen = join(base, "gen");
 const buf = join(here, "..", "..", "node_modules", ".bin", "buf");
 
@@ -49,7 +49,7 @@ execFileSync(buf, ["generate", "--output", base], { cwd: here, stdio: "inherit" 
 for (const name of readdirSync(gen)) rewriteFile(join(gen, name));
 writeDescriptors(join(gen, "descriptors.ts"));
 
-/** The JSON gateway takes names and types from them. They are code, so that a bundle has them too. */
+/** The JSON gateway reads field names and types from the descriptors. They are a module so that bundles include them. */
 function writeDescriptors(file: string): void {
   const paths = ["lock.proto", "election.proto"].flatMap((name) => ["--path", name]);
   const flags = ["--as-file-descriptor-set", "--exclude-source-info", "--output", "-"];

@@ -1,11 +1,11 @@
 const SLAB_BYTES = 32 * 1024;
 
-/** Cuts small buffers out of larger ones. One that is kept holds its neighbours, so a slab is for things that live equally long. */
+/** Allocates small buffers from larger ones. Each pins its whole slab, so use it for data with similar lifetimes. */
 export class Slab {
   #bytes = Buffer.alloc(0);
   #at = 0;
 
-  /** The bytes are the caller's, who has to write all of them. */
+  /** Returns uninitialized memory, which the caller owns and must fill completely. */
   take(length: number): Buffer {
     if (length > SLAB_BYTES / 4) return Buffer.allocUnsafeSlow(length);
     if (this.#at + length > this.#bytes.length) {

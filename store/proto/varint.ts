@@ -1,4 +1,4 @@
-// For the few messages of each put, which are laid out by hand. Values are safe integers without sign.
+// Helpers for the hand-encoded messages on the put path. Values are non-negative safe integers.
 
 export function varintBytes(value: number): number {
   if (value < 0x80) return 1;
@@ -7,7 +7,7 @@ export function varintBytes(value: number): number {
   return value < 0x10000000 ? 4 : 4 + varintBytes(Math.floor(value / 0x10000000));
 }
 
-/** Returns the place behind it. */
+/** Returns the offset after the written bytes. */
 export function writeVarint(target: Uint8Array, start: number, value: number): number {
   let at = start;
   let rest = value;
@@ -17,7 +17,7 @@ export function writeVarint(target: Uint8Array, start: number, value: number): n
   return at + 1;
 }
 
-/** A key of one byte, and a number or a length. Returns the place behind them. */
+/** Writes a one-byte tag and a varint (a value or a length). Returns the offset after them. */
 export function writeField(target: Uint8Array, at: number, tag: number, value: number): number {
   target[at] = tag;
   return writeVarint(target, at + 1, value);
