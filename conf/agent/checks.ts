@@ -5,15 +5,15 @@ import type { AgentConfig } from "./config.ts";
 
 /** YAML joins an over-indented line, or a flow entry after a missing comma, to the value before it. */
 const SWALLOWED_PASSWORD = /\spassword\s*[:=]/i;
-/** The options that take a login in place of `user:password@`, by the list of addresses. */
+/** For each address list, the section whose username and password replace `user:password@`. */
 const LOGIN_SECTIONS: ReadonlyMap<string, string> = new Map([
   ["store.endpoints", "store"],
   ["sink.brokers", "sink.sasl"],
 ]);
 
 /**
- * Finds credentials in options of the agent that are not secret. The schema accepts some of these values, and logs, statuses and the
- * doctor would then print them.
+ * Finds credentials in non-secret options. The schema accepts some of these values, which would then leak into logs,
+ * statuses and the doctor's output.
  */
 export function misplacedCredentials(
   value: unknown,
@@ -37,8 +37,8 @@ export function misplacedCredentials(
 }
 
 /**
- * The texts of a config that have a control character in them. No option means one, but YAML makes them of `"/data\new"`, and a
- * folder with a line end in its name would be made. A password may have what it wants.
+ * Finds control characters in any option except passwords. They usually come from YAML escapes, as in `"/data\new"`,
+ * which would create a folder with a newline in its name.
  */
 export function controlCharacters(value: unknown, path: readonly PropertyKey[] = []): readonly FieldIssue[] {
   if (typeof value === "string") {
@@ -53,13 +53,13 @@ export function controlCharacters(value: unknown, path: readonly PropertyKey[] =
   return Object.entries(value).flatMap(([name, part]) => controlCharacters(part, [...path, name]));
 }
 
-/** Names and addresses that mean "this server" on every server. */
+/** Names and addresses that refer to the local host. */
 const LOCAL = /^(?:localhost(?:\..*)?|127\..*|0\.0\.0\.0|::1?|hostname)$/i;
-/** What people write where they mean `auto`, and what is left of a template that nobody filled in. */
+/** Common guesses for `auto`, and unfilled template placeholders. */
 const NO_NAME =
   /^(?:automatic|detect(?:ed)?|default|dynamic|any|all|true|yes|on|none|null|nil|undefined|unknown|change-?me|host|ip|(?:eth|ens?|enp|eno|wlan|lo)\d[a-z\d]*)$/i;
 
-/** A warning for an identity that other servers have too, when the store is not a trial on this one. */
+/** Warns about an identity that other hosts would share, unless the store is local, as in a trial. */
 export function sharedIdentity({ ip, store }: Pick<AgentConfig, "ip" | "store">): readonly string[] {
   if (!(LOCAL.test(ip) || NO_NAME.test(ip)) || store.endpoints.every(isLocal)) return [];
   const what = isIP(ip) === 0 ? "name" : "address";

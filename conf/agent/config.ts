@@ -6,14 +6,14 @@ import { readWord } from "../schema/coerce.ts";
 import { transactionsSection } from "./transactions.ts";
 import { variablesField } from "./variables.ts";
 
-/** A path in the agent's own config: of a file, a folder, or a pattern of them. */
+/** A file, folder or glob in the agent's config. */
 export const ownPath = z
   .string()
   .min(1, "a path")
   .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which only a shell knows")
   .refine((value) => !value.includes("\0"), "a path without NUL, which no file name has");
 
-/** The section `syslog` of the agent's own file. Entries name the ports; certificates never stand in the store. */
+/** The certificates for `tls://` syslog entries. They are configured locally, never in the store. */
 export const syslogSection = z.strictObject({
   tls: z
     .strictObject({
@@ -30,7 +30,7 @@ export const syslogSection = z.strictObject({
     .prefault({}),
 });
 
-/** The section `liveTail` of the agent's own file. It stands here and not in the store, so that nobody can send a host's lines elsewhere by a key. */
+/** Configured locally and not in the store, so that writing a key cannot redirect a host's lines. */
 export const liveTailSection = z.strictObject({
   enabled: z
     .boolean()
@@ -50,7 +50,7 @@ export const liveTailSection = z.strictObject({
     .describe("Hosts on which a console may run, beside those of store.endpoints."),
 });
 
-/** `host:port`; an IPv6 address stands in brackets. */
+/** `host:port`, with an IPv6 address in brackets. */
 const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/;
 const hostPort = z.string().refine(isHostPort, "host:port, with a port of 0 to 65535");
 const keyTemplate = z
@@ -64,7 +64,7 @@ const tlsFiles = {
   key: ownPath.optional().describe("PEM file of the client's key."),
 };
 
-/** Where the collect config is, and where the status goes. */
+/** The connection to the store, and the agent's keys in it. */
 const storeSchema = z.strictObject({
   endpoints: z
     .array(
@@ -154,12 +154,11 @@ const saslSchema = z
     },
   );
 
-/** Quotas on the brokers may depend on it, so it must not change. */
+/** Broker quotas may be tied to this value, so it must not change. */
 const CLIENT_ID_DEFAULT = "logagent";
-/** With the agent's own variables filled in. Kafka's protocol takes 32,767 bytes, which leaves room for the built-in ones. */
+/** Applies after interpolating the configured variables. Kafka's limit of 32,767 bytes leaves room for built-ins. */
 const CLIENT_ID_LENGTH_MAX = 1024;
 
-/** Where the lines go. */
 const sinkSchema = z
   .strictObject({
     type: z
@@ -223,14 +222,14 @@ const sinkSchema = z
     error: "no id with type kafkajs, which can't check it",
   });
 
-/** Memory for lines on their way unless the config says otherwise. */
+/** The default of `memory.maxInFlightBytes`. */
 export const MAX_IN_FLIGHT_BYTES_DEFAULT = 64 * 1024 * 1024;
-/** Files held open unless the config says otherwise, where the process may open more. */
+/** The cap on the default of `openFilesMax`. */
 export const OPEN_FILES_DEFAULT_MAX = 16_384;
-/** Left to sockets, checkpoints and folders of what the process may open; half of it, where that is less. */
+/** Descriptors reserved for sockets, checkpoints and folders, but at most half of the process's limit. */
 export const DESCRIPTORS_SPARED = 256;
 
-/** The agent's own config file. The one place of its defaults and docs. */
+/** The agent's config file, with the default and description of every option. */
 export const agentConfigSchema = z
   .strictObject({
     ip: z

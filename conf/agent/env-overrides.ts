@@ -7,7 +7,7 @@ import { type LeafField, leafFields } from "../schema/schema-fields.ts";
 import { agentConfigSchema } from "./config.ts";
 
 const PREFIX = "LOGAGENT_";
-/** Variables with the prefix that are not options of the file. */
+/** `LOGAGENT_*` variables that are not config options. */
 const OTHER_VARIABLES: ReadonlySet<string> = new Set(["LOGAGENT_CONFIG"]);
 
 export interface Override {
@@ -16,7 +16,7 @@ export interface Override {
   readonly value: unknown;
 }
 
-/** `["sink", "createTopics"]` → `LOGAGENT_SINK_CREATE_TOPICS`: the rule behind every variable's name. */
+/** The environment variable for an option: `["sink", "createTopics"]` → `LOGAGENT_SINK_CREATE_TOPICS`. */
 export function variableName(path: readonly string[]): string {
   return (
     PREFIX + path.map((name) => name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()).join("_")
@@ -24,9 +24,9 @@ export function variableName(path: readonly string[]): string {
 }
 
 /**
- * The options set by `LOGAGENT_*` variables, lists separated by commas; a value that its option cannot have is left for the schema
- * to refuse. `unknown` are variables with the prefix that no option has (a container platform makes some up: worth a warning,
- * not a refusal), `quoted` are passwords with quotes around them, which may be part of them.
+ * Reads the `LOGAGENT_*` overrides, leaving validation to the schema. Lists are comma-separated. `unknown` has the
+ * variables that match no option, which is only a warning because container platforms inject some. `quoted` has the
+ * passwords in quotes, which are kept as part of the value.
  */
 export function readOverrides(env: Readonly<Record<string, string | undefined>>): {
   readonly overrides: readonly Override[];
@@ -57,13 +57,13 @@ function meantBy(field: LeafField, text: string): unknown {
   return field.kind === "list" ? listOf(meant) : readSpelled(field, meant);
 }
 
-/** `a,b`, or as JSON and YAML write it: `["a","b"]`, `[a, b]`. */
+/** Accepts `a,b`, `["a","b"]` and `[a, b]`. */
 function listOf(text: string): unknown {
   if (/^\[\s*".*"\s*\]$/s.test(text)) {
     try {
       return JSON.parse(text);
     } catch {
-      // No JSON: what it is will be refused by its own name.
+      // Not JSON: parse it as a plain list, and let the schema reject it.
     }
   }
   const [, inner = text] = /^\[([^[\]]*[,/:][^[\]]*)\]$/s.exec(text) ?? [];

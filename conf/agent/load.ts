@@ -14,25 +14,24 @@ import { type Override, readOverrides } from "./env-overrides.ts";
 import { ownPathSlips, withAbsolutePaths } from "./paths.ts";
 import { mergedVariables } from "./variables.ts";
 
-/** A further test of a config that fits the schema. */
+/** An additional check on a config that has passed the schema. */
 export type AgentConfigCheck = (config: AgentConfig) => readonly FieldIssue[];
 
 export interface LoadedAgentConfig {
   readonly config: AgentConfig;
-  /** Sentences for the log: what was ignored. */
+  /** Messages for the log. */
   readonly warnings: readonly string[];
-  /** Those of `warnings` that are about variables. */
+  /** The subset of `warnings` about variables. */
   readonly variableWarnings: readonly string[];
 }
 
-/** Largest config file that is read, in bytes. */
 const FILE_BYTES_MAX = 1024 * 1024;
-/** By its names from the root, with dots. */
+/** Keyed by dotted path. */
 const OPTIONS = new Map(leafFields(agentConfigSchema).map((field) => [field.path.join("."), field]));
 
 /**
- * Reads the agent's YAML file with its `LOGAGENT_*` overrides. Throws CodedError "EBADCONFIG" whose message names the
- * file, line, column and field of every mistake, or the variable that made it.
+ * Loads the agent's YAML file and applies the `LOGAGENT_*` overrides. Throws CodedError "EBADCONFIG" with the file,
+ * line, column and field of every error, or the variable that caused it.
  */
 export async function loadAgentConfig(
   path: string,
@@ -42,7 +41,7 @@ export async function loadAgentConfig(
   return parseAgentConfig({ path, text: await readText(path) }, env, check);
 }
 
-/** As {@link loadAgentConfig}, from the text of the file. */
+/** Like {@link loadAgentConfig}, given the file's text. */
 export function parseAgentConfig(
   file: { readonly path: string; readonly text: string },
   env: Readonly<Record<string, string | undefined>>,
@@ -113,15 +112,12 @@ function toObject(path: string, { value, placeOf: place }: YamlText): Record<str
   if (typeof object === "object" && !Array.isArray(object)) return object as Record<string, unknown>;
   const slip = typeof value === "string" ? missingBlank(value) : undefined;
   if (slip !== undefined) throw badFile(path, [`${place([])}: ${slip}`]);
-  // It may be the wrong file, such as one that holds only a password.
+  // Don't echo the value: this may be the wrong file, such as a password file.
   const found = Array.isArray(value) ? "a list" : "a single value";
   throw badFile(path, [`the file holds ${found}, expected fields such as "store:" and "sink:"`]);
 }
 
-/**
- * What was written, as each option wants it. A heading whose options are all commented out is null in YAML; it means the section
- * with its defaults.
- */
+/** Coerces each option to its type. A section whose options are all commented out is null in YAML, and gets its defaults. */
 function asMeant(object: Record<string, unknown>, path: readonly string[] = []): Record<string, unknown> {
   const options = Object.entries(object).map(([name, value]): [string, unknown] => {
     const at = [...path, name];

@@ -2,10 +2,7 @@ import path from "node:path";
 import { needlessVariable } from "../collect/warnings.ts";
 import type { AgentConfig } from "./config.ts";
 
-/**
- * Relative paths count from the folder of the config file, so that `logagent run` and `logagent audit` mean the same files
- * wherever they are started.
- */
+/** Resolves relative paths against the config file's folder, so that they don't depend on the working directory. */
 export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfig {
   const folder = path.dirname(path.resolve(file));
   const absolute = (value: string) => (path.isAbsolute(value) ? value : path.join(folder, value));
@@ -30,7 +27,7 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
   };
 }
 
-/** Folders that would be made with `$HOME` in their names; sentences. */
+/** Warns about folder options with an unexpanded variable, such as `$HOME`. */
 export function ownPathSlips({ dataDir, sink }: AgentConfig): readonly string[] {
   const folders = { dataDir, ...(sink.type === "file" && { "sink.path": sink.path }) };
   return Object.entries(folders).flatMap(([option, folder]) => {
@@ -39,7 +36,7 @@ export function ownPathSlips({ dataDir, sink }: AgentConfig): readonly string[] 
   });
 }
 
-/** A folder that is called `App [1]` is no pattern. */
+/** Escapes glob characters in a folder name such as `App [1]`. */
 function literal(folder: string): string {
   return folder.replace(/[\\*?[{]/g, "\\$&");
 }

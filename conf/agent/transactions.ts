@@ -1,11 +1,11 @@
 import { z } from "zod";
 
-/** The name of an agent's positions topic begins with this, unless `positionsTopic` names another one. */
+/** The prefix of an agent's default positions topic. */
 export const POSITIONS_TOPIC_PREFIX = "logagent-positions-";
 
 /**
- * A clause if an entry would ship into a positions topic. `named` is the agent's `positionsTopic`. The default topics of other agents
- * count too, so that the answer is the same for all hosts of a group.
+ * Returns an error message if an entry would write to a positions topic. `named` is the agent's `positionsTopic`. Other
+ * agents' default topics count too, so that all hosts in a group get the same result.
  */
 export function positionsTopicRefusal(topic: string, named: string | undefined): string | undefined {
   if (topic !== named && !topic.startsWith(POSITIONS_TOPIC_PREFIX)) return undefined;
@@ -16,7 +16,7 @@ export function positionsTopicRefusal(topic: string, named: string | undefined):
   return `field "topic" ${what}: such a topic holds the positions of exactly-once entries, and takes no lines. Choose another topic`;
 }
 
-/** The section `sink.transactions` of the agent's own file. It matters only to entries with `delivery: exactly-once`. */
+/** The `sink.transactions` options, which apply only to entries with `delivery: exactly-once`. */
 export const transactionsSection = z.strictObject({
   lingerMs: z
     .int()

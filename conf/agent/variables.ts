@@ -5,7 +5,7 @@ const VARIABLES_MAX = 256;
 const VALUE_CHARACTERS_MAX = 1024;
 const NAME = /^[A-Za-z_]\w{0,63}$/;
 const NAME_EXPECTED = "a name of 1 to 64 characters of a-z A-Z 0-9 _, no digit first";
-/** `env=prod,region=eu`: how a list of pairs looks where there is only text. */
+/** One item of `env=prod,region=eu`. */
 const PAIR = /^\s*(\w+)\s*=(.*)$/s;
 
 const value = z
@@ -30,7 +30,7 @@ const variables = z.record(z.string(), value).superRefine((given, context) => {
   }
 });
 
-/** Texts that look like several variables, of which a separator other than the comma made one; sentences. */
+/** Warns about values that contain another `name=value`, which suggests a separator other than a comma. */
 export function mergedVariables(config: {
   readonly variables: Readonly<Record<string, string>>;
 }): readonly string[] {
@@ -39,7 +39,7 @@ export function mergedVariables(config: {
     .map(([name]) => `Variable ${name} has another name=value in its value: several are separated by commas`);
 }
 
-/** A map of names to texts, or, as an environment variable has it, `name=text,name=text`. */
+/** A map of names to strings, or `name=text,name=text` from an environment variable. */
 export const variablesField = z.preprocess((given, context) => {
   const found = typeof given === "string" ? fromPairs(given) : (given ?? {});
   if (typeof found === "object" && !Array.isArray(found)) return found;
@@ -50,7 +50,7 @@ export const variablesField = z.preprocess((given, context) => {
   return z.NEVER;
 }, variables);
 
-/** Undefined: it is no list of pairs. */
+/** Undefined if `text` is not a list of pairs. */
 function fromPairs(text: string): object | undefined {
   if (text.trim() === "") return {};
   const pairs = text.split(",").map((part) => PAIR.exec(part));

@@ -4,15 +4,14 @@ import type { FileEntry, JournalEntry } from "./entry.ts";
 import { JOURNAL_DIRECTORY_DEFAULT } from "./inputs/journal.ts";
 import type { EntryCheck } from "./parse-config.ts";
 
-/** The `allow` of an agent. */
+/** An agent's `allow` option. */
 interface Allowed {
   readonly patterns: readonly string[];
 }
 
 /**
- * Refuses an entry that could ever match a file outside `allow`, before anything is opened. A pattern must be provably
- * inside one of the allowed patterns, level by level; what cannot be proven is refused. (What a symbolic link leads to is
- * checked again on the open descriptor.)
+ * Rejects an entry whose glob could match a file outside `allow`. The glob must be provably contained in one allowed
+ * pattern, component by component. Symlink targets are checked separately, on the open descriptor.
  */
 export function insideAllow(allow: Allowed): EntryCheck<FileEntry> {
   const isInside = coverOf(allow);
@@ -28,7 +27,7 @@ export function insideAllow(allow: Allowed): EntryCheck<FileEntry> {
   };
 }
 
-/** The same of a journal. `journalctl` chooses the files, so all that is below the folder has to be allowed. */
+/** The same check for a journal. `journalctl` picks the files, so everything below the folder must be allowed. */
 export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
   const isInside = coverOf(allow);
   return ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }) => {
@@ -45,10 +44,10 @@ export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
   };
 }
 
-/** `logctl plan` checks each entry by itself, against the same `allow`. */
+/** Cached, because `logctl plan` checks each entry separately against the same `allow`. */
 const compiled = new WeakMap<Allowed["patterns"], readonly (readonly Level[])[]>();
 
-/** Is all that a pattern matches allowed? */
+/** Returns a test for whether everything that a glob matches is allowed. */
 function coverOf({ patterns }: Allowed): (pattern: string) => boolean | GlobError {
   const allowed =
     compiled.get(patterns) ??
@@ -64,7 +63,7 @@ function coverOf({ patterns }: Allowed): (pattern: string) => boolean | GlobErro
   };
 }
 
-/** `allow: [/var/log]` allows a file of that name, and `/var/log/*` those in the folder alone; most likely all that is below it is meant. */
+/** Suggests `/var/log/**` if `allow` has `/var/log` (a single file) or `/var/log/*` (one level). */
 function folderHint(path: string, { patterns }: Allowed): string {
   const folder = patterns
     .map((pattern) => pattern.replace(/(?:\/\*?)+$/, ""))
@@ -74,7 +73,7 @@ function folderHint(path: string, { patterns }: Allowed): string {
     : ` (for all that is in the folder, write ${JSON.stringify(`${folder}/**`)} in allow)`;
 }
 
-/** One folder level of a pattern, with its text where that is known (a pattern with braces has none). */
+/** One component of a glob. `text` is undefined for patterns with braces. */
 interface Level {
   readonly segment: Segment;
   readonly text: string | undefined;
@@ -89,8 +88,8 @@ function levelsOf(glob: Glob): readonly Level[] {
 }
 
 /**
- * Is every path that `inner` matches matched by `outer`? May say no where the answer is yes, never the reverse. Only the last `**` is
- * backtracked, so the time is at most outer × inner: `allow` and variables may come from an untrusted status.
+ * Whether `outer` matches every path that `inner` does. It may give false negatives, but no false positives. Only the
+ * last `**` backtracks, so it takes O(outer × inner): `allow` and variables may come from an untrusted status.
  */
 function covers(outer: readonly Level[], inner: readonly Level[]): boolean {
   let [at, next] = [0, 0];

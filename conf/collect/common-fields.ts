@@ -3,13 +3,13 @@ import { compileGroups, patternProblem } from "../../base/patterns/linear-patter
 import { variablesIn, withoutVariables } from "./variables.ts";
 
 /**
- * JSON and double quotes of YAML make a backspace of `\b` before the pattern is read, and no line has one: a password would not be
- * redacted, and nobody would know. Other escapes (`\t`, `\n`, `\f`) mean the same in both.
+ * JSON and double-quoted YAML turn `\b` into a backspace, which no line contains, so a redaction would silently fail.
+ * Other escapes (`\t`, `\n`, `\f`) mean the same in a string and in a regex.
  */
 const NO_BACKSPACE =
   'a pattern without backspaces: "\\b" is one in JSON, write "\\\\b" for the edge of a word, "\\\\x08" for a backspace';
 
-/** A regular expression in RE2's syntax: linear time, no back-references, no look-around. */
+/** A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. */
 export const patternField = z
   .string()
   .min(1)
@@ -26,31 +26,31 @@ export const patternField = z
 
 const TOPIC_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 
-/** What Kafka expects of a topic's name that it would refuse; undefined: it takes it. */
+/** Validates a Kafka topic name. Returns what was expected, or undefined if it is valid. */
 export function expectedOfTopic(name: string): string | undefined {
   if (!TOPIC_NAME.test(name)) return "1 to 249 characters of a-z A-Z 0-9 . _ -";
   return name === "." || name === ".." ? 'a name other than "." and ".."' : undefined;
 }
 
-/** The name of a topic. Of one with variables the rest is looked at: what they stand for is known where the lines are. */
+/** If the topic has variables, only the literal part is checked here, and the rest after interpolation. */
 const topicField = z.string().superRefine((topic, context) => {
   const hasVariables = variablesIn(topic).length > 0;
   const expected = expectedOfTopic(hasVariables ? `${withoutVariables(topic)}x` : topic);
   if (expected !== undefined) context.addIssue({ code: "custom", message: expected });
 });
 
-/** Patterns, redactions or static fields of one entry. */
+/** The maximum number of patterns, redactions or static fields in one entry. */
 const RULES_MAX = 32;
-/** The names of a JSON record that no static field may have. */
+/** Keys of the JSON envelope, which static fields may not use. */
 export const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
 const FIELD_KEY = /^field:[^\0]{1,256}$/;
 const KEY_CHARACTERS_MAX = 1024;
-/** Longest line shipped as one record; a longer one is cut into parts, with a WARN and a count, never silently. */
+/** A longer line is split into parts, with a warning and a counter. */
 const MAX_LINE_BYTES_DEFAULT = 512 * 1024;
 
 const redactionSchema = z.strictObject({
   pattern: patternField,
-  /** Stands for each match, as it is: it refers to no groups. */
+  /** Literal text. Group references are not expanded. */
   replacement: z.string().max(1024).default("***"),
 });
 
@@ -117,7 +117,7 @@ export const commonFields = {
     .describe("Names and texts that are written into each JSON record: {env: prod}."),
   key: z
     .string()
-    // No program writes a name with a blank in front, and people write one behind the colon.
+    // Accept `field: name`. No real field name begins with a space.
     .overwrite((key) => key.replace(/^field:(.*)$/s, (_, name: string) => `field:${name.trim()}`))
     .refine(isKey, '"none", "path", "field:<name>", or a text with variables')
     .default("none")
@@ -142,7 +142,7 @@ export const commonFields = {
     .describe("Reading is slowed down to this; nothing is dropped."),
 };
 
-/** A text without a variable would be the same key for the whole fleet: most likely it is a name that was mistyped. */
+/** A constant key would be the same for the whole fleet, so text without variables is probably a typo. */
 function isKey(key: string): boolean {
   if (key === "none" || key === "path") return true;
   if (key.startsWith("field:")) return FIELD_KEY.test(key);
@@ -184,7 +184,7 @@ const timePatternField = patternField.superRefine((text, context) => {
     );
 });
 
-/** The fields of an entry that say what a reader finds in a record. */
+/** The fields that determine the content of a record. */
 export const recordFields = {
   schema: z
     .enum(["logagent", "ecs", "otel"])
@@ -229,7 +229,7 @@ type Shape = z.output<z.ZodObject<typeof recordFields>> & {
   readonly fields: Readonly<Record<string, string>>;
 };
 
-/** `schema` and `jsonField` need no `"format": "json"` beside them. */
+/** `schema` and `jsonField` imply `"format": "json"`. */
 export function isJson({
   format,
   schema,
@@ -238,12 +238,12 @@ export function isJson({
   return format === "json" || schema !== undefined || jsonField !== undefined;
 }
 
-/** Fills in the default of `format`. It runs after the checks, which must tell a written `raw` from none. */
+/** Applies the default of `format`. Runs after the checks, which must distinguish an explicit `raw` from none. */
 export function withFormat<Fields extends Shape>(entry: Fields): Fields {
   return { ...entry, format: isJson(entry) ? "json" : "raw" };
 }
 
-/** Refuses fields that would do nothing, and names that would stand twice in a record. */
+/** Rejects fields that would have no effect, and names that would collide in a record. */
 export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
 
@@ -285,12 +285,12 @@ function checkNames(
   }
 }
 
-/** Is one field the other, or within it? */
+/** Whether two dotted names are equal, or one is nested in the other. */
 export function overlaps(a: string, b: string): boolean {
   return `${a}.`.startsWith(`${b}.`) || `${b}.`.startsWith(`${a}.`);
 }
 
-/** Abbreviations are refused: CST is in America, China and Cuba. */
+/** Abbreviations are rejected as ambiguous: CST is used in America, China and Cuba. */
 export function isTimeZone(timeZone: string): boolean {
   if (/^(?!utc|gmt)[a-z]{3}$/i.test(timeZone)) return false;
   try {

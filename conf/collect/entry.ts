@@ -8,18 +8,18 @@ export { entrySchema } from "./inputs/file.ts";
 export { journalEntrySchema } from "./inputs/journal.ts";
 export { syslogEntrySchema } from "./inputs/syslog.ts";
 
-/** Entries of all kinds have all of these, so that the rules for records need not know the kind. */
+/** Parsed entries of every kind have all the file fields, so that the pipeline need not check the kind. */
 type Fields = z.output<typeof entrySchema>;
 
 export type FileEntry = Fields & { readonly journal?: undefined; readonly syslog?: undefined };
-/** Its `path` is derived, and names no file: `journal:nginx.service`. */
+/** Its `path` is derived, not a file: `journal:nginx.service`. */
 export type JournalEntry = Fields & { readonly journal: Journal; readonly syslog?: undefined };
-/** Its `path` is derived, and names no file: `syslog:tcp://0.0.0.0:5514`. */
+/** Its `path` is derived, not a file: `syslog:tcp://0.0.0.0:5514`. */
 export type SyslogEntry = Fields & { readonly syslog: Syslog; readonly journal?: undefined };
 
 /** An entry that ships whole messages. */
 export type MessageEntry = JournalEntry | SyslogEntry;
-/** `path` is what an entry of any kind is known by. Code that takes it for a pattern of files asks for a {@link FileEntry}. */
+/** `path` identifies an entry of any kind. Code that treats it as a glob must take a {@link FileEntry}. */
 export type Entry = FileEntry | MessageEntry;
 
 export function isFileEntry(entry: Entry): entry is FileEntry {

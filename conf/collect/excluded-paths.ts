@@ -2,22 +2,22 @@ import { compileGlob, type Glob, matcherIn, matchesAny } from "../../base/patter
 import { clearNamesBefore } from "../../base/patterns/rotated-names.ts";
 import type { Entry } from "./entry.ts";
 
-/** What the field `excludePaths` of an entry leaves out of its `path`. */
+/** A matcher for an entry's `excludePaths`. */
 export interface ExcludedPaths {
-  /** Is a file at this path left out: by its own name, or by one that it had before rotation? */
+  /** Whether the file is excluded, by its current name or its name before rotation. */
   has(path: string): boolean;
-  /** Is all left out that is in this folder, and below it? */
+  /** Whether everything below this folder is excluded. */
   hasAllIn(folder: string): boolean;
 }
 
-/** Undefined: nothing is left out. Throws GlobError. */
+/** Undefined if the entry excludes nothing. Throws GlobError. */
 export function excludedPaths({
   excludePaths,
 }: Partial<Pick<Entry, "excludePaths">>): ExcludedPaths | undefined {
   if (excludePaths === undefined || excludePaths.length === 0) return undefined;
   const globs = excludePaths.flatMap(compileExcluded);
   const wholeFolders = globs.filter(({ segments }) => segments.at(-1)?.kind === "any-depth");
-  // One folder after another is asked about, with up to 100,000 names each.
+  // Queries arrive folder by folder, with up to 100,000 names each, so cache the last folder's matcher.
   let folder: string | undefined;
   let matches: ReturnType<typeof matcherIn>;
   return {
@@ -35,7 +35,7 @@ export function excludedPaths({
   };
 }
 
-/** With dot files, and with all that is in a folder that is named, or ends in "/". Throws GlobError. */
+/** Matches dot files too. A literal path, or one that ends in "/", also covers all below it. Throws GlobError. */
 export function compileExcluded(pattern: string): readonly Glob[] {
   const globs = compileGlob(pattern, { dot: true });
   const isFolder = pattern.endsWith("/") || globs.every(({ isLiteral }) => isLiteral);

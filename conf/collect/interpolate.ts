@@ -18,20 +18,22 @@ import {
   withoutVariables,
 } from "./variables.ts";
 
-/** `[a-z]` of a path pattern; what is escaped begins none. */
+/** Matches a glob's character classes, and escapes so that an escaped `[` is skipped. */
 const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
 const POD_HINT = ` (the names of a pod are known in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
 
-/** An entry as its agent runs it: with a refusal, as it was written. */
+/** The interpolated entry, or the original one if there is a refusal. */
 export interface FilledEntry extends EntryFinding {
   readonly entry: Entry;
 }
 
 /**
- * The entry with the values of its variables. They are text, also in a path, where a `*` of a value is no pattern. In `fields` an unknown
- * one stays as it is written: such text was valid before there were variables. So do the groups of `pathPattern`, for each file has its
- * own. `isLastGood`: the entry ran before, perhaps with a version that had no variables: its path then stays as it is written, too.
- * An entry that names its pods' namespace, pod or container gets the `pathPattern` that finds them.
+ * Interpolates an entry's variables. Values are literal text, so a `*` in a value is not a wildcard.
+ *
+ * Unknown variables in `fields` are kept, because such text was valid before variables existed. The groups of
+ * `pathPattern` are kept too, and are resolved per file. An entry that uses the pod variables gets a generated
+ * `pathPattern`. With `isLastGood`, unknown variables in the path are only a warning, because the entry may have run on
+ * a version without variables.
  */
 export function fillEntry(entry: Entry, variables: Variables, { isLastGood = false } = {}): FilledEntry {
   const ofAgent = withoutPodStandIns(variables);
@@ -47,7 +49,7 @@ export function fillEntry(entry: Entry, variables: Variables, { isLastGood = fal
   return filled.refusal === undefined ? filled : { ...filled, entry };
 }
 
-/** Its path is no pattern: it is derived again, from the field with its values. */
+/** Its path is not a glob. It is derived again from the interpolated `journal` or `syslog` field. */
 function fillMessageEntry(entry: MessageEntry, variables: Variables): FilledEntry {
   const source = fillSource(entry, variables);
   if ("refusal" in source) return { entry, ...source };
@@ -58,7 +60,7 @@ function fillMessageEntry(entry: MessageEntry, variables: Variables): FilledEntr
   };
 }
 
-/** A variable of the agent with such a name counts first: it did before there were those of pods. */
+/** An agent variable with the same name takes precedence, for backward compatibility. */
 function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): readonly string[] {
   const texts = [topic, ...(isText(key) ? [key] : []), ...Object.values(fields)];
   const used = texts.flatMap(variablesIn).map((name) => name.toLowerCase());
@@ -72,7 +74,7 @@ function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): Fil
   const inPath = pathRefusal(entry, variables);
   const refusal = (isLastGood ? undefined : inPath) ?? textRefusal(entry, known);
   if (refusal !== undefined) return { entry, refusal };
-  // Of two of one name that of the entry counts.
+  // A `pathPattern` group shadows an agent variable with the same name.
   const own = new Map([...variables].filter(([name]) => !ofFile.has(name)));
   const fill = (text: string) => fillIn(text, own, { isPartial: ofFile.size > 0 });
   const topic = fill(entry.topic);
@@ -127,7 +129,7 @@ function unknownInFields({ fields }: Entry, known: ReadonlySet<string>): readonl
   });
 }
 
-/** `${HOSTNAME}` works, and may have been meant for what a shell knows by that name. */
+/** Warns that `${HOSTNAME}` is the built-in `${hostname}`, not the environment variable. */
 function likeEnvironment({ path, topic, key }: Entry, variables: Variables): readonly string[] {
   const names = new Set([path, topic, key].flatMap(variablesIn));
   return [...names].flatMap((name) => {
@@ -138,12 +140,12 @@ function likeEnvironment({ path, topic, key }: Entry, variables: Variables): rea
   });
 }
 
-/** `none`, `path` and `field:<name>` have no variables. */
+/** Whether `key` is a template, rather than `none`, `path` or `field:<name>`. */
 function isText(key: string): boolean {
   return !key.startsWith("field:") && variablesIn(key).length > 0;
 }
 
-/** A clause that names those that nobody knows, and all that are known. */
+/** Describes the unknown variables in `text`, if any, and lists the known ones. */
 function unknownIn(text: string, known: ReadonlySet<string>): string | undefined {
   const unknown = variablesIn(text).filter((name) => !known.has(name.toLowerCase()));
   if (unknown.length === 0) return undefined;
@@ -157,7 +159,7 @@ const syslogSource = z.object({ syslog: syslogField });
 
 export type FilledSource = { readonly entry: MessageEntry } | { readonly refusal: string };
 
-/** The entry with the values of the variables in `journal` or `syslog`, and with the path that they give. The field is checked again. */
+/** Interpolates the `journal` or `syslog` field, validates it again, and derives the new path. */
 export function fillSource(entry: MessageEntry, variables: Variables): FilledSource {
   const source = entry.journal ?? entry.syslog;
   const used = Object.values(source).flat().map(String).flatMap(variablesIn);
@@ -176,7 +178,7 @@ export function fillSource(entry: MessageEntry, variables: Variables): FilledSou
     return { entry: { ...entry, journal, path: journalPath(journal) } };
   }
   const listen = withBrackets(fillIn(entry.syslog.listen, variables));
-  // The field would let it pass, as one that has yet to get its values.
+  // The schema would accept this, taking it for a value that is not interpolated yet.
   if (variablesIn(listen).length > 0)
     return {
       refusal: `with its variables, field "syslog.listen" is ${shownValue(listen)}, expected an address`,
@@ -195,7 +197,7 @@ function filled(fields: object, variables: Variables): object {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, fill(value)]));
 }
 
-/** One list serves hosts of both families: `${ip}` is an IPv6 address on some, and has no brackets of its own. */
+/** Adds or removes brackets as needed: `${ip}` is IPv4 on some hosts and IPv6 on others. */
 function withBrackets(listen: string): string {
   return listen.replace(/\/\/([\da-f.]*:[\da-f.:]*)(:\d+)$/i, "//[$1]$2").replace(/\[([\d.]+)\]/, "$1");
 }

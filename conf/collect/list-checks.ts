@@ -10,20 +10,20 @@ import { fillEntry } from "./interpolate.ts";
 import type { EntryCheck, EntryFinding } from "./parse-config.ts";
 import type { Variables } from "./variables.ts";
 
-/** What an agent holds a collect config against. */
+/** The agent settings that a collect config is validated against. */
 export interface ListRules {
-  /** Patterns of the paths that may be read. */
+  /** Globs for the paths that may be read. */
   readonly allow: readonly string[];
   readonly variables: Variables;
-  /** The type of its sink. Undefined: it is not known. */
+  /** The sink type, if known. */
   readonly sink?: string | undefined;
-  /** Its `sink.transactions.positionsTopic`. */
+  /** `sink.transactions.positionsTopic`. */
   readonly positionsTopic?: string | undefined;
 }
 
 /**
- * What an agent asks of an entry beyond its schema: `logagent run`, `logagent check` and `logctl put` ask the same. They are for one
- * list, whose entries they also hold against each other. `isLastGood`: as for {@link fillEntry}.
+ * The checks beyond the schema that `logagent run`, `logagent check` and `logctl put` share. They are stateful, to
+ * detect duplicates, so use them for one list only. For `isLastGood`, see {@link interpolateEntry}.
  */
 export function listChecks(
   { allow, variables, sink = "kafka", positionsTopic }: ListRules,
@@ -50,7 +50,7 @@ export function listChecks(
   return [check];
 }
 
-/** For entries whose variables have their values. */
+/** Expects interpolated entries. */
 function checksByKind(allow: {
   readonly patterns: readonly string[];
 }): (entry: Entry) => readonly EntryFinding[] {
@@ -63,7 +63,7 @@ function checksByKind(allow: {
   };
 }
 
-/** Two that are written differently may be the same on this agent. */
+/** Different paths can become equal after interpolation. */
 function uniquePaths(): EntryCheck {
   const seen = new Set<Entry["path"]>();
   return ({ path }) => {
@@ -73,7 +73,7 @@ function uniquePaths(): EntryCheck {
   };
 }
 
-/** Refuses what is no pattern in `excludePaths`, and warns of one that does not do what it is there for. */
+/** Rejects invalid globs in `excludePaths`, and warns about those that exclude nothing or everything. */
 export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {
   const warnings: string[] = [];
   for (const [index, pattern] of entry.excludePaths.entries()) {
@@ -81,7 +81,7 @@ export const excludedPatterns: EntryCheck<FileEntry> = (entry) => {
     const compiled = compiledOr(() => compileExcluded(pattern));
     if (compiled instanceof GlobError) return { refusal: `${name}: ${compiled.why}` };
     const paths = compiledOr(() => compileGlob(entry.path));
-    // Somebody else says what is wrong with the path.
+    // Another check reports an invalid path.
     if (paths instanceof GlobError) return {};
     if (!paths.some((path) => compiled.some((excluded) => mayOverlap(path, excluded)))) {
       warnings.push(`${name} and leaves out nothing, for the path leads elsewhere`);

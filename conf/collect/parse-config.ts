@@ -16,37 +16,37 @@ import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
 import type { Variables } from "./variables.ts";
 import { filterSlips, journalFiles, pathSlips, pathsAmongPatterns, ruleSlips } from "./warnings.ts";
 
-/** Entries in one collect config. */
+/** The maximum number of entries in a collect config. */
 export const ENTRIES_MAX = 10_000;
-/** Mistakes that one message names; the rest is counted. */
+/** Further issues are only counted in the message. */
 const SHOWN_ISSUES_MAX = 10;
 
-/** Names of the fields that an entry may have. */
+/** The fields that an entry of any kind may have. */
 export const ENTRY_FIELDS: readonly string[] = [...Object.keys(entrySchema.shape), ...MESSAGE_SOURCES];
-/** The same, and what says that an entry does not run. */
+/** The same, plus `off`, which disables an entry. */
 export const LIST_FIELDS: readonly string[] = [...ENTRY_FIELDS, "off"];
 
-/** What a further test says of one entry, in clauses. */
+/** The result of an additional check on one entry. */
 export interface EntryFinding {
-  /** The entry cannot be used. */
+  /** Why the entry is invalid. */
   readonly refusal?: string | undefined;
-  /** The refusal is about the agent's `allow`. */
+  /** The refusal is due to the agent's `allow`. */
   readonly isOutsideAllow?: boolean | undefined;
-  /** It can, and most likely does something else than was meant. */
+  /** Things that are valid, but probably unintended. */
   readonly warnings?: readonly string[];
 }
 
 export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
 
-/** One reason to refuse a config. */
+/** One reason to reject a config. */
 export interface Mistake {
   readonly message: string;
-  /** Identifies the mistake without the numbers of entries, which change when other entries come or go. */
+  /** Identifies the issue without entry numbers, which shift when other entries are added or removed. */
   readonly key: string;
   readonly isOutsideAllow?: boolean | undefined;
 }
 
-/** A collect config that cannot be used. The message names the first ten mistakes. */
+/** An invalid collect config. The message lists the first ten issues. */
 export class CollectConfigError extends CodedError<"EBADCONFIG"> {
   readonly mistakes: readonly Mistake[];
 
@@ -63,30 +63,27 @@ export class CollectConfigError extends CodedError<"EBADCONFIG"> {
 
 export interface CollectConfig {
   readonly entries: readonly Entry[];
-  /** Sentences that name the entry. */
+  /** Each names its entry. */
   readonly warnings: readonly string[];
 }
 
 export interface MergedConfig extends CollectConfig {
-  /** Its `entries` are the same ones, as they were written. */
+  /** Its `entries` are the raw forms of the entries above. */
   readonly merged: MergedList;
 }
 
 export interface ParseOptions {
   readonly checks?: readonly EntryCheck[];
-  /** The list is in the store, and not on its way there: what earlier versions took is read as it was meant, with a warning. */
+  /** The list is already in the store, so input that earlier versions accepted is fixed with a warning. */
   readonly isStored?: boolean;
 }
 
-/**
- * Reads a collect config whole, or throws CodedError "EBADCONFIG" whose message names every mistake (up to
- * 10) by entry and field. Nothing of a list with a mistake is used.
- */
+/** Parses a collect config. If any entry is invalid, rejects the whole list with CollectConfigError. */
 export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}): CollectConfig {
   return checkList(mergeLists([{ group: undefined, entries: readEntries(value) }]), options);
 }
 
-/** The same of a host's own list and those of its groups, in the order in which they count. A mistake is named with its group. */
+/** Merges and parses a host's own list and its groups' lists, given in order of precedence. */
 export function parseLists(
   lists: readonly { readonly group: string | undefined; readonly value: Uint8Array }[],
   options: ParseOptions & { readonly variables?: Variables } = {},
@@ -141,7 +138,7 @@ function pathTwice({ journal }: Entry, first: number): string {
   return `the same path is in entry ${first}, expected each path once${hint}`;
 }
 
-/** Where `off` is true or false, and the entry has a path, the merging has taken it away. Clauses on why it has not. */
+/** Explains why an entry still has `off`. Merging removes it if it is a boolean and the entry has a valid path. */
 function offMistakes({ off, ...fields }: Record<string, unknown>): readonly string[] {
   const source = messageSourceOf(fields);
   const parsed = parseEntry(fields);
@@ -150,7 +147,7 @@ function offMistakes({ off, ...fields }: Record<string, unknown>): readonly stri
   return [`field "off" has to be true or false, beside a "${source ?? "path"}"`];
 }
 
-/** One entry, if its fields are valid, and what is to be said of it, in clauses. */
+/** Parses and checks one entry. `entry` is undefined if it fails the schema. */
 function readEntry(
   written: unknown,
   {
@@ -199,7 +196,7 @@ function slipsIn(entry: Entry): EntryFinding {
   };
 }
 
-/** A name may have one; mostly JSON has made it of `"/logs\new"`, and the entry waits for a file for ever. */
+/** Legal in a file name, but usually a JSON escape as in `"/logs\new"`, so the entry would never match. */
 function controlCharacterInPath({ path }: Entry): EntryFinding {
   if (!/\p{Cc}/u.test(path)) return {};
   return {
@@ -209,13 +206,13 @@ function controlCharacterInPath({ path }: Entry): EntryFinding {
   };
 }
 
-/** The entries as they were written, of a value that is a JSON list; throws as {@link parseCollectConfig}. */
+/** Decodes a JSON list into raw entries. Throws like {@link parseCollectConfig}. */
 export function readEntries(value: Uint8Array, group?: string): readonly unknown[] {
   const refused = (problem: string) => badList(group === undefined ? problem : `group ${group}: ${problem}`);
   const decoded = decodeText(value);
   if ("problem" in decoded) throw refused(decoded.problem);
   const { text, encoding } = decoded;
-  // Other readers of the store, older agents among them, know UTF-8 alone.
+  // Other readers of the store, including older agents, only support UTF-8.
   if (encoding !== "utf-8") throw refused(`it is ${encoding.toUpperCase()}: save it as UTF-8`);
   if (text.trim() === "") throw refused("the value is empty, expected a JSON list ([] for no entries)");
   const error = findJsonError(text);
@@ -245,12 +242,12 @@ function badList(message: string): CollectConfigError {
   return new CollectConfigError([mistake(message)]);
 }
 
-/** Fields of an entry that hold patterns, alone, in a list or in objects. */
+/** The entry fields that contain regexes, at any depth. */
 const PATTERN_FIELDS = ["include", "exclude", "redact", "multiline"];
 
 /**
- * An entry of a list that is in the store already, where agents of an earlier version took a backspace in a pattern: JSON makes one of
- * `\b`, and the pattern matched nothing. It is read as the edge of a word, which was meant: to refuse the list would stop all of it.
+ * Converts backspaces in a stored entry's regexes to `\b`. Earlier versions accepted JSON's `"\b"`, which never
+ * matched. A word boundary was intended, and rejecting the list now would stop all of its entries.
  */
 export function withWordEdges(entry: unknown): {
   readonly entry: unknown;

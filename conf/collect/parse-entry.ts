@@ -1,4 +1,4 @@
-/** What people write for the fields `journal` and `syslog`, and what they should write. */
+/** An entry before validation. */
 
 import { type FieldIssue, type Parsed, parseFields, shownValue } from "../schema/field-issues.ts";
 import { isOneSlipAway, ourNameOf } from "../schema/suggestions.ts";
@@ -9,10 +9,10 @@ import { listenField, syslogField, syslogPath } from "./inputs/syslog.ts";
 import { isSection, MESSAGE_SOURCES, type MessageSource, messageSourceOf } from "./raw-entry.ts";
 
 const SCHEMAS = { path: entrySchema, journal: journalEntrySchema, syslog: syslogEntrySchema };
-/** What an entry that ships messages has for the fields that it may not name. */
+/** Values for the file fields that journal and syslog entries cannot set. */
 const UNUSED = { excludePaths: [], encoding: UTF_8, from: "beginning" as const };
 
-/** One entry of any kind, with its defaults and its `path`. */
+/** Parses an entry of any kind, applying defaults and deriving its `path`. */
 export function parseEntry(written: unknown): Parsed<Entry> {
   if (!isSection(written)) return parseFields(entrySchema, written);
   const mistaken = mistakenSource(written);
@@ -22,7 +22,7 @@ export function parseEntry(written: unknown): Parsed<Entry> {
   return { kind: "invalid", issues: parsed.issues.map((issue) => sourceIssue(issue, written)) };
 }
 
-/** The schema that an entry is held against. */
+/** The schema for a raw entry's input kind. */
 export function schemaOfEntry(written: unknown) {
   return SCHEMAS[messageSourceOf(written) ?? "path"];
 }
@@ -50,12 +50,12 @@ const EXAMPLES = {
   journal: '"journal": {} for the whole journal, or "journal": {"units": ["nginx.service"]}',
   syslog: '"syslog": {"listen": "udp://0.0.0.0:5514"}',
 };
-/** A protocol, a host and a port, of which any may be missing. */
+/** A protocol, host and port, each optional. */
 const LOOSE_ADDRESS = /^(?:([a-z]+):\/*)?(.*?)(?:(?:^|:)(\d+))?\/?$/i;
-/** What other programs have beside the address. */
+/** TLS options, which other shippers put next to the address. */
 const CERTIFICATE_FIELD = /^(?:tls|ssl|cert|key|ca)/i;
 
-/** Of an entry that does not name one source, in the right way. What else is wrong with it depends on the one that was meant. */
+/** Checks that an entry names exactly one input kind. Other errors depend on the kind, so this runs first. */
 export function mistakenSource(written: Written): FieldIssue | undefined {
   const [first, second] = ["path", ...MESSAGE_SOURCES].filter((name) => name in written);
   if (second !== undefined) {
@@ -71,7 +71,7 @@ export function mistakenSource(written: Written): FieldIssue | undefined {
   return { path: ["path"], sentence };
 }
 
-/** The issue that the schema has found, with what to write if that is plain. */
+/** Adds a suggested fix to a schema issue in a journal or syslog entry, where the intent is clear. */
 export function sourceIssue(issue: FieldIssue, written: Written): FieldIssue {
   const source = messageSourceOf(written);
   if (source === undefined) return issue;
@@ -89,7 +89,7 @@ export function sourceIssue(issue: FieldIssue, written: Written): FieldIssue {
   return meant === undefined ? issue : { ...issue, sentence: `${issue.sentence}: write ${meant}` };
 }
 
-/** `"journald": {…}`, `"type": "syslog"`, or `"units": […]` without the object around it. */
+/** Detects `"journald": {…}`, `"type": "syslog"`, and `"units": […]` outside its object. */
 function misnamedSource([name, value]: readonly [string, unknown]): readonly FieldIssue[] {
   if (name in entrySchema.shape) return [];
   const unknown = (hint: string) => [
@@ -145,7 +145,7 @@ function objectFor(source: MessageSource, value: unknown): string {
   return meant === undefined ? EXAMPLES[source] : `"${source}": ${JSON.stringify({ [name]: meant })}`;
 }
 
-/** As JSON. */
+/** The value that was probably intended, as JSON. */
 function meantValue(name: string, value: unknown): string | undefined {
   switch (name) {
     case "units":
@@ -165,7 +165,7 @@ function meantValue(name: string, value: unknown): string | undefined {
   }
 }
 
-/** What `514`, `:514`, `udp://*:514`, `tcp://::1:514` and `tls://0.0.0.0` may stand for. */
+/** The valid addresses that `514`, `:514`, `udp://*:514`, `tcp://::1:514` or `tls://0.0.0.0` could mean. */
 function listensFor(value: unknown): readonly string[] {
   if (typeof value !== "string" && typeof value !== "number") return [];
   const text = String(value)

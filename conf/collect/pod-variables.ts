@@ -1,37 +1,37 @@
-/** The kubelet puts the names of a pod into the path of its log. So they are variables of each file, as the groups of `pathPattern` are. */
+/** The kubelet encodes these names in a log's path, so they are per-file variables, like `pathPattern` groups. */
 import { asWritten, type Variables } from "./variables.ts";
 
 export const POD_VARIABLES: readonly string[] = ["namespace", "pod", "container"];
 
-/** No name in Kubernetes has a `_`. */
+/** Kubernetes names never contain `_`. */
 const NAME = "[^_/]+";
-/** An empty group. It tells our patterns from those that users wrote. */
+/** An empty group that marks a pattern as generated. */
 const OURS = "(?:)";
 
-/** By the kubelet's folder. `<name>` stands for a variable. */
+/** Keyed by the kubelet's folder. `<name>` is a variable. */
 const LAYOUTS: Readonly<Record<string, string>> = {
   // NAMESPACE_POD_UID/CONTAINER/0.log. A static pod has a hash in place of the UID.
   "/var/log/pods/": "<namespace>_<pod>_[^/]+/<container>/[^/]+$",
-  // POD_NAMESPACE_CONTAINER-ID.log. The kubelet cuts the end off a name of more than 255 bytes.
+  // POD_NAMESPACE_CONTAINER-ID.log. The kubelet truncates names longer than 255 bytes.
   "/var/log/containers/": "<pod>_<namespace>_<container>-[0-9a-f]{12,}\\.log$",
 };
 
 export const POD_FOLDERS: readonly string[] = Object.keys(LAYOUTS);
 
 /**
- * What an agent has among its variables if it finds the names of pods. Each stands for itself, until a file is known. The status shows
- * them like all others, and so `logctl` tells this agent from an older one.
+ * Placeholders that expand to themselves until the file is known. They appear among the variables in an agent's status,
+ * which tells `logctl` that the agent supports pod variables.
  */
 export const POD_STAND_INS: Variables = new Map(POD_VARIABLES.map((name) => [name, asWritten([name])]));
 
-/** The variables that have one value for the whole agent. */
+/** The variables that have a single value for the whole agent. */
 export function withoutPodStandIns(variables: Variables): Variables {
   return new Map([...variables].filter(([name, value]) => POD_STAND_INS.get(name) !== value));
 }
 
 /**
- * A `pathPattern` with a group for each of `names`, for the files of an entry's `path`. Undefined: they are in no folder of the kubelet.
- * That folder may be mounted below another one.
+ * Generates a `pathPattern` with a group for each of `names`. Undefined if `path` is not in one of the kubelet's
+ * folders, which may be mounted below a prefix.
  */
 export function podPattern(path: string, names: readonly string[]): string | undefined {
   const [folder, layout] = Object.entries(LAYOUTS).find(([one]) => path.includes(one)) ?? [];
@@ -39,7 +39,7 @@ export function podPattern(path: string, names: readonly string[]): string | und
   return layout && OURS + folder + layout.replace(/<(\w+)>/g, part);
 }
 
-/** Did {@link podPattern} make it? */
+/** Whether {@link podPattern} generated the pattern. */
 export function isPodPattern(pattern: string): boolean {
   return POD_FOLDERS.some((folder) => pattern.startsWith(OURS + folder));
 }

@@ -1,8 +1,8 @@
-/** An entry as JSON or YAML has it, before anybody has checked it. */
+/** Helpers for raw entries: parsed from JSON or YAML, but not validated. */
 import { journalField, journalPath } from "./inputs/journal.ts";
 import { syslogField, syslogPath } from "./inputs/syslog.ts";
 
-/** The fields that stand in place of `path`, in an entry that ships messages. */
+/** The fields that replace `path` in an entry that ships messages. */
 export const MESSAGE_SOURCES = ["journal", "syslog"] as const;
 
 export type MessageSource = (typeof MESSAGE_SOURCES)[number];
@@ -11,7 +11,7 @@ export function isSection(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Undefined: it is about files, if about anything. */
+/** Undefined for a file entry, or for a value that is not an entry. */
 export function messageSourceOf(written: unknown): MessageSource | undefined {
   return isSection(written) ? MESSAGE_SOURCES.find((name) => name in written) : undefined;
 }
@@ -20,7 +20,7 @@ export function isAboutFiles(written: unknown): boolean {
   return messageSourceOf(written) === undefined;
 }
 
-/** What it is known by: its `path`, or the one that is derived. Undefined: it has none, or a mistake in the field that would give it. */
+/** The entry's `path`, given or derived. Undefined if it is missing, or if the field it derives from is invalid. */
 export function pathOf(written: unknown): string | undefined {
   if (!isSection(written)) return undefined;
   if (typeof written.path === "string") return written.path;
@@ -38,12 +38,12 @@ export function pathOf(written: unknown): string | undefined {
   }
 }
 
-/** Whether a text has the form of a derived path. That of files begins with a slash or a variable. */
+/** Whether this is a derived path. File paths begin with a slash or a variable. */
 export function isDerivedPath(path: string): boolean {
   return MESSAGE_SOURCES.some((name) => path.startsWith(`${name}:`));
 }
 
-/** Its texts whose variables decide whether an agent takes it. */
+/** The strings whose variables determine whether an agent accepts the entry. */
 export function decidingTexts(entry: unknown): readonly string[] {
   if (!isSection(entry)) return [];
   const ofSource = MESSAGE_SOURCES.map((name) => entry[name]).flatMap((source) =>

@@ -1,23 +1,22 @@
-/** `${name}`, and `$${`, which stands for `${`. What has a comma in it is no variable but a choice of a path pattern. */
+/** `${name}`, or the escape `$${` for a literal `${`. Braces with a comma are a glob alternation instead. */
 const MARK = /\$\$\{|\$\{([^{},]*)\}/g;
 
-/** Before the key of records that had variables: their values may make a word of it that means something else. */
+/** Prefixes an interpolated record key, so that it can't be mistaken for `none`, `path` or `field:…`. */
 export const TEXT_KEY = "text:";
 
 /** Variables that every agent has. */
 export const BUILT_IN_VARIABLES: readonly string[] = ["hostname", "ip"];
 
-/** Variables by their names in lower case: case does not count. */
+/** Keyed by lower-case name, because variables are case-insensitive. */
 export type Variables = ReadonlyMap<string, string>;
 
-/** The names of the variables in a text, as they are written there. */
+/** The variable names in a text, in their original case. */
 export function variablesIn(text: string): readonly string[] {
-  // `matchAll` copies its pattern at each call, and most texts have no variable.
+  // Fast path: `matchAll` copies its regex on every call, and most texts have no variables.
   if (!text.includes("${")) return [];
   return [...text.matchAll(MARK)].flatMap(([, name]) => name ?? []);
 }
 
-/** What is left of a text without them. */
 export function withoutVariables(text: string): string {
   return text.replace(MARK, (written: string, name: string | undefined) =>
     name === undefined ? written : "",
@@ -25,8 +24,8 @@ export function withoutVariables(text: string): string {
 }
 
 /**
- * The text with the values of its variables. A variable without a value stays as it is written, and so does `$${` when the text is
- * filled in once more by others (`isPartial`), who find no variable in the values of these.
+ * Substitutes the variables in `text`, and keeps unknown ones. Use `isPartial` if the result will be interpolated
+ * again: it keeps `$${`, and escapes `${` in the substituted values.
  */
 export function fillIn(text: string, variables: Variables, { isPartial = false } = {}): string {
   if (!text.includes("${")) return text;
@@ -38,7 +37,7 @@ export function fillIn(text: string, variables: Variables, { isPartial = false }
   });
 }
 
-/** For messages: `${hostname}, ${ip}`. */
+/** Formats names for a message: `${hostname}, ${ip}`. */
 export function asWritten(names: Iterable<string>): string {
   return [...names].map((name) => `\${${name}}`).join(", ");
 }

@@ -1,13 +1,13 @@
 import type { AgentConfig } from "../agent/config.ts";
 import type { Entry, FileEntry } from "./entry.ts";
 
-/** A class of characters in a pattern, `[a-z]`, where no `\` stands before it. */
+/** An unescaped character class, such as `[a-z]`. */
 const CLASS = /(?<!\\)\[([^\]]*)\]/g;
-/** Fewer characters are a class more often than a word: `[Ee]rror`. A single letter or digit needs none: `App [1]` is a name. */
+/** Shorter runs are usually real classes (`[Ee]rror`), except for a single letter or digit (`App [1]`). */
 const WORD_CHARACTERS_MIN = 3;
 const SINGLE = /^[\p{L}\p{N}]$/u;
 
-/** What in an entry's path is valid, and most likely matches nothing that was meant; clauses. */
+/** Warnings for a path that is valid, but probably does not match what was intended. */
 export function pathSlips(path: string, notationIn = foreignNotation): readonly string[] {
   const slips: string[] = [];
   const blank = path.slice(path.trimEnd().length);
@@ -29,7 +29,7 @@ export function pathSlips(path: string, notationIn = foreignNotation): readonly 
   return slips;
 }
 
-/** A clause for a path that is meant for the journal. */
+/** Warns if a path points at the journal's binary files. */
 export function journalFiles({ path }: Pick<FileEntry, "path">): readonly string[] {
   if (!/^\/(?:var|run)\/log\/journal(?:\/|$)/.test(path)) return [];
   return [
@@ -37,7 +37,7 @@ export function journalFiles({ path }: Pick<FileEntry, "path">): readonly string
   ];
 }
 
-/** The same of the patterns that the agent's file allows; sentences. */
+/** Applies {@link pathWarnings} to the agent's `allow` option. */
 export function allowSlips({ allow }: Pick<AgentConfig, "allow">): readonly string[] {
   const notationIn = (pattern: string) => needlessVariable(pattern) ?? foreignNotation(pattern);
   return allow.flatMap((pattern) =>
@@ -46,15 +46,15 @@ export function allowSlips({ allow }: Pick<AgentConfig, "allow">): readonly stri
 }
 
 /**
- * Patterns of `include` and `exclude` that look like paths of files: other programs call so what we call `path` and `excludePaths`.
- * Clauses.
+ * Warns if `include` or `exclude` looks like a file path. Other shippers use these names for what we call `path` and
+ * `excludePaths`.
  */
 export function pathsAmongPatterns({
   path,
   include,
   exclude,
 }: Pick<FileEntry, "path" | "include" | "exclude">) {
-  // What two levels of the entry's own path begin is no text that its lines are likely to have.
+  // Log lines are unlikely to contain the first two components of the entry's own path.
   const [root = ""] = /^\/[^/]+\/[^/]+/.exec(path) ?? [];
   const isPath = (pattern: string) => root !== "" && pattern.startsWith(root);
   const slips = (field: string, instead: string, patterns: readonly string[]) =>
@@ -70,12 +70,11 @@ export function pathsAmongPatterns({
   ];
 }
 
-/** The pattern that matches the name with these brackets. */
 export function escapeBrackets(path: string): string {
   return path.replace(/(?<!\\)\[/g, "\\[");
 }
 
-/** People write classes in order, and no character twice: `[abc]`, `[0-9]`. */
+/** Whether bracketed text looks like a word. Real classes are sorted and have no repeats: `[abc]`, `[0-9]`. */
 function isWord(characters: string): boolean {
   if (SINGLE.test(characters)) return true;
   if (characters.length < WORD_CHARACTERS_MIN || /^[!^]|[-\\]/.test(characters)) return false;
@@ -83,20 +82,20 @@ function isWord(characters: string): boolean {
   return sorted !== characters.toLowerCase();
 }
 
-/** What was found in a path, and what is to be said of it. */
+/** A foreign syntax in a path, and the warning for it. */
 type Notation = readonly [found: RegExp, problem: (found: string) => string];
 
-/** `$HOSTNAME`, `%{host}`, `$(hostname)`, `{{ host }}`: variables of shells, templates and other log shippers. */
+/** `$HOSTNAME`, `%{host}`, `$(hostname)`, `{{ host }}`: variables in shells, templates and other log shippers. */
 const VARIABLE = /\{\{.*?\}\}|%\{[^{}]*\}|\$\([^()]*\)|(?<=[/._-])\$[A-Za-z_]\w*/;
 const OWN_VARIABLE = /(?<!\$)\$\{[^{},]*\}/;
 
 const isText = (found: string) => `${JSON.stringify(found)} in the path is plain text`;
 
-/** Each is valid in a pattern, and an entry with it would wait for its file for ever. The first that is found is told. */
+/** These are all valid in a glob, but would never match the intended file. Only the first hit is reported. */
 const NOTATIONS: readonly Notation[] = [
   [/[\u200b-\u200f\u2060\ufeff]/, () => "the path has an invisible character in it: type the path anew"],
   [
-    // An absolute path behind a comma, a blank or the dash of a YAML list.
+    // A second absolute path, after a comma, a space or a YAML list dash.
     /[,;:\s][-\s]*\/(?=[\w.*])/,
     () => "the path looks like several, and is one pattern: write each by itself, or a choice as {a,b}",
   ],
@@ -113,7 +112,7 @@ const NOTATIONS: readonly Notation[] = [
   ],
 ];
 
-/** A clause about what in a path is the notation of another program. */
+/** Warns if a path uses another program's syntax. */
 export function foreignNotation(path: string): string | undefined {
   for (const [pattern, problem] of NOTATIONS) {
     const [found] = pattern.exec(path) ?? [];
@@ -122,19 +121,19 @@ export function foreignNotation(path: string): string | undefined {
   return undefined;
 }
 
-/** A clause about a variable, of whatever notation, where there are none. */
+/** Warns about a variable, in any syntax, in a path that is not interpolated. */
 export function needlessVariable(path: string): string | undefined {
   const [found] = OWN_VARIABLE.exec(path) ?? VARIABLE.exec(path) ?? [];
   return found === undefined ? undefined : `${isText(found)}: only a collect config has variables`;
 }
 
-/** `/debug/i`, as JavaScript, Perl and sed write a pattern with its flags. */
+/** A regex literal with flags, as in JavaScript, Perl and sed: `/debug/i`. */
 const DELIMITED = /^\/(.+)\/([gimsuxy]+)$/s;
 const GROUP_REFERENCE = /\$\d|\$\{\w+\}|\\\d/;
-/** What no program calls a field, and people write around the name of one. */
+/** A field name that is quoted, bracketed or written as an expression. */
 const ODD_FIELD = /^field:(?:[$<["'{.]|.*\$\{)/;
 
-/** What in an entry's rules for lines is valid, and most likely finds nothing; clauses. */
+/** Warnings for line rules that are valid, but probably never match. */
 export function ruleSlips({ include, exclude, redact, key }: Entry): readonly string[] {
   const patterns = { include, exclude, redact: redact.map(({ pattern }) => pattern) };
   const slips = Object.entries(patterns).flatMap(([field, written]) =>
@@ -156,7 +155,7 @@ export function ruleSlips({ include, exclude, redact, key }: Entry): readonly st
   return slips;
 }
 
-/** Names of units that no unit can have, because several stand in one text; clauses. */
+/** Warns about several unit names in one string. */
 export function filterSlips({ journal }: Entry): readonly string[] {
   return (journal?.units ?? [])
     .filter((unit) => /[\s,]/.test(unit))

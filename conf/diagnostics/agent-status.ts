@@ -1,138 +1,137 @@
 import { z } from "zod";
 import { problemFields } from "./reported-problems.ts";
 
-/** The largest status value: a fleet of thousands writes them into a store with a quota. */
+/** Thousands of agents write their status to a store with a quota. */
 export const STATUS_BYTES_MAX = 16 * 1024;
 
-/** How many losses a status shows; the others are in the agent's loss journal. */
+/** The remaining losses are in the agent's loss journal. */
 export const STATUS_LOSSES_MAX = 5;
 
-/** How many tasks a status names; the rest shows in the totals and on the agent's own HTTP. */
+/** The remaining tasks appear in the totals and on the agent's HTTP endpoint. */
 export const STATUS_WORST_TASKS_MAX = 20;
 
-/** Slips of the config that a status tells; of further ones it says how many there are. */
+/** Further config warnings are only counted. */
 export const STATUS_WARNINGS_MAX = 5;
 
-/** Conflicts of groups that a status names; `logctl explain` shows all. */
+/** `logctl explain` shows all group conflicts. */
 export const STATUS_CONFLICTS_MAX = 5;
 
-/** The largest `accepts`, in bytes of its JSON: an agent with more than that leaves it out. */
+/** The limit on the JSON size of `accepts`. A larger one is omitted. */
 export const STATUS_ACCEPTS_BYTES_MAX = 4 * 1024;
 
-/** The longest value of a variable in a status, in characters. */
+/** Longer variable values are reported as null. */
 export const STATUS_VARIABLE_CHARACTERS_MAX = 100;
 
 /**
- * An agent at which nothing happens confirms its figures every ten minutes, and is given another one for it. Older figures
- * under a lease that is renewed are of an agent that hangs, or cannot write.
+ * An idle agent refreshes its status every ten minutes, and gets one minute of grace. An older status under a live
+ * lease means that the agent hangs or cannot write.
  */
 export const STATUS_AGE_MAX_MS = 660_000;
 
 const count = z.int().min(0);
 
-/** One run of an agent: tells two agents with the same identity apart. */
+/** Identifies one agent process, to distinguish agents with the same identity. */
 export const agentInstanceSchema = z.object({
-  /** Random, made when the process starts. */
+  /** Random, generated at startup. */
   id: z.string(),
   host: z.string(),
   pid: count,
 });
 
-/** One task in trouble, far behind, or without a file. */
+/** A task that has problems, is far behind, or has no file. */
 export const statusTaskSchema = z.object({
   path: z.string(),
   topic: z.string(),
-  /** Number of its entry in the applied config, from 1. Absent: an older agent, or a task that is on its way out. */
+  /** The entry's 1-based number in the applied config. Absent for older agents and for tasks that are stopping. */
   entry: count.optional(),
-  /** TaskState; any text, so that a state of a newer agent can be read. */
+  /** A TaskState. Any string is accepted, because newer agents may have more states. */
   state: z.string(),
-  /** Size of the files minus what is acknowledged. */
+  /** File sizes minus acknowledged bytes. */
   bytesBehind: count,
-  /** Of its oldest byte that was read and not acknowledged; 0 when there is none. Absent: an older agent. */
+  /** The age of the oldest unacknowledged byte that was read, or 0. Absent for older agents. */
   oldestUnackedAgeMs: z.number().min(0).optional(),
-  /** Reading waits for the entry's `rateLimit`. */
+  /** Reading is throttled by the entry's `rateLimit`. */
   isHeldByRate: z.boolean().optional(),
   ...problemFields,
 });
 
-/** Bytes that nobody can ship any more. */
+/** Bytes that can no longer be shipped. */
 export const statusLossSchema = z.object({
   path: z.string(),
   from: count,
-  /** "unknown": nobody saw how many there were, perhaps none. */
+  /** "unknown" if the size of the loss is unknown. It may be zero. */
   to: z.union([count, z.literal("unknown")]),
   reason: z.string(),
-  /** When it was noticed, ISO 8601 in UTC. */
+  /** When the loss was detected (ISO 8601, UTC). */
   at: z.string(),
 });
 
 const configFailureSchema = z.object({
   revision: count,
   reason: z.string(),
-  /** Of the lists that were refused. */
+  /** The digest of the rejected lists. */
   digest: z.string().optional(),
-  /** Stays the same while the same entries have the same mistakes, wherever they stand in the lists. Absent: an older agent. */
+  /** Stable while the same entries have the same errors, regardless of their positions. Absent for older agents. */
   mistakesDigest: z.string().optional(),
 });
 
 /** One of the lists that an agent runs. */
 export const statusSourceSchema = z.object({
-  /** Absent: its own list. */
+  /** Absent for the host's own list. */
   group: z.string().optional(),
-  /** mod_revision of the key. */
+  /** The key's mod_revision. */
   revision: count,
-  /** The value is that of a rollout, from the staged key. */
+  /** The value comes from a rollout's staged key. */
   staged: z.literal(true).optional(),
 });
 
-/** What the agent holds a collect config against, so that who puts one hears at once what the agent would say. */
+/** What the agent validates a collect config against, so that `logctl put` can run the same checks in advance. */
 export const statusAcceptsSchema = z.object({
-  /** Its option `allow`. */
+  /** The agent's `allow` option. */
   allow: z.array(z.string()),
-  /** By their names in lower case, `hostname` and `ip` among them; null: the value is long, or by its name a secret. */
+  /** Keyed by lower-case name, including `hostname` and `ip`. Null if the value is long or named like a secret. */
   variables: z.record(z.string(), z.string().nullable()),
-  /** The type of its sink, if that has no transactions. */
+  /** The sink type, if that sink has no transactions. */
   sink: z.string().optional(),
-  /** Its option `sink.transactions.positionsTopic`, if that is set. */
+  /** `sink.transactions.positionsTopic`, if set. */
   positionsTopic: z.string().optional(),
 });
 
 /**
- * The value of `<key's folder>/status`, which an agent writes under its lease: on change, a second after it, and every ten
- * seconds to ten minutes while figures change (an agent at which nothing happens confirms its figures every ten minutes).
- * Readers ignore fields they do not know, so that a newer agent shows in an older `logctl`; hence the objects are not
- * strict.
+ * The value of an agent's status key, written under its lease: a second after a state change, and otherwise every ten
+ * seconds to ten minutes, depending on activity. The objects are not strict, so that an older `logctl` can read a newer
+ * agent's status.
  */
 export const agentStatusSchema = z.object({
-  /** Of the logagent package. */
+  /** The logagent package version. */
   version: z.string(),
   /** The agent's identity. */
   ip: z.string(),
-  /** The machine's address, if `ip: auto` goes by another identity. */
+  /** The machine's address, if `ip: auto` has chosen a different identity. */
   address: z.string().optional(),
-  /** Absent: an agent older than this field. */
+  /** Absent for older agents. */
   instance: agentInstanceSchema.optional(),
-  /** When the process started, ISO 8601 in UTC. */
+  /** When the process started (ISO 8601, UTC). */
   startedAt: z.string(),
-  /** When the figures were taken, ISO 8601 in UTC, by the agent's clock. */
+  /** When the stats were collected, by the agent's clock (ISO 8601, UTC). */
   asOf: z.string().optional(),
-  /** Those in the agent's own file. Absent: the agent follows no groups. It is older, or its keys have no place for them. */
+  /** The groups in the agent's config file. Absent if the agent's version or key layout does not support groups. */
   groups: z.array(z.string()).optional(),
   config: z.object({
-    /** mod_revision of the collect config that runs; of several keys, the newest. 0: none yet. */
+    /** The highest mod_revision among the keys of the running config, or 0 if there is none yet. */
     applied: count,
-    /** Of the lists that run (fleet/host-lists.ts). Absent: none yet, or an agent that knows no groups. */
+    /** The digest of the running lists (see `hostLists`). Absent if there are none yet, or without group support. */
     digest: z.string().optional(),
-    /** The lists that run, in the order in which they count. Absent: its own plain key at `applied`, or none. */
+    /** The running lists, in order of precedence. Absent if only the host's plain key runs, or nothing. */
     sources: z.array(statusSourceSchema).optional(),
-    /** Paths on which two of its groups disagree; the first group counts. Absent: none. */
+    /** Paths on which two groups disagree. The first group wins. Absent if there are none. */
     conflicts: z.array(z.object({ path: z.string(), groups: z.tuple([z.string(), z.string()]) })).optional(),
-    /** The newest revision that was refused, while the applied one kept running. */
+    /** The newest rejected revision. The applied config keeps running. */
     failed: configFailureSchema.optional(),
-    /** What in the applied one most likely does something else than was meant, as sentences. Absent: nothing, or an older agent. */
+    /** Warnings about the applied config. Absent if there are none, and for older agents. */
     warnings: z.array(z.string()).optional(),
   }),
-  /** Sums over all tasks; bytes are of the files, newlines included; counters since the start. */
+  /** Sums over all tasks. Byte counts are file bytes including newlines. Counters start with the process. */
   totals: z.object({
     tasks: count,
     files: count,
@@ -141,26 +140,26 @@ export const agentStatusSchema = z.object({
     linesAcked: count,
     bytesBehind: count,
     bytesLost: count,
-    /** Losses of unknown extent. Absent: an agent older than this field. */
+    /** Losses of unknown size. Absent for older agents. */
     lossesUnknown: count.optional(),
-    /** Failed tries to deliver. Absent: an agent older than this field. */
+    /** Failed delivery attempts. Absent for older agents. */
     sinkErrors: count.optional(),
-    /** Of the oldest byte in the agent that was read and not acknowledged; 0 when there is none. */
+    /** The age of the oldest unacknowledged byte that was read, or 0. */
     oldestUnackedAgeMs: z.number().min(0),
   }),
-  /** Lines acknowledged in a second, over the last ten to twenty. Absent: an older agent, or one that has just started. */
+  /** Acknowledged lines, averaged over the last 10 to 20 seconds. Absent just after startup and for older agents. */
   linesPerSecond: z.number().min(0).optional(),
   /** The tasks with problems first, then those furthest behind, then those without a file. */
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
-  /** The newest first, those of earlier runs among them. Absent: an agent older than this field. */
+  /** Newest first, including earlier runs. Absent for older agents. */
   losses: z.array(statusLossSchema).max(STATUS_LOSSES_MAX).optional(),
-  /** Names of the collect config's fields that this agent understands. */
+  /** The collect config fields that this agent supports. */
   knownFields: z.array(z.string()),
-  /** Absent: an older agent, or more than {@link STATUS_ACCEPTS_BYTES_MAX}. */
+  /** Absent for older agents, or if larger than {@link STATUS_ACCEPTS_BYTES_MAX}. */
   accepts: statusAcceptsSchema.optional(),
-  /** Problems of the whole agent, as codes of problems.ts ("identity-conflict", "topic-waiting:web"). */
+  /** Agent-wide problems, as codes from problems.ts ("identity-conflict", "topic-waiting:web"). */
   flags: z.array(z.string()),
-  /** A sentence for some of the flags, by flag. */
+  /** Messages for some of the flags, keyed by flag. */
   details: z.record(z.string(), z.string()).optional(),
 });
 

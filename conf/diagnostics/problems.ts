@@ -15,7 +15,7 @@ export type ProblemParams = Readonly<Record<string, string | number | boolean | 
 
 export interface ProblemDefinition {
   readonly severity: Severity;
-  /** What the code means. It is also the message if there is no `message`. */
+  /** What the code means. Also the default `message`. */
   readonly summary: string;
   readonly message?: (params: never) => string;
   readonly advice: string;
@@ -43,7 +43,7 @@ interface AtAddress {
 interface FileError extends AtPath, Reason {
   readonly action: string;
   readonly errno?: string | undefined;
-  /** Where the path leads, if that is somewhere else. */
+  /** The symlink target, if any. */
   readonly target?: string | undefined;
 }
 /** `error` is a Kafka error name or an errno. `reason` is the sink's complete message, which names the topic and the broker. */
@@ -918,7 +918,7 @@ const FLEET = {
   },
 } as const satisfies Record<string, ProblemDefinition>;
 
-/** By the headings of the reference page. */
+/** Keyed by the headings of the reference page. */
 export const PROBLEM_SECTIONS = {
   "Fleet and config": FLEET,
   "The agent as a whole (flags)": AGENT,

@@ -4,13 +4,13 @@ import { z } from "zod";
 import { definitionOf, type Problem, type ProblemParams } from "./problems.ts";
 
 const problemDetailSchema = z.object({
-  /** A code of problems.ts. Any text, because a newer agent has more codes. */
+  /** A code from problems.ts. Any string is accepted, because newer agents have more codes. */
   code: z.string(),
   /** For readers that do not know the code. */
   severity: z.string(),
-  /** As in the table, for the same readers. */
+  /** Copied from the problem's definition, for the same readers. */
   isInputDown: z.boolean().optional(),
-  /** A later type of value must not make the whole status unreadable. */
+  /** A future parameter type must not make the whole status unreadable. */
   params: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])).catch({}),
 });
 
@@ -25,7 +25,7 @@ export const problemFields = {
 export type ProblemDetail = z.output<typeof problemDetailSchema>;
 export type ReportedProblems = z.output<z.ZodObject<typeof problemFields>>;
 
-/** `clip` bounds each text. */
+/** `clip` truncates each string. */
 export function reportProblems(
   problems: readonly Problem[],
   clip = (text: string): string => text,

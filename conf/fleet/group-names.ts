@@ -4,7 +4,7 @@ import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { findJsonError } from "../schema/json-syntax.ts";
 
-/** Groups in an agent's file, and as many again in the store. The agent reads all of them in one transaction of at most 128 operations. */
+/** The limit for an agent's config file, and again for the store. All groups must fit into one 128-operation txn. */
 export const GROUPS_MAX = 32;
 
 const EXPECTED_NAME = "a name of up to 63 of a-z A-Z 0-9 . _ - that begins with a letter or a digit";
@@ -17,10 +17,7 @@ export function isGroupName(name: string): boolean {
   return GROUP_NAME.test(name);
 }
 
-/**
- * The value of an agent's key `groups`: a JSON list of names, or the names with commas or blanks between them.
- * Throws CodedError "EBADCONFIG".
- */
+/** Parses an agent's `groups` key: a JSON list, or names separated by commas or spaces. Throws CodedError "EBADCONFIG". */
 export function parseGroupNames(value: Uint8Array): readonly string[] {
   const names = writtenNames(value);
   if (names.length > GROUPS_MAX) throw badGroups(`there are ${names.length}, expected at most ${GROUPS_MAX}`);

@@ -1,16 +1,15 @@
-/** Which lists does a host run? The agent and `logctl` ask this one function, so they cannot disagree. */
+/** Determines which lists a host runs. The agent and `logctl` share this code, so they cannot disagree. */
 import { errorMessage } from "../../base/errors.ts";
 import { parseGroupNames } from "./group-names.ts";
 import { ALL, groupListKey, type HostKeys, stagedKey, switchKey } from "./keys.ts";
 import { digestOf, isReached, readStaged, readSwitch } from "./staging.ts";
 
-/** What the store has under a key. */
 export interface Stored {
   readonly value: Uint8Array;
   readonly modRevision: number;
 }
 
-/** Keys as of one revision. A Map is one. */
+/** The keys at one revision. A Map satisfies this interface. */
 export interface Snapshot {
   get(key: string): Stored | undefined;
 }
@@ -18,37 +17,37 @@ export interface Snapshot {
 export interface Host {
   readonly ip: string;
   readonly keys: HostKeys;
-  /** Those in the agent's own file. */
+  /** The groups in the agent's config file. */
   readonly groups: readonly string[];
 }
 
-/** The value of a key that counts for a host. */
+/** The effective value of a key for one host. */
 export interface Source {
-  /** The plain key, also for a staged value. */
+  /** The plain key, even for a staged value. */
   readonly key: string;
-  /** Of the plain key, or of the staged one. */
+  /** The mod_revision of the key that the value came from, plain or staged. */
   readonly revision: number;
   readonly value: Uint8Array;
   readonly isStaged: boolean;
 }
 
 export interface ListSource extends Source {
-  /** Undefined: the host's own list. */
+  /** Undefined for the host's own list. */
   readonly group: string | undefined;
 }
 
 export interface HostLists {
-  /** In the order in which they count, `all` last. With a refusal, those of its file. */
+  /** In order of precedence, `all` last. If there is a refusal, the groups from the store are missing. */
   readonly groups: readonly string[];
-  /** Its key `groups`. */
+  /** The host's `groups` key. */
   readonly membership: Source | undefined;
-  /** Why the membership cannot be used. The host then keeps what it runs. */
+  /** Why the membership is invalid. The host then keeps its current config. */
   readonly refusal: string | undefined;
-  /** Those that are there, in the order in which they count. */
+  /** The lists that exist, in order of precedence. */
   readonly lists: readonly ListSource[];
-  /** The newest of all these keys; 0: there is none. */
+  /** The highest revision of these keys, or 0 if there are none. */
   readonly revision: number;
-  /** Of what the lists say, and not of where or when. A status has it, so that `logctl` knows who runs what the keys say. */
+  /** Depends on the lists' content, not their revisions. Statuses include it, so `logctl` can tell who is up to date. */
   readonly digest: string;
 }
 
@@ -71,7 +70,7 @@ export function hostLists(host: Host, snapshot: Snapshot): HostLists {
   return { groups, membership, refusal, lists, revision, digest: digestOfLists(lists, refused) };
 }
 
-/** The id of the rollout that has reached the host. */
+/** The id of the rollout that has reached the host, if any. */
 export function rolloutAt(host: Host, snapshot: Snapshot): string | undefined {
   const stored = snapshot.get(switchKey(host.keys.prefix));
   const rollout = stored && cachedSwitch(stored.value);
@@ -90,10 +89,10 @@ export function digestOfLists(
   return lastDigest.digest;
 }
 
-/** Hosts that follow one another mostly run the same lists. */
+/** Consecutive hosts usually run the same lists. */
 let lastDigest: { readonly text: string; readonly digest: string } | undefined;
 
-/** The value of a key for a host that this rollout has reached; undefined in `rollout`: none has. */
+/** The effective value of a key for a host. `rollout` is the rollout that has reached the host, if any. */
 export function sourceOf(
   key: string,
   { snapshot, rollout }: { readonly snapshot: Snapshot; readonly rollout: string | undefined },
@@ -120,7 +119,7 @@ function namesIn(membership: Source | undefined): { names: readonly string[]; re
   }
 }
 
-/** `logctl` asks for thousands of hosts, and they share the values of their groups. */
+/** Memoizes by buffer identity: `logctl` evaluates thousands of hosts that share their groups' values. */
 function cached<Result>(compute: (value: Uint8Array) => Result): (value: Uint8Array) => Result {
   const results = new WeakMap<Uint8Array, { readonly result: Result }>();
   return (value) => {

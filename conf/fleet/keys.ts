@@ -1,10 +1,10 @@
-/** Where a fleet keeps what in the store. Agents and `logctl` share this layout; docs/fleet.md draws it. */
+/** The layout of a fleet's keys in the store, shared by agents and `logctl`. See docs/fleet.md. */
 
 /** The group that every agent belongs to. */
 export const ALL = "all";
 export const CONFIG_NAME = "collect_config";
 export const GROUPS_NAME = "groups";
-/** Behind a key: where a rollout keeps the key's next value. */
+/** The suffix of the key under which a rollout stages another key's next value. */
 const STAGED_SUFFIX = ".next";
 
 /**
@@ -16,29 +16,28 @@ export function reservedIdentity(ip: string): string | undefined {
   return `the identity "${ip}" is reserved: its keys would be among those of the groups, and its login could change their lists`;
 }
 
-/** The keys of one agent, and the prefix ("/logagent") of its fleet. */
+/** The keys of one agent, and its fleet's prefix ("/logagent"). */
 export interface HostKeys {
   readonly prefix: string;
-  /** Its own list. */
+  /** The host's own collect config. */
   readonly list: string;
-  /** The names of its groups. */
+  /** The host's group names. */
   readonly groups: string;
-  /** The folder where `logctl plan` asks it, with a slash at its end. */
+  /** The prefix for queries to the agent, with a trailing slash. */
   readonly questions: string;
 }
 
-/** Of the agent `ip`, whose own list has the usual key unless `list` says otherwise. */
 export function hostKeys(prefix: string, ip: string, list = `${prefix}/${ip}/${CONFIG_NAME}`): HostKeys {
   return { prefix, list, groups: `${prefix}/${ip}/${GROUPS_NAME}`, questions: `${prefix}/${ip}/questions/` };
 }
 
-/** The prefix in an agent's `store.key`. Undefined: the identity is no folder in it, so there is no place for groups. */
+/** The fleet prefix in an agent's `store.key`. Undefined if the key has no `/%s/`, which rules out groups. */
 export function prefixOfTemplate(template: string): string | undefined {
   const at = template.indexOf("/%s/");
   return at === -1 ? undefined : template.slice(0, at);
 }
 
-/** The folder of all groups, with a slash at its end. */
+/** The prefix of all groups, with a trailing slash. */
 export function groupsFolder(prefix: string): string {
   return `${prefix}/${GROUPS_NAME}/`;
 }
@@ -47,17 +46,17 @@ export function groupListKey(prefix: string, group: string): string {
   return `${groupsFolder(prefix)}${group}/${CONFIG_NAME}`;
 }
 
-/** The folder of the group `all`, with a slash at its end. Every agent watches it. */
+/** The prefix of the group `all`, with a trailing slash. Every agent watches it. */
 export function commonFolder(prefix: string): string {
   return `${groupsFolder(prefix)}${ALL}/`;
 }
 
-/** Where a console asks for fresh statuses: see figures-wish.ts. */
+/** The key with which a console requests more frequent statuses. See stats-request.ts. */
 export function figuresKey(prefix: string): string {
   return `${commonFolder(prefix)}figures`;
 }
 
-/** The one small key that makes staged values valid. */
+/** The key that activates staged values. See staging.ts. */
 export function switchKey(prefix: string): string {
   return `${commonFolder(prefix)}rollout`;
 }
@@ -67,8 +66,8 @@ export function stagedKey(key: string): string {
 }
 
 /**
- * Where an agent notes that the store has had this key. It lies outside the fleet's prefix, so that it stays when the keys are
- * deleted, and is in no listing of them.
+ * The marker with which an agent records that the store once had `key`. It is outside the fleet's prefix, so it
+ * survives deleting the fleet's keys and doesn't appear in their listings.
  */
 export function seenKey(key: string): string {
   return `/.logagent/seen${key}`;
@@ -84,7 +83,7 @@ export function keyOfSetting(prefix: string, setting: Setting): string {
   return hostKeys(prefix, setting.ip)[setting.kind === "host list" ? "list" : "groups"];
 }
 
-/** What a key sets, or will set if it is a staged one. Undefined: it is any other key. */
+/** The setting that a plain or staged key holds. Undefined for any other key. */
 export function settingOfKey(
   prefix: string,
   key: string,

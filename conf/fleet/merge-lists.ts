@@ -3,45 +3,45 @@ import { escapeGlob } from "../../base/patterns/glob.ts";
 import { isSection, pathOf } from "../collect/raw-entry.ts";
 import { fillIn, type Variables } from "../collect/variables.ts";
 
-/** A list as JSON has it. Nobody has checked its entries yet. */
+/** A list whose entries have not been validated. */
 export interface WrittenList {
-  /** Undefined: the host's own list. */
+  /** Undefined for the host's own list. */
   readonly group: string | undefined;
   readonly entries: readonly unknown[];
 }
 
-/** An entry, and where it stands. */
+/** A raw entry and its position. */
 export interface PlacedEntry {
   readonly group: string | undefined;
-  /** In its list, from 1. */
+  /** 1-based, within its list. */
   readonly number: number;
-  /** Without `off`, if that is true or false. */
+  /** The raw entry, without `off` if that is a boolean. */
   readonly written: unknown;
-  /** As it is written, or derived from what is written. Undefined: it has none. */
+  /** The given or derived path, if any. */
   readonly path: string | undefined;
   readonly isOff: boolean;
 }
 
-/** Two groups that say different things of a path. */
+/** Two groups with different entries for the same path. */
 export interface Conflict {
   readonly path: string;
-  /** The first one counts. */
+  /** The first one wins. */
   readonly groups: readonly [string, string];
 }
 
 export interface MergedList {
-  /** What runs, in the order in which it counts. */
+  /** The entries to run, in order of precedence. */
   readonly entries: readonly PlacedEntry[];
-  /** Those that are off, and count. */
+  /** The effective entries that are disabled. */
   readonly off: readonly PlacedEntry[];
-  /** Those that do not count, because an earlier list has their path. */
+  /** The entries that an earlier list overrides. */
   readonly hidden: readonly { readonly entry: PlacedEntry; readonly by: PlacedEntry }[];
   readonly conflicts: readonly Conflict[];
 }
 
 /**
- * One list out of several: for each path, the first list that has it counts. Paths are compared with the values of `variables`.
- * A path that stands twice in one list stays twice, so that the check of the entries names it.
+ * Merges lists: for each interpolated path, the first list that has it wins. Duplicates within one list are kept, so
+ * that validation reports them.
  */
 export function mergeLists(lists: readonly WrittenList[], variables: Variables = new Map()): MergedList {
   const values = pathValues(variables);
@@ -63,14 +63,14 @@ export function mergeLists(lists: readonly WrittenList[], variables: Variables =
   };
 }
 
-/** In a path, the value of a variable is text and no pattern. */
+/** Escapes the values for use in a glob. */
 export function pathValues(variables: Variables): Variables {
   return new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
 }
 
 /**
- * The host's own entries that are off, and hide nothing. A group's entry may be off for other hosts, and an entry with a topic may rest for
- * a while: these are left out.
+ * The host's own `off` entries that override nothing. Excludes group entries, which may affect other hosts, and entries
+ * with a topic, which may just be paused.
  */
 export function idleOffEntries({ off, hidden }: MergedList): readonly PlacedEntry[] {
   const effective = new Set(hidden.map(({ by }) => by));
@@ -80,7 +80,7 @@ export function idleOffEntries({ off, hidden }: MergedList): readonly PlacedEntr
   );
 }
 
-/** Who turns an entry off, or writes one for a single host, means to differ. */
+/** Disabling an entry, or overriding it for one host, is deliberate and not a conflict. */
 function conflictOf({ entry, by }: MergedList["hidden"][number]): readonly Conflict[] {
   if (by.group === undefined || entry.group === undefined || by.path === undefined || by.isOff) return [];
   const isSame = !entry.isOff && isDeepStrictEqual(entry.written, by.written);

@@ -1,6 +1,6 @@
 /**
- * How many keys change at once. A rollout writes each new value beside the old one, where it does nothing. Then one small key, the
- * switch, says for which share of the hosts the new values count. What a host runs follows from the keys alone.
+ * Changes many keys atomically. A rollout stages each new value next to the old one, where it has no effect. One small
+ * key, the switch, then sets the share of hosts that use the staged values. What a host runs depends only on the keys.
  */
 
 import { hash } from "node:crypto";
@@ -9,9 +9,9 @@ import { jsonOf } from "../../base/text/json.ts";
 
 /** The value of the switch. Readers ignore other fields. */
 const switchSchema = z.object({
-  /** Of the rollout. */
+  /** The rollout's id. */
   id: z.string().min(1),
-  /** Hosts whose place is below it run the staged values. Not whole, in a small fleet. */
+  /** Hosts below this percentile run the staged values. It can be fractional in a small fleet. */
   percent: z.number().min(0).max(100),
 });
 
@@ -19,26 +19,26 @@ const switchSchema = z.object({
 const stagedSchema = z.object({
   /** The id of its rollout. */
   rollout: z.string(),
-  /** The digest of the value that it replaces; null: there was none. So a put in the middle of a rollout counts at once. */
+  /** The digest of the value that it replaces, or null. A put during the rollout thus takes effect immediately. */
   replaces: z.string().nullable(),
-  /** Null: the key goes. */
+  /** Null deletes the key. */
   value: z.string().nullable(),
 });
 
 export type Switch = Readonly<z.output<typeof switchSchema>>;
 export type Staged = Readonly<z.output<typeof stagedSchema>>;
 
-/** Undefined: there is none, or it cannot be read. The plain keys count then. */
+/** Undefined if missing or invalid, in which case the plain keys apply. */
 export function readSwitch(value: Uint8Array | undefined): Switch | undefined {
   return value && switchSchema.safeParse(jsonOf(value)).data;
 }
 
-/** Undefined: as for {@link readSwitch}. */
+/** Undefined if missing or invalid. */
 export function readStaged(value: Uint8Array | undefined): Staged | undefined {
   return stagedSchema.safeParse(jsonOf(value)).data;
 }
 
-/** Where a host stands in a rollout, in [0, 100). Each rollout has other hosts in front. */
+/** A host's position in a rollout, in [0, 100). Each rollout has a different order. */
 export function placeOf(host: { readonly ip: string }, rollout: Pick<Switch, "id">): number {
   return (hash("sha256", `${rollout.id}\n${host.ip}`, "buffer").readUIntBE(0, 6) / 2 ** 48) * 100;
 }
@@ -47,7 +47,7 @@ export function isReached(host: { readonly ip: string }, rollout: Switch): boole
   return placeOf(host, rollout) < rollout.percent;
 }
 
-/** 16 hex digits that tell values apart. */
+/** The first 16 hex digits of the SHA-256. */
 export function digestOf(value: Uint8Array | string): string {
   return hash("sha256", value).slice(0, 16);
 }

@@ -1,6 +1,7 @@
 /**
- * "Show me the lines of this task." The console asks as question.ts says, and keeps the lease while somebody looks. The agent answers with
- * the hash of a secret, and then posts its lines to the console with that secret. So neither a line nor the secret is ever in the store.
+ * The live tail query (see query.ts). The console keeps its lease alive while a user is watching. The agent responds
+ * with the hash of a secret, and then posts lines to the console with that secret, so neither the lines nor the secret
+ * ever reach the store.
  */
 
 import { z } from "zod";
@@ -8,41 +9,41 @@ import { jsonOf } from "../../base/text/json.ts";
 import { boundedJson } from "./query.ts";
 import { UNTRUSTED_ITEMS_MAX, untrustedValue } from "./untrusted-json.ts";
 
-/** What one look may take of a task. The rest is skipped, and counted. */
+/** The limits of one live tail. Lines beyond the rate limits are skipped and counted. */
 export const TAIL_LIMITS = { linesPerSecond: 100, bytesPerSecond: 128 * 1024, lineBytes: 8 * 1024 } as const;
-/** Of one row of the request's body: the bytes of two seconds, each escaped to six, and the frames around them. */
+/** The limit for one row of the request body: two seconds of data at six bytes per escaped byte, plus framing. */
 export const TAIL_ROW_BYTES_MAX = 2 * 1024 * 1024;
-/** An agent sends a row this often at least, so that each side notices when the other has gone. */
+/** An agent sends a row at least this often, so that both sides detect a dead peer. */
 export const TAIL_BEAT_MS = 5_000;
-/** An agent posts to `agents/lines/ID` below the console's address. No question can send it to a path that ends otherwise. */
+/** An agent posts to `agents/lines/ID` under the console's URL. A query cannot change that suffix. */
 export const TAIL_DOOR = "lines";
 
 const count = z.int().min(0);
 
 const requestSchema = z.object({
-  /** Of the task's entry. */
+  /** The path of the task's entry. */
   path: z.string(),
   /** The console's address. */
   url: z.string(),
-  /** Tells the console which look a connection is for. */
+  /** Tells the console which live tail a connection belongs to. */
   id: z.string().regex(/^[0-9a-f]{1,64}$/),
 });
 
 const answerSchema = z.union([
   /** SHA-256, in hex. */
   z.object({ secretHash: z.string() }),
-  /** `why`: "off", "address", "plain", "task", "busy" or "unreachable"; any text, for newer agents. `reason` is a sentence. */
+  /** `why` is "off", "address", "plain", "task", "busy", "unreachable" or a newer code. `reason` is for people. */
   z.object({ why: z.string(), reason: z.string() }),
 ]);
 
 const lineSchema = z.object({
-  /** When it was read, milliseconds since the Unix epoch. */
+  /** When the line was read, in milliseconds since the Unix epoch. */
   atMs: z.number(),
-  /** The file, or what stands for a journal or a port. */
+  /** The file, or the name of a journal or syslog input. */
   source: z.string(),
-  /** The record's value, as the sink gets it. */
+  /** The record's value, as passed to the sink. */
   text: z.string(),
-  /** Bytes behind `text` that are shipped, and not shown. */
+  /** The bytes after `text` that were shipped but are not shown. */
   moreBytes: count.optional(),
 });
 
@@ -51,10 +52,10 @@ const rowSchema = z.array(z.union([lineSchema, z.object({ skipped: count })])).m
 export type TailRequest = Readonly<z.output<typeof requestSchema>>;
 export type TailAnswer = Readonly<z.output<typeof answerSchema>>;
 export type TailRefusal = Extract<TailAnswer, { readonly why: string }>;
-/** A line, or the number of lines that are skipped at this place. */
+/** A line, or the number of lines skipped at this point. */
 export type TailItem = Readonly<z.output<typeof rowSchema>[number]>;
 
-/** Who may read this key may see the lines of the host. The key need not exist. */
+/** Read permission on this key grants access to the host's live tail. The key need not exist. */
 export function linesRightKey(prefix: string, ip: string): string {
   return `/.logagent/lines${prefix}/${ip}`;
 }
@@ -63,17 +64,17 @@ export function tailQuestion(tail: TailRequest): string {
   return JSON.stringify({ tail });
 }
 
-/** Undefined: the value is something else, or too large. */
+/** Undefined if the value is something else, or too large. */
 export function readTailQuestion(value: Uint8Array): TailRequest | undefined {
   return z.object({ tail: requestSchema }).safeParse(boundedJson(value)).data?.tail;
 }
 
-/** Undefined: as for {@link readTailQuestion}. */
+/** Undefined if the value is something else, or too large. */
 export function readTailAnswer(value: Uint8Array): TailAnswer | undefined {
   return untrustedValue(answerSchema, value);
 }
 
-/** The body of the agent's request is rows of JSON, each with a newline behind it. Undefined: this is no such row. */
+/** Parses one row of the agent's newline-delimited JSON request body. Undefined if it is invalid. */
 export function readTailRow(row: Uint8Array): readonly TailItem[] | undefined {
   return rowSchema.safeParse(jsonOf(row)).data;
 }

@@ -1,4 +1,4 @@
-/** "How far is each task?" The console asks it while somebody looks at a host. It is asked and answered as question.ts says. */
+/** The query for each task's progress (see query.ts). The console sends it while a host's page is open. */
 
 import { z } from "zod";
 import { problemFields } from "../diagnostics/reported-problems.ts";
@@ -6,29 +6,27 @@ import { boundedJson } from "./query.ts";
 import { untrustedValue } from "./untrusted-json.ts";
 
 export const TASKS_QUESTION = JSON.stringify({ tasks: {} });
-/** An answer stays in the store's history until that is compacted. The least bad tasks are left out first. */
+/** Responses stay in the store's history until compaction. The healthiest tasks are omitted first. */
 export const TASKS_ANSWER_BYTES_MAX = 32 * 1024;
-/** Files that an answer names for each task, those furthest behind first. */
+/** The files listed per task, furthest behind first. */
 export const TASK_FILES_MAX = 8;
-/** Rotated files with nothing left to ship that an answer names for each task, the newest first. */
+/** The fully shipped rotated files listed per task, newest first. */
 export const TASK_ROTATED_MAX = 3;
 
 const count = z.int().min(0);
 
 const fileSchema = z.object({
-  /** Where it was found. */
   path: z.string(),
   size: count,
-  /** Every byte before it is acknowledged. */
+  /** Every byte before this offset is acknowledged. */
   offset: count,
-  /** It is no longer at its path. */
+  /** The file is no longer at `path`. */
   isRotated: z.boolean(),
 });
 
 const rotatedSchema = z.object({
-  /** Where it was found. */
   path: z.string(),
-  /** By all runs of the agent. A byte that was sent again counts once. */
+  /** Across all runs of the agent. Resent bytes count once. */
   bytesShipped: count,
   /** Its modification time, in milliseconds since the Unix epoch. */
   writtenAtMs: z.number().optional(),
@@ -37,13 +35,13 @@ const rotatedSchema = z.object({
 const taskSchema = z.object({
   path: z.string(),
   topic: z.string(),
-  /** TaskState; any text, so that a state of a newer agent can be read. */
+  /** A TaskState. Any string is accepted, because newer agents may have more states. */
   state: z.string(),
   ...problemFields,
-  /** Reading waits for the entry's `rateLimit`. */
+  /** Reading is throttled by the entry's `rateLimit`. */
   isHeldByRate: z.boolean(),
   bytesBehind: count,
-  /** Of a journal: entries that are not read yet; an estimate. */
+  /** For a journal: the estimated number of unread entries. */
   entriesBehind: count.optional(),
   oldestUnackedAgeMs: z.number().min(0),
   /** Counters since the task started. */
@@ -52,18 +50,18 @@ const taskSchema = z.object({
   linesRejected: count,
   fileCount: count,
   files: z.array(fileSchema),
-  /** Absent: it has none, the answer has no room, or the agent is older. */
+  /** Absent if there are none, if the response is full, and for older agents. */
   rotated: z.object({ count, newest: z.array(rotatedSchema) }).optional(),
 });
 
 const answerSchema = z.object({
-  /** When the figures were taken, by the agent's monotonic clock. Two answers so give a rate. */
+  /** When the stats were collected, by the agent's monotonic clock. Two responses give a rate. */
   atMs: z.number(),
   /** The worst first. */
   tasks: z.array(taskSchema),
-  /** Tasks for which there was no room. */
+  /** The number of tasks that did not fit. */
   leftOut: count,
-  /** The run before this one did not close its checkpoints. Absent: it did, or the agent is older. */
+  /** The previous run did not close its checkpoints. Absent otherwise, and for older agents. */
   followsUncleanStop: z.boolean().optional(),
 });
 
@@ -76,7 +74,7 @@ export function isTasksQuestion(value: Uint8Array): boolean {
   return z.object({ tasks: z.object({}) }).safeParse(boundedJson(value)).success;
 }
 
-/** Undefined: the value is something else, or too large. */
+/** Undefined if the value is something else, or too large. */
 export function readTasksAnswer(value: Uint8Array): TasksAnswer | undefined {
   return untrustedValue(answerSchema, value);
 }

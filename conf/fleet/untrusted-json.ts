@@ -6,12 +6,12 @@ import { fieldName } from "../schema/field-issues.ts";
 import { NESTING_MAX, TOO_DEEP } from "../schema/nesting.ts";
 
 export const UNTRUSTED_BYTES_MAX = 64 * 1024;
-/** Items of a list, or fields of an object. */
+/** Applies to array items and object fields. */
 export const UNTRUSTED_ITEMS_MAX = 1_000;
-/** Linux's PATH_MAX. A longer string is truncated and not refused, because an agent may write one. */
+/** Linux's PATH_MAX. Longer strings are truncated, not rejected, because an agent may legitimately write them. */
 export const UNTRUSTED_CHARACTERS_MAX = 4_096;
 
-/** `problem` is a clause that names the field. Fields that the schema does not know count only toward the size. */
+/** `problem` names the invalid field. Unknown fields count only toward the size limit. */
 export function readUntrusted<Value extends object>(
   schema: z.ZodType<Value>,
   bytes: Uint8Array,
@@ -27,7 +27,7 @@ export function readUntrusted<Value extends object>(
   return { problem: `${field && `${field}: `}${issue?.message}` };
 }
 
-/** As {@link readUntrusted}, for readers that ignore an invalid value. */
+/** Like {@link readUntrusted}, for readers that ignore invalid values. */
 export function untrustedValue<Value extends object>(
   schema: z.ZodType<Value>,
   bytes: Uint8Array,
@@ -52,7 +52,7 @@ function applyLimits(container: object, depth: number): Issue | undefined {
     const part = parts[key];
     if (typeof part === "string" && part.length > UNTRUSTED_CHARACTERS_MAX)
       parts[key] = `${part.slice(0, UNTRUSTED_CHARACTERS_MAX).toWellFormed()}…`;
-    // Sums of such numbers stay finite.
+    // Keeps sums of these numbers finite.
     if (typeof part === "number" && Math.abs(part) > Number.MAX_SAFE_INTEGER)
       return { path: [key], message: "the number is out of range" };
     const issue = typeof part === "object" && part !== null ? applyLimits(part, depth + 1) : undefined;

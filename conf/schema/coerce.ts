@@ -6,8 +6,8 @@ const TRUE: ReadonlySet<string> = new Set(["true", "t", "yes", "y", "on", "1"]);
 const FALSE: ReadonlySet<string> = new Set(["false", "f", "no", "n", "off", "0"]);
 
 /**
- * A value as an option wants it, however it was spelled: `yes` is true, `10s` is 10000 where milliseconds count, `Kafka` is
- * `kafka`. What has no meaning, or two, is given back as it is, for the schema to refuse.
+ * Coerces a value to an option's type: `yes` to true, `10s` to 10000 for milliseconds, `Kafka` to `kafka`. Invalid or
+ * ambiguous values are returned unchanged, for the schema to reject.
  */
 export function readSpelled(field: Pick<LeafField, "path" | "kind" | "words">, value: unknown): unknown {
   switch (field.kind) {
@@ -15,7 +15,7 @@ export function readSpelled(field: Pick<LeafField, "path" | "kind" | "words">, v
       if (field.words === undefined) return asText(value);
       return typeof value === "string" ? readWord(value, field.words) : value;
     case "list":
-      // A blank without a comma may also be the end of a line whose dash was forgotten.
+      // Don't split at spaces alone: they may come from a YAML list with a missing dash.
       return typeof value === "string" && /^[^\s,]+(?:,\s*[^\s,]+)*$/.test(value) ? splitList(value) : value;
     case "boolean":
       return readBoolean(String(value)) ?? value;
@@ -27,23 +27,20 @@ export function readSpelled(field: Pick<LeafField, "path" | "kind" | "words">, v
   }
 }
 
-/** A word for true or false, in any letter case. */
+/** Case-insensitive. */
 export function readBoolean(text: string): boolean | undefined {
   const word = text.trim().toLowerCase();
   if (TRUE.has(word)) return true;
   return FALSE.has(word) ? false : undefined;
 }
 
-/** The one of `words` that is meant, whatever its letter case. */
+/** The item in `words` that matches `text` ignoring case, or else `text`. */
 export function readWord(text: string, words: readonly string[]): string {
   const wanted = text.trim().toLowerCase();
   return words.find((word) => word.toLowerCase() === wanted) ?? text;
 }
 
-/**
- * `/a/*.log, /b/{c,d}/**`: the parts between commas and line ends; a comma inside of braces or brackets, or behind a backslash, belongs
- * to its part.
- */
+/** Splits at newlines, and at commas that are neither escaped nor inside braces or brackets: `/a/*.log, /b/{c,d}/**`. */
 export function splitList(text: string): string[] {
   const parts: string[] = [];
   let start = 0;
@@ -62,7 +59,7 @@ export function splitList(text: string): string[] {
   return parts.map((part) => part.trim()).filter((part) => part !== "");
 }
 
-/** A number or boolean where text belongs is text: its spelling was kept. YAML's `|` leaves a line end that nobody means. */
+/** Converts numbers and booleans to strings, and strips the trailing newline of a YAML block scalar. */
 function asText(value: unknown): unknown {
   if (typeof value === "string") return withoutLineEnd(value);
   if (typeof value === "number" || typeof value === "boolean") return String(value);
@@ -70,27 +67,27 @@ function asText(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, asText(part)]));
 }
 
-/** What a field counts, by the end of its name: the schema's names end in their units. */
+/** A numeric field's unit, which its name implies. */
 export type Unit = "ms" | "s" | "bytes" | "none";
 
 const UNIT_MS = { ms: 1, s: 1000 } as const;
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
-/** As YAML 1.2 has them. */
+/** YAML 1.2 syntax. */
 const HEX_OR_OCTAL = /^0(?:x[\da-f]+|o[0-7]+)$/i;
-/** `10.000` and `10,000`: ten in one country, ten thousand in another. */
+/** `10.000` and `10,000` mean ten or ten thousand, depending on the locale. */
 const GROUPED = /^([1-9]\d{0,2})([.,])(\d{3}(?:\2\d{3})*)$/;
 const SIZE = /^(\d+(?:\.\d+)?)\s*([kmgt])(i?)b?$/i;
 const POWERS = ["k", "m", "g", "t"];
 const DAY = /^(\d+)\s*d$/;
 
-/** `drainMs`, `maxHeldBytes`, `ignoreOlderThanSeconds`; a limit of memory is named `max`. */
+/** For example `drainMs`, `maxHeldBytes` and `ignoreOlderThanSeconds`. `memory.max` is in bytes. */
 export function unitOfField(name: string): Unit {
   if (/Ms$/.test(name)) return "ms";
   if (/Seconds$/.test(name)) return "s";
   return /bytes/i.test(name) || name === "max" ? "bytes" : "none";
 }
 
-/** The number that a person wrote, in the field's unit: `1_000`, `1e3`, `10s`, `64MiB`; undefined when it is none, or may be two. */
+/** Parses `1_000`, `1e3`, `10s` or `64MiB` into the given unit. Undefined if invalid or ambiguous. */
 export function readNumber(written: string, unit: Unit = "none"): number | undefined {
   const text = written.trim().replace(/(?<=\d)_(?=\d)/g, "");
   if (GROUPED.test(text)) return undefined;
@@ -103,7 +100,7 @@ export function readNumber(written: string, unit: Unit = "none"): number | undef
   return unit === "none" ? undefined : readDuration(text, unit);
 }
 
-/** What to write instead of a text that is no number, or is a text where a number belongs; undefined: nobody knows. */
+/** Suggests a plain number to write instead of `written`, if one can be guessed. */
 export function numberHint(written: string, unit: Unit): string | undefined {
   const number = readNumber(written, unit);
   if (number !== undefined) return String(number);
@@ -126,7 +123,7 @@ export function readingsOfGrouped(text: string): string | undefined {
 function readDuration(text: string, unit: "ms" | "s"): number | undefined {
   const [, days] = DAY.exec(text) ?? [];
   const ms = days === undefined ? parseGoDuration(text.replace(/\s+/g, "")) : Number(days) * 86_400_000;
-  // Sums of tenths leave a rest far behind the point.
+  // Round away floating-point error.
   return ms === undefined ? undefined : Number((ms / UNIT_MS[unit]).toFixed(6));
 }
 

@@ -5,13 +5,12 @@ export type DecodedText =
   | { readonly problem: string };
 
 const REPLACEMENT = "\ufffd";
-/** UTF-8 of the character above, where it really stands in the text. */
+/** U+FFFD in UTF-8, to tell a literal one from a decoding error. */
 const REPLACEMENT_BYTES = [0xef, 0xbf, 0xbd];
 
 /**
- * The text of a file or a value that a person wrote, whatever the editor saved around it: byte order marks go, UTF-16 is
- * decoded, an old Mac's line ends (`\r` alone) become `\n`, and what some editors and disks leave behind the end goes (Ctrl-Z,
- * NULs). A code page is not guessed: `problem` is a clause that names the line and what to do.
+ * Decodes a hand-written file or value. Strips byte order marks, decodes UTF-16, converts lone `\r` to `\n`, and drops
+ * trailing Ctrl-Z and NULs. Legacy code pages are not guessed: `problem` gives the position and the fix.
  */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const decoded = decode(bytes);
@@ -20,7 +19,7 @@ export function decodeText(bytes: Uint8Array): DecodedText {
   if (text === "" && decoded.text.includes("\0")) {
     return { problem: "it holds nothing but NULs, as after a crash of the machine: write it again" };
   }
-  // Of the same length, so that places in the text stay true.
+  // The length stays the same, so error positions remain valid.
   return { text: text.replace(/\r(?!\n)/g, "\n"), encoding: decoded.encoding };
 }
 
@@ -30,7 +29,7 @@ function decode(bytes: Uint8Array): DecodedText {
   if (first === 0 && second === 0 && (third !== 0 || fourth !== 0) && bytes.length >= 4) return utf32();
   if (first === 0xff && second === 0xfe) return utf16(bytes, "utf-16le");
   if (first === 0xfe && second === 0xff) return utf16(bytes, "utf-16be");
-  // Config starts with a character of ASCII: a NUL beside it is the other half of UTF-16 (YAML 1.2 §5.2, RFC 4627 §3).
+  // A config starts with an ASCII character, so a NUL next to it means UTF-16 (YAML 1.2 §5.2, RFC 4627 §3).
   if (second === 0 && first !== 0 && third !== 0 && bytes.length >= 4) return utf16(bytes, "utf-16le");
   if (first === 0 && second !== undefined && second !== 0) return utf16(bytes, "utf-16be");
   return isUtf8(bytes)
@@ -50,7 +49,7 @@ function utf16(bytes: Uint8Array, encoding: "utf-16le" | "utf-16be"): DecodedTex
   }
 }
 
-/** Names the first byte that is no part of a character, and what it is where most such files come from. */
+/** Describes the first invalid byte, and its meaning in Windows-1252, the most common culprit. */
 function notUtf8(bytes: Uint8Array): string {
   const text = new TextDecoder().decode(bytes);
   const bom = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0;
@@ -72,7 +71,7 @@ function notUtf8(bytes: Uint8Array): string {
   return "it is not UTF-8: save it as UTF-8";
 }
 
-/** Without a Ctrl-Z (the end of a file in CP/M and DOS) and NULs at the end, and the blanks among them. */
+/** Strips trailing Ctrl-Z (the DOS end-of-file marker) and NULs, and the whitespace among them. */
 function withoutFiller(text: string): string {
   let end = text.length;
   let hasFiller = false;

@@ -5,15 +5,15 @@ import { fieldNamesAt } from "./schema-fields.ts";
 import { isOneSlipAway, nearestHint, ourWordFor } from "./suggestions.ts";
 import { missingBlank } from "./syntax-hints.ts";
 
-/** What is wrong with one field, as a clause that names it and gives the expected and the actual value. */
+/** A validation error. The message names the field, and the actual and expected values. */
 export interface FieldIssue {
-  /** Where; for an unknown field its own name is the last step. */
+  /** For an unknown field, the last element is that field's name. */
   readonly path: readonly PropertyKey[];
   readonly sentence: string;
   readonly isUnknownField?: true;
 }
 
-/** Longest piece of a bad value that is repeated in a message, in characters. */
+/** Longer values are truncated in messages. */
 const SHOWN_VALUE_CHARACTERS_MAX = 80;
 
 export type Parsed<Value> =
@@ -21,13 +21,13 @@ export type Parsed<Value> =
   | { readonly kind: "invalid"; readonly issues: readonly FieldIssue[] };
 
 export interface ParseFieldsOptions {
-  /** Fields that would have chosen another schema, and that a typo may stand for. */
+  /** Extra names for "did you mean": fields that would have selected a different schema. */
   readonly otherNames?: readonly string[];
   /** The input holds credentials. A typo can move one into any key or value, so messages redact both. */
   readonly hasSecrets?: boolean;
 }
 
-/** `input` by the schema, or the schema's complaints in our words: zod's own speak of its types, not of the fields. */
+/** Validates `input`, and rewords zod's issues in terms of fields rather than types. */
 export function parseFields<Value>(
   schema: z.ZodType<Value>,
   input: unknown,
@@ -54,8 +54,8 @@ export function parseFields<Value>(
 }
 
 /**
- * An unknown key of a file that holds credentials. YAML reads both `{password:hunter2}` and the end of `{password: hun,ter2}` as a key
- * without a value, so such a key is shown only if it begins with a known name, or with a typo of one.
+ * Redacts an unknown key in a file with credentials. YAML parses both `{password:hunter2}` and the end of `{password:
+ * hun,ter2}` as a key without a value, so such a key is shown only if it begins like a known name.
  */
 export function shownKey(
   key: string,
@@ -71,7 +71,7 @@ function keyHint(key: string, known: readonly string[]): string {
   return slip === undefined ? nearestHint(key, known) : `: ${slip}`;
 }
 
-/** `sink.brokers[1]`; the empty path is "the value". */
+/** Formats a path as `sink.brokers[1]`. */
 export function fieldName(path: readonly PropertyKey[]): string {
   return path.reduce<string>(
     (name, step) =>
@@ -80,7 +80,7 @@ export function fieldName(path: readonly PropertyKey[]): string {
   );
 }
 
-/** A value as a person would name it: `"abc"`, `3`, `null`, `a list`, `an object`. */
+/** Formats a value for a message: `"abc"`, `3`, `null`, `a list`, `an object`. */
 export function shownValue(value: unknown): string {
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object" && value !== null) return "an object";
@@ -102,28 +102,27 @@ function sentenceOf(
   const object = isTextForObject ? objectAround(issue.path, actual) : undefined;
   if (object !== undefined) return `${subject} is ${shownValue(actual)}, expected an object: write ${object}`;
   const slip = isTextForObject ? missingBlank(actual) : undefined;
-  // What stands there may be a password.
+  // Don't echo the value, which may be a password.
   if (slip !== undefined) return `${subject} is one word, expected ${expected(issue)}: ${slip}`;
-  // No pattern can tell a bare password from another word.
+  // A bare password looks like any other word.
   const mayBeSecret = isTextForObject || (path[0] === "variables" && typeof actual === "string");
   if (hasSecrets && mayBeSecret) return `${subject} is a string, expected ${expected(issue)}`;
   const hint = spellingHint(issue, actual);
   return `${subject} is ${shownValue(actual)}, expected ${expected(issue)}${hint === undefined ? "" : `: write ${hint}`}`;
 }
 
-/** The names of variables are keys that the user chooses, so {@link shownKey} applies to them. */
+/** Variable names are user-defined keys, so {@link shownKey} applies to them. */
 function shownPath(path: readonly PropertyKey[], value: unknown): readonly PropertyKey[] {
   const [section, name] = path;
   if (section !== "variables" || typeof name !== "string") return path;
   return [section, shownKey(name, { value, known: [] })];
 }
 
-/** Whether a field is a password. */
 export function isSecretField(path: readonly PropertyKey[]): boolean {
   return /password|secret/i.test(String(path.at(-1) ?? ""));
 }
 
-/** The right spelling of a value whose meaning is plain, or of each of its two meanings. */
+/** Suggests how to write a value whose intent is clear, or both options if it is ambiguous. */
 function spellingHint(issue: z.core.$ZodIssue, actual: unknown): string | undefined {
   if (issue.code === "invalid_type" && issue.expected === "string") return hostWithPort(actual);
   if (typeof actual !== "string") return undefined;
@@ -138,7 +137,7 @@ function spellingHint(issue: z.core.$ZodIssue, actual: unknown): string | undefi
   return isNumber ? numberHint(actual, unitOfField(String(issue.path.at(-1)))) : undefined;
 }
 
-/** `"multiline": "java"` and `"redact": ["password"]` have one meaning each. */
+/** Suggests the object form for `"multiline": "java"` and `"redact": ["password"]`. */
 function objectAround(path: readonly PropertyKey[], text: string): string | undefined {
   const field = path.findLast((step) => typeof step === "string");
   const asPattern = field === "redact" ? "pattern" : "start";
@@ -146,7 +145,7 @@ function objectAround(path: readonly PropertyKey[], text: string): string | unde
   return field === "redact" || field === "multiline" ? JSON.stringify({ [name]: text }) : undefined;
 }
 
-/** YAML makes a field of `kafka: 9092`. */
+/** YAML parses `kafka: 9092` as a mapping. */
 function hostWithPort(value: unknown): string | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const [[host, port] = [], ...others] = Object.entries(value);

@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 const DURATION = /^([+-]?)((?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h))+)$/;
 
-/** Milliseconds of "1h30m"; undefined when it is not a duration. */
+/** Go's time.ParseDuration ("1h30m"), in milliseconds. Undefined for invalid input. */
 export function parseGoDuration(text: string): number | undefined {
   if (text === "0") return 0;
   const match = DURATION.exec(text);
@@ -24,7 +24,7 @@ export function parseGoDuration(text: string): number | undefined {
 const TRUE: ReadonlySet<string> = new Set(["1", "t", "T", "true", "TRUE", "True"]);
 const FALSE: ReadonlySet<string> = new Set(["0", "f", "F", "false", "FALSE", "False"]);
 
-/** As Go's strconv.ParseBool reads it; undefined for what it refuses. */
+/** Go's strconv.ParseBool. Undefined for invalid input. */
 export function parseGoBoolean(text: string): boolean | undefined {
   if (TRUE.has(text)) return true;
   return FALSE.has(text) ? false : undefined;

@@ -2,16 +2,16 @@ import { readingsOfGrouped } from "./coerce.ts";
 import { NESTING_MAX, TOO_DEEP } from "./nesting.ts";
 import { codePointName } from "./syntax-hints.ts";
 
-/** The first thing that keeps a text from being JSON, and where. */
+/** The first syntax error in a JSON text. */
 export interface JsonError {
-  /** Characters from 0. */
+  /** 0-based, in characters. */
   readonly offset: number;
   readonly line: number;
   readonly column: number;
   readonly reason: string;
 }
 
-/** A string, a number, a word or one character of punctuation (RFC 8259). */
+/** A string, number, literal or punctuation character (RFC 8259). */
 const TOKEN =
   /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\w.])|(?:true|false|null)(?!\w)|[[\]{}:,]/y;
 const SPACE = /[ \t\n\r]*/y;
@@ -36,8 +36,8 @@ const WANTED_TEXT: Readonly<Record<Wanted, string>> = {
 const COMMA_TOO_MANY = ": the comma before it is one too many";
 
 /**
- * Says where a text stops being JSON: `JSON.parse` gives no position for many errors. It also takes the last of two fields
- * with one name, where one of them must be a mistake, and 10.000 for 10. And it has no limit on nesting.
+ * Validates JSON and locates the first error, which `JSON.parse` often cannot. Also rejects duplicate keys, ambiguous
+ * numbers such as 10.000, and excessive nesting.
  */
 export function findJsonError(text: string): JsonError | undefined {
   const frames: Frame[] = [];
@@ -114,7 +114,7 @@ function skipSpace(text: string, from: number): number {
   return SPACE.lastIndex;
 }
 
-/** `10.000` is 10, and who writes it means ten thousand. */
+/** `10.000` parses as 10, but probably means ten thousand. */
 function groupedNumber(token: string): Pick<Step, "error"> {
   const readings = /^\d+\.000$/.test(token) ? readingsOfGrouped(token) : undefined;
   return readings === undefined ? {} : { error: `${token} may be two numbers, expected ${readings}` };
@@ -132,9 +132,8 @@ function errorAt(text: string, offset: number, reason: string): JsonError {
   };
 }
 
-/** Why a text is no JSON at one place. */
 export interface Misfit {
-  /** Characters from 0. */
+  /** 0-based, in characters. */
   readonly offset: number;
   readonly reason: string;
 }
@@ -142,18 +141,18 @@ export interface Misfit {
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const TYPOGRAPHIC_QUOTES = /[“”„‟]/;
 
-/** Says what is at `offset`, where no token of JSON begins. */
+/** Describes the text at `offset`, where no valid token begins. */
 export function misfitAt(text: string, offset: number, wanted: string): Misfit {
   const char = String.fromCodePoint(text.codePointAt(offset) ?? 0);
   if (char === '"') return stringMisfit(text, offset);
   const found = (what: string): Misfit => ({ offset, reason: `found ${what}, expected ${wanted}` });
   if (/^(?:\/\/|\/\*|#)/.test(text.slice(offset, offset + 2))) return found("a comment, which JSON has not");
-  // A blank that is none, and characters without width: a person sees nothing there.
+  // Name unusual whitespace and zero-width characters, which the user cannot see.
   if (/[\s\p{Cc}\p{Cf}]/u.test(char)) return found(`the invisible character ${codePointName(char)}`);
   return found(/^[\w.+-]{1,40}/.exec(text.slice(offset, offset + 40))?.[0] ?? JSON.stringify(char));
 }
 
-/** What is wrong within the string that opens at `start`. */
+/** Finds the error in the string that opens at `start`. */
 function stringMisfit(text: string, start: number): Misfit {
   for (let at = start + 1; at < text.length; at++) {
     const char = text[at] ?? "";
@@ -174,7 +173,7 @@ function stringMisfit(text: string, start: number): Misfit {
   return { offset: start, reason: "found a string that does not end on its line, expected a closing quote" };
 }
 
-/** Typographic quotes mislead far beyond their place: the next plain quote then opens what it should close. */
+/** Mentions typographic quotes on the line, because they cause errors far from where they are. */
 export function withQuotesHint(reason: string, line: string): string {
   const quote = TYPOGRAPHIC_QUOTES.exec(line)?.[0];
   return quote === undefined

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 
 /**
- * The folder that a value means, unless the value as it was written, line end and quotes and all, names the folder that is there:
- * earlier versions made that one, and the data is in it.
+ * Earlier versions kept quotes and line endings in a data folder's name. Returns that raw name if only such a folder
+ * exists, and the cleaned name otherwise.
  */
 export function folderAsWritten(written: string, meant: string): string {
   return written !== meant && !existsSync(meant) && existsSync(written) ? written : meant;

@@ -1,14 +1,13 @@
 import { z } from "zod";
 
-/** One option that is not an object of options itself. */
+/** An option that has no nested options. */
 export interface LeafField {
-  /** Names from the root, e.g. ["sink", "brokers"]. */
+  /** For example, ["sink", "brokers"]. */
   readonly path: readonly string[];
   readonly kind: "string" | "number" | "boolean" | "list";
-  /** The only values that a string may have; undefined: others too. */
+  /** The allowed values, if it is an enum. */
   readonly words: readonly string[] | undefined;
   readonly description: string;
-  /** undefined: none. */
   readonly defaultValue: unknown;
 }
 
@@ -19,7 +18,7 @@ export interface TreeField extends Omit<LeafField, "path" | "kind"> {
   readonly fields: readonly TreeField[];
 }
 
-/** Every option of a schema, in its order, objects of options walked through. */
+/** Flattens a schema into its options, in order. */
 export function leafFields(schema: z.ZodType, path: readonly string[] = []): LeafField[] {
   const { inner, defaultValue, description } = unwrap(schema);
   if (inner instanceof z.ZodObject) {
@@ -30,7 +29,7 @@ export function leafFields(schema: z.ZodType, path: readonly string[] = []): Lea
   ];
 }
 
-/** The options of an object, each with those that it holds itself. */
+/** The options of an object schema, as a tree. */
 export function fieldTree(schema: z.ZodType): readonly TreeField[] {
   const { inner } = unwrap(schema);
   if (!(inner instanceof z.ZodObject)) return [];
@@ -43,7 +42,7 @@ export function fieldTree(schema: z.ZodType): readonly TreeField[] {
   });
 }
 
-/** The field names of the object at `path` (list positions are numbers); none when there is no object. */
+/** The field names of the object schema at `path`, or none if it is not an object. List indexes are numbers. */
 export function fieldNamesAt(schema: z.ZodType, path: readonly PropertyKey[]): readonly string[] {
   let { inner } = unwrap(schema);
   for (const step of path) {
@@ -77,7 +76,7 @@ interface Unwrapped {
   readonly description: string | undefined;
 }
 
-/** Takes off what only says "may be left out". */
+/** Strips the optional and default wrappers. */
 function unwrap(schema: z.ZodType): Unwrapped {
   let inner = schema;
   let defaultValue: unknown;

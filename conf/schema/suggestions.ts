@@ -1,7 +1,7 @@
-/** A typo is at most this part of the longer name away from what was meant. */
+/** The largest edit distance that counts as a typo, as a fraction of the longer name. */
 const TYPO_SHARE_MAX = 0.5;
 
-/** The name of `known` that `name` was most likely meant to be; undefined when nothing is near. Case does not count. */
+/** The closest name in `known`, ignoring case. Undefined if none is close. */
 export function nearestName(name: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = Number.POSITIVE_INFINITY;
@@ -16,7 +16,7 @@ export function nearestName(name: string, known: readonly string[]): string | un
   return best;
 }
 
-/** `, did you mean "path"?`, or `otherwise` when nothing is near. */
+/** `, did you mean "path"?`, or `otherwise` if no name is close. */
 export function nearestHint(
   name: string,
   known: readonly string[],
@@ -26,12 +26,11 @@ export function nearestHint(
   return nearest === undefined ? otherwise : `, did you mean "${nearest}"?`;
 }
 
-/** Whether one slip of the finger leads from one name to the other: a character too many, too few or wrong, or two swapped. */
 export function isOneSlipAway(a: string, b: string): boolean {
   return editDistance(a, b) <= 1;
 }
 
-/** Edits (insert, delete, replace, swap of neighbours) that turn one name into the other: optimal string alignment. */
+/** The optimal string alignment distance: insertions, deletions, substitutions and adjacent transpositions. */
 function editDistance(a: string, b: string): number {
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column);
@@ -53,8 +52,8 @@ function editDistance(a: string, b: string): number {
 }
 
 /**
- * What other log shippers and Kafka's own clients call our fields, written without regard to case, `_`, `-` and `.`. Some are nearer to
- * another field of ours by their letters: `exclude_files` is no `exclude`.
+ * What other log shippers and Kafka clients call our fields, in lower case and without punctuation. These take
+ * precedence over edit distance: `exclude_files` means `excludePaths`, not `exclude`.
  */
 const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   path: [
@@ -140,7 +139,7 @@ const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   ip: ["hostname", "name", "id", "identity", "nodename", "host"],
 };
 
-/** Words that a field takes, and what people write for them. */
+/** Common synonyms for our enum values. */
 const OTHER_WORDS: Readonly<Record<string, readonly string[]>> = {
   java: ["jvm", "kotlin", "scala", "clojure", "groovy"],
   python: ["py", "python3", "django"],
@@ -169,12 +168,12 @@ const OTHER_WORDS: Readonly<Record<string, readonly string[]>> = {
   zstd: ["zst"],
 };
 
-/** The field of `known` that other programs call `name`. */
+/** The field in `known` that other programs call `name`. */
 export function ourNameOf(name: string, known: readonly string[]): string | undefined {
   return known.find((field) => OTHER_NAMES[field]?.includes(plain(name)));
 }
 
-/** The one of `words` that is meant by another. */
+/** The value in `words` for which `word` is a synonym. */
 export function ourWordFor(word: string, words: readonly string[]): string | undefined {
   return words.find((ours) => OTHER_WORDS[ours]?.includes(plain(word)));
 }

@@ -1,4 +1,4 @@
-/** `type:file`, `type = file` and `-item`, which are each one word in YAML. `aHVudGVyMg==` is base64, and must not be echoed. */
+/** Detects `type:file`, `type = file` and `-item`, which YAML parses as scalars. Never echoes base64 (`aHVudGVyMg==`). */
 export function missingBlank(line: string): string | undefined {
   const [, name, sign] = /^\s*(?:-\s+)*([A-Za-z][\w-]*)(:(?![\s:]|\/\/|$)|\s*=(?!=*$))/.exec(line) ?? [];
   if (name !== undefined) {
@@ -9,7 +9,7 @@ export function missingBlank(line: string): string | undefined {
   return /^\s*-[^\s-]/.test(line) ? 'the "-" of a list needs a blank behind it' : undefined;
 }
 
-/** `U+200B`: the name of a character that a person would not see. */
+/** Names an invisible character: `U+200B`. */
 export function codePointName(char: string): string {
   return `U+${(char.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`;
 }

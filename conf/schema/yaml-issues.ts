@@ -11,7 +11,7 @@ import {
 import { readingsOfGrouped } from "./coerce.ts";
 import { codePointName, missingBlank } from "./syntax-hints.ts";
 
-/** A mistake in YAML: where (in characters), and a clause with what to write instead. It repeats no values: one may be a password. */
+/** A YAML error with its character offset and a suggested fix. It never quotes values, which may be passwords. */
 export interface YamlMistake {
   readonly offset: number;
   readonly sentence: string;
@@ -19,7 +19,7 @@ export interface YamlMistake {
 
 const OPENING_QUOTES = /^[“”„‟«»‘’‚‛]/;
 const CLOSING_QUOTES = /[“”„‟«»‘’‚‛]$/;
-/** Characters without width at an end of a value or a name; within a word some languages need them. */
+/** Zero-width characters at either end of a scalar. Some languages need them inside words. */
 const INVISIBLE =
   /^[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]|[\u00ad\u200b-\u200f\u202a-\u202e\u2060\ufeff]$/;
 
@@ -28,7 +28,7 @@ const ALIAS =
 
 const TAG = "! at the beginning of a value is YAML's sign for a tag: put the value in quotes";
 const TAB = "a tab does not count as indentation: type blanks instead";
-/** What the parser says when a line does not begin where it seems to. */
+/** The parser errors that invisible indentation can cause. */
 const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
   "UNEXPECTED_TOKEN",
   "BAD_INDENT",
@@ -37,7 +37,7 @@ const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
   "BLOCK_AS_IMPLICIT_KEY",
 ];
 
-/** `password: !abc`, of which YAML makes an empty text: `!abc` would be the kind of the value. */
+/** Detects `password: !abc`, which YAML parses as an empty string with the tag `!abc`. */
 export function unknownTag(document: Document.Parsed, text: string): YamlMistake | undefined {
   const warning = document.warnings.find(
     ({ code, pos: [offset] }) =>
@@ -47,7 +47,7 @@ export function unknownTag(document: Document.Parsed, text: string): YamlMistake
   return { offset: warning.pos[0], sentence: TAG };
 }
 
-/** The first name that its section has already. */
+/** Finds the first duplicate key in any mapping. */
 export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
   let first: YamlMistake | undefined;
   visit(document, {
@@ -67,7 +67,7 @@ export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
   return first;
 }
 
-/** What is wrong with a value or a name that YAML itself takes. */
+/** Detects unresolved aliases, typographic quotes and invisible characters, which the parser accepts. */
 export function valueMistake(node: Node, document: Document): string | undefined {
   if (isAlias(node)) {
     if (node.resolve(document) !== undefined) return undefined;
@@ -86,14 +86,14 @@ function invisibleSentence(char: string): string {
   return `an invisible character (${codePointName(char)}) is here: delete it`;
 }
 
-/** `10.000`, which is 10 in YAML. */
+/** Detects `10.000`, which YAML parses as 10. */
 export function groupedNumber(node: Node): string | undefined {
   if (!isScalar(node) || typeof node.value !== "number" || node.source === undefined) return undefined;
   const readings = readingsOfGrouped(node.source);
   return readings === undefined ? undefined : `${node.source} may be two numbers: write ${readings}`;
 }
 
-/** An error of the parser in words that say what to write. */
+/** Rewords a parser error as advice on what to write. */
 export function yamlMistake(error: YAMLParseError, text: string, document: Document.Parsed): YamlMistake {
   const directive = document.warnings.find(({ code }) => code === "BAD_DIRECTIVE");
   if (directive !== undefined) {
@@ -140,7 +140,7 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
   }
 }
 
-/** A tab, or the byte order mark of a file that was joined to another, in front of a line of the error. Nobody sees either. */
+/** Detects a tab, or a byte order mark from concatenated files, in the indentation of the error's lines. */
 function unseenIndentation(
   { code, pos: [start, end] }: YAMLParseError,
   text: string,
@@ -157,7 +157,7 @@ function unseenIndentation(
   return allowsTabAt(document, offset) ? undefined : { offset, sentence: TAB };
 }
 
-/** Between brackets, as in JSON, between quotes, and in a block of text. */
+/** Tabs are allowed in flow collections, quoted scalars and block scalars. */
 function allowsTabAt(document: Document, offset: number): boolean {
   let isAllowed = false;
   visit(document, {
@@ -170,7 +170,7 @@ function allowsTabAt(document: Document, offset: number): boolean {
   return isAllowed;
 }
 
-/** The parser is lost here for many reasons; the line shows which. */
+/** These parser errors have many causes, so inspect the line to find out which. */
 function lineMistake(error: YAMLParseError, text: string, document: Document): YamlMistake {
   const [offset] = error.pos;
   const quote = openQuote(document, text);
@@ -189,7 +189,7 @@ function lineMistake(error: YAMLParseError, text: string, document: Document): Y
   return { offset, sentence };
 }
 
-/** Where the quoted text begins that goes on to the end of the file. */
+/** The offset of a quote that is still open at the end of the file. */
 function openQuote(document: Document, text: string): number | undefined {
   let found: number | undefined;
   visit(document, {

@@ -29,32 +29,33 @@ import {
   yamlMistake,
 } from "./yaml-issues.ts";
 
-/** What a YAML text holds, and where its parts stand. */
+/** A parsed YAML document with source positions. */
 export interface YamlText {
   readonly value: unknown;
-  /** `line 3, column 5`: the deepest part of `path` that is in the text, a field's name or a list's item; no path is the whole. */
+  /** The position (`line 3, column 5`) of the deepest element of `path` that is in the text. */
   placeOf(path: readonly PropertyKey[]): string | undefined;
-  /** Those of a section, in the order of the text. An object has names such as `10` first. */
+  /** A mapping's keys in source order. A JavaScript object would put keys such as `10` first. */
   namesAt(path: readonly PropertyKey[]): readonly string[];
 }
 
-/** The parser takes one for a column, and then misreads a list. */
+/** The parser counts a BOM as a column, and then misreads lists. */
 const BYTE_ORDER_MARKS = /^\ufeff+/;
-/** Blanks of typesetting: YAML takes them for letters, people see indentation. */
+/** Typographic spaces, which look like indentation but are ordinary characters to YAML. */
 const WIDE_BLANKS = /[\u00a0\u2000-\u200a\u202f\u205f\u3000]/g;
-/** A line's indentation, the dashes of a list, a field's name and the blanks before its value; or the blanks that end a line. */
+/** A line's indentation, list dashes and key up to its value, or its trailing whitespace. */
 const LAYOUT = /^[^\S\n]*(?:-[^\S\n]+)*(?:[\w.-]+:[^\S\n]+)?|(?<![^\S\n])[^\S\n]+$/gm;
 
 /**
- * Reads a YAML text that a person wrote; `problem` is a clause that says where the first mistake is and what to write instead.
- * With `keepsSpelling` a number or boolean that JavaScript writes in another way is its text, for whoever knows what it is for:
- * `010` is no 10 in a password, and `10.000` may be ten thousand. With `valuesMax` the text may have any number of aliases, and `<<`.
+ * Parses hand-written YAML. `problem` gives the position of the first error and a suggested fix.
+ *
+ * With `keepsSpelling`, a number or boolean that would not round-trip stays a string: `010` is not 10 in a password,
+ * and `10.000` may mean ten thousand. `valuesMax` enables merge keys (`<<`), and replaces the limit on aliases.
  */
 export function readYaml(
   written: string,
   { keepsSpelling, valuesMax }: { readonly keepsSpelling: boolean; readonly valuesMax?: number },
 ): YamlText | { readonly problem: string } {
-  // Of the same length as in an editor, so that places stay true.
+  // Keep the columns as an editor shows them, so that error positions are right.
   const text = written
     .replace(BYTE_ORDER_MARKS, "")
     .replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
@@ -183,13 +184,13 @@ export function parseYamlDocument(text: string, lines: LineCounter): Document.Pa
 
 interface Anchored {
   readonly value: unknown;
-  /** With those of its own aliases. */
+  /** The number of values in it, with aliases expanded. */
   readonly values: number;
 }
 
 /**
- * The value of a document that may have thousands of aliases; the library searches the document for each of them. `<<` takes the fields
- * of another section. `valuesMax` counts what an alias repeats, too: a few lines could stand for billions of values.
+ * Converts a document that may have thousands of aliases, for each of which the library would search the whole
+ * document. Supports merge keys (`<<`). `valuesMax` counts expanded aliases, to stop a billion laughs attack.
  */
 export function expandedValue(
   contents: ParsedNode | null,
@@ -201,7 +202,7 @@ export function expandedValue(
 }
 
 class Expansion {
-  /** The first one. */
+  /** The first error. */
   mistake: YamlMistake | undefined;
   readonly #valuesMax: number;
   readonly #anchors = new Map<string, Anchored>();
@@ -234,7 +235,7 @@ class Expansion {
     return isMap(node) ? this.#sectionOf(node) : node.value;
   }
 
-  /** Its own fields count before those that it takes from others, and an earlier other before a later one. */
+  /** A mapping's own keys override merged ones, and earlier merges override later ones. */
   #sectionOf({ items }: YAMLMap.Parsed): object {
     const fields = new Map<string, unknown>();
     for (const { key, value: node } of items) {

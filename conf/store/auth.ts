@@ -3,13 +3,13 @@ import { goInteger, goText } from "./flag-types.ts";
 
 const DEFAULT_TOKEN_TTL_SECONDS = 300;
 const DEFAULT_BCRYPT_COST = 10;
-/** What bcrypt can do. */
+/** The range that bcrypt supports. */
 const BCRYPT_COST = { min: 4, max: 31 };
 const UINT32_MAX = 2 ** 32 - 1;
 const SIGN_METHOD = /^(?:(?:HS|RS|PS|ES)(?:256|384|512)|EdDSA)$/;
 const JWT_OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"];
 
-/** What `--auth-token` asks for. */
+/** The parsed value of `--auth-token`. */
 export type TokenKind =
   | { readonly kind: "simple" }
   | {
@@ -18,11 +18,11 @@ export type TokenKind =
       readonly privateKeyFile: string | undefined;
       readonly publicKeyFile: string | undefined;
       readonly ttlMs: number;
-      /** Names of options that mean nothing. etcd warns of them too, and starts. */
+      /** Like etcd, the store warns about these and starts anyway. */
       readonly unknownOptions: readonly string[];
     };
 
-/** The flags of `logstore` for logins. They are a part of its schema (store-config.ts). */
+/** Part of the schema in flags.ts. */
 export const AUTH_FLAGS = {
   "auth-token": goText
     .superRefine((text, context) => {
@@ -53,7 +53,7 @@ export const DEFAULT_AUTH_SETTINGS: AuthSettings = {
   bcryptCost: DEFAULT_BCRYPT_COST,
 };
 
-/** Of flags that the schema has accepted. A cost that bcrypt can't do counts as the default, as in etcd. */
+/** Expects validated flags. As in etcd, a bcrypt cost that is out of range falls back to the default. */
 export function authSettings(flags: {
   readonly "auth-token": string;
   readonly "auth-token-ttl": number;

@@ -14,16 +14,16 @@ import {
   TLS_SECTIONS,
 } from "./flags.ts";
 
-/** A value as it was given, and where, for messages ("--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`). */
+/** A raw value and its origin for error messages: "--name", "ETCD_NAME", `key "name" of /etc/etcd.yaml`. */
 export interface GivenValue {
   readonly value: unknown;
   readonly origin: string;
 }
 
-/** By flag name. */
+/** Keyed by flag name. */
 export type GivenValues = ReadonlyMap<string, GivenValue>;
 
-/** Wrong usage: the command ends with exit code 2 and this message. */
+/** Makes the command print the message and exit with code 2. */
 export class UsageError extends CodedError<"EUSAGE"> {
   override readonly name = "UsageError";
 
@@ -32,7 +32,7 @@ export class UsageError extends CodedError<"EUSAGE"> {
   }
 }
 
-/** Every name that is understood, in order. */
+/** All accepted flag names, sorted. */
 export const KNOWN_FLAGS: readonly string[] = [
   ...Object.keys(storeFlagsSchema.shape),
   ...Object.keys(COMMAND_FLAGS),
@@ -45,13 +45,13 @@ const known: ReadonlySet<string> = new Set(KNOWN_FLAGS);
 export interface FlagNames {
   readonly known: ReadonlySet<string>;
   readonly booleans: ReadonlySet<string>;
-  /** If such a flag is given again, its values are joined with commas. */
+  /** Repeatable flags, whose values are joined with commas. */
   readonly lists?: ReadonlySet<string>;
 }
 
 /**
- * Reads flags as Go's `flag` package does, which etcd uses: one or two dashes, `--flag=value` or `--flag value`, booleans
- * without a value, the last of several counts. (Parsers for Node read `-name` as five letters.) Throws UsageError.
+ * Parses flags like Go's `flag` package, which etcd uses: one or two dashes, `--flag=value` or `--flag value`, booleans
+ * without a value, and the last occurrence wins. Node's parsers would read `-name` as short options. Throws UsageError.
  */
 export function readFlags(
   argv: readonly string[],
@@ -86,10 +86,10 @@ export function readFlags(
   return given;
 }
 
-/** Reads `ETCD_*` variables; an empty one counts as not set, as in etcd. */
+/** Reads `ETCD_*` variables. As in etcd, an empty one counts as unset. */
 export function readEnvironment(environment: Readonly<Record<string, string | undefined>>): {
   readonly given: GivenValues;
-  /** Variables that look like settings and are none. */
+  /** `ETCD_*` variables that match no flag. */
   readonly unknown: readonly string[];
 } {
   const given = new Map<string, GivenValue>();
@@ -109,7 +109,7 @@ function meantBy(name: string, written: string, meant: string): string {
   return name === "data-dir" ? folderAsWritten(written, meant) : meant;
 }
 
-/** Reads the document of a config file (etcd's keys are its flags' names). Throws UsageError for an unknown key. */
+/** Reads a parsed config file, whose keys are flag names. Throws UsageError for an unknown key. */
 export function readConfigDocument(document: unknown, path: string): GivenValues {
   const given = new Map<string, GivenValue>();
   if (document === null || document === undefined) return given;
@@ -131,7 +131,7 @@ export function readConfigDocument(document: unknown, path: string): GivenValues
   return given;
 }
 
-/** Gives the keys of a section under the names of their flags. */
+/** Maps the keys of a section to flag names. */
 function readSection(
   content: unknown,
   { section, path }: { readonly section: string; readonly path: string },

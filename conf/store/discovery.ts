@@ -2,12 +2,12 @@ import { UsageError } from "./command-line.ts";
 import { listOf } from "./flag-types.ts";
 import { DISCOVERY_FLAGS, type DiscoveryFlag, type DiscoveryFlags } from "./flags.ts";
 
-/** Where a member without data asks for the others. */
+/** How a new member finds the other members. */
 export type Discovery = V3Discovery | V2Discovery | SrvDiscovery;
 
 export interface V3Discovery extends DiscoveryService {
   readonly kind: "v3";
-  /** Those that use TLS begin with https://. */
+  /** TLS endpoints begin with https://. */
   readonly endpoints: readonly string[];
   readonly keepAlive: { readonly timeMs: number; readonly timeoutMs: number };
   readonly login: { readonly user: string; readonly password: string } | undefined;
@@ -26,7 +26,7 @@ export interface SrvDiscovery {
 }
 
 export interface DiscoveryService {
-  /** It takes the place of --initial-cluster-token in the ids. */
+  /** Replaces --initial-cluster-token when ids are computed. */
   readonly token: string;
   readonly dialTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -34,12 +34,12 @@ export interface DiscoveryService {
   readonly skipsVerify: boolean;
 }
 
-/** etcd's own default, which config files repeat beside the settings of a discovery. */
+/** etcd's default, which config files often keep even when they use discovery. */
 const DEFAULT_INITIAL_CLUSTER = "default=http://localhost:2380";
-/** Servers close a connection that pings more often. etcd's client raises the value to this too. */
+/** Servers close connections that ping more often. etcd's client applies the same minimum. */
 const KEEPALIVE_MS_MIN = 10_000;
 
-/** Checks the flags against each other. Undefined: they ask for no discovery. Throws UsageError. */
+/** Cross-checks the discovery flags. Undefined if discovery is off. Throws UsageError. */
 export function discoverySettings(flags: DiscoveryFlags): Discovery | undefined {
   const endpoints = listOf(flags["discovery-endpoints"]);
   const isListed = !["", DEFAULT_INITIAL_CLUSTER].includes(flags["initial-cluster"]);
@@ -55,7 +55,7 @@ export function discoverySettings(flags: DiscoveryFlags): Discovery | undefined 
   if (flags.discovery !== "") return v2Discovery(flags);
   const { "discovery-srv": domain, "discovery-srv-name": serviceName } = flags;
   if (domain !== "") return { kind: "srv", domain, serviceName };
-  // The member would begin a cluster of its own.
+  // Otherwise the member would bootstrap a cluster of its own.
   if (serviceName !== "" && flags["initial-cluster"] === "")
     throw new UsageError("--discovery-srv-name needs --discovery-srv, the domain");
   return undefined;

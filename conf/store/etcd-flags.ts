@@ -1,7 +1,4 @@
-/**
- * Flags of etcd 3.7 that change nothing here, with the values that they have in scripts and unit files: accepted with a
- * warning, so that those go on working.
- */
+/** etcd 3.7 flags that have no effect here. They are accepted with a warning, so existing scripts keep working. */
 export const FLAGS_WITHOUT_EFFECT = [
   "backend-batch-interval",
   "backend-batch-limit",
@@ -42,8 +39,8 @@ export const FLAGS_WITHOUT_EFFECT = [
 ] as const;
 
 /**
- * Keys of older releases that config files still have, because etcd's sample had them. One with a reason is refused if it asks for
- * something. The others have no effect.
+ * Keys from the sample configs of older etcd releases. Those with a reason are rejected if enabled, and the others are
+ * ignored.
  */
 export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
   debug: undefined,
@@ -57,7 +54,7 @@ export const OLD_CONFIG_KEYS: Readonly<Record<string, string | undefined>> = {
   "proxy-write-timeout": undefined,
 };
 
-/** Flags of etcd that need no value: `--flag` alone is true. */
+/** Flags that need no value: `--flag` means true. */
 export const BOOLEAN_FLAGS: ReadonlySet<string> = new Set([
   "auto-tls",
   "client-cert-auth",

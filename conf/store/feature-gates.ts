@@ -1,13 +1,13 @@
 import { parseGoBoolean } from "../schema/go-parse.ts";
 import { UsageError } from "./command-line.ts";
 
-/** Gates of etcd 3.7 (features/etcd_features.go) that change something here, with etcd's defaults. */
+/** The etcd 3.7 feature gates (features/etcd_features.go) that have an effect here, with etcd's defaults. */
 const DEFAULT_GATES = { CompactHashCheck: false, InitialCorruptCheck: false };
 
-/** Stands for each of them that is not named: both are of etcd's stage "alpha". */
+/** Sets every gate above that is not named explicitly. Both are alpha in etcd. */
 const ALL_ALPHA = "AllAlpha";
 
-/** Gates that change nothing here: accepted, so that what is written for etcd goes on working. */
+/** Accepted for compatibility with etcd. */
 const GATES_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   "AllBeta",
   "FastLeaseKeepAlive",
@@ -21,7 +21,7 @@ const GATES_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
 
 export type FeatureGates = typeof DEFAULT_GATES;
 
-/** Reads `--feature-gates`: `name=bool,…`. Throws UsageError with etcd's words (pkg/featuregate). */
+/** Parses `--feature-gates name=bool,…`. Throws UsageError with etcd's wording (pkg/featuregate). */
 export function parseFeatureGates(text: string): FeatureGates {
   const given = parse(text);
   const gate = (name: keyof FeatureGates) => given.get(name) ?? given.get(ALL_ALPHA) ?? DEFAULT_GATES[name];
@@ -31,7 +31,7 @@ export function parseFeatureGates(text: string): FeatureGates {
   };
 }
 
-/** The gates in it that are known and do not count. Throws as {@link parseFeatureGates} does. */
+/** The given gates that have no effect here. Throws like {@link parseFeatureGates}. */
 export function gatesWithoutEffect(text: string): readonly string[] {
   return [...parse(text).keys()].filter((name) => GATES_WITHOUT_EFFECT.has(name));
 }

@@ -3,12 +3,9 @@ import { redactValue } from "../../base/text/redact.ts";
 import { numberHint, readBoolean, readNumber, type Unit } from "../schema/coerce.ts";
 import { parseGoDuration } from "../schema/go-parse.ts";
 
-/**
- * Values as etcd's flags and config file write them: text from a flag or a variable, and also YAML's own numbers and
- * booleans. Each schema gives the parsed value.
- */
+/** Schemas for etcd's flag types. Each accepts text from a flag or variable, and numbers and booleans from YAML. */
 
-/** Also `yes`, `no`, `on` and `off`, which etcd reads in its config file. */
+/** Also accepts `yes`, `no`, `on` and `off`, as etcd's config file does. */
 export const goBoolean = parsed(
   (value) => (typeof value === "boolean" ? value : readBoolean(String(value))),
   "true or false",
@@ -16,7 +13,7 @@ export const goBoolean = parsed(
 
 export const goText = parsed((value) => (typeof value === "string" ? value : String(value)), "text");
 
-/** A whole number from `min` up to `max`, both included; with a `unit` also `64MiB` or `10s`. */
+/** An integer in [min, max]. With a `unit`, also accepts `64MiB` or `10s`. */
 export function goInteger(min: number, max: number, unit: Unit = "none") {
   return parsed(
     (value) => {
@@ -31,13 +28,13 @@ export function goInteger(min: number, max: number, unit: Unit = "none") {
   );
 }
 
-/** Go's time.ParseDuration, in milliseconds; a bare number, from YAML, is nanoseconds, as etcd reads it there. */
+/** A Go duration, in milliseconds. As in etcd, a bare YAML number means nanoseconds. */
 export const goDuration = parsed((value) => {
   if (typeof value === "number") return value * 1e-6;
   return parseGoDuration(String(value));
 }, 'a duration such as "10m", "1h30m" or "500ms"');
 
-/** Comma-separated URLs, each once, sorted (etcd pkg/flags UniqueURLs); empty text is an empty list. */
+/** Comma-separated URLs, deduplicated and sorted (etcd pkg/flags UniqueURLs). */
 export const urlList = z.unknown().transform((value, context): readonly string[] => {
   const texts = listOf(String(value));
   for (const text of texts) {
@@ -47,7 +44,7 @@ export const urlList = z.unknown().transform((value, context): readonly string[]
   return [...new Set(texts)].sort();
 });
 
-/** The parts of a text with commas. */
+/** Splits at commas, trims, and drops empty items. */
 export function listOf(text: string): readonly string[] {
   return text
     .split(",")
@@ -55,7 +52,7 @@ export function listOf(text: string): readonly string[] {
     .filter((part) => part !== "");
 }
 
-/** What is wrong with a URL of etcd's kind (etcd client/pkg/types NewURLs); undefined when nothing is. */
+/** Validates a URL as etcd does (client/pkg/types NewURLs). Returns what was expected, or undefined if valid. */
 function urlProblem(text: string): string | undefined {
   const match = /^([a-zA-Z][a-zA-Z0-9+.-]*):\/\/([^/?#]*)([/?#].*)?$/.exec(text);
   const shown = redactValue(text);

@@ -8,7 +8,7 @@ const YEARS_MAX = 100;
 const text = (doc: string) => goText.default("").describe(doc);
 const flag = (doc: string) => goBoolean.default(false).describe(doc);
 
-/** etcd's flags for TLS. They count for the URLs that begin with https://. */
+/** etcd's TLS flags, which apply to https:// URLs. */
 export const TLS_FLAGS = {
   "cert-file": text("Certificate that clients see. Each file of TLS is read again when it changes."),
   "key-file": text("Its private key."),
@@ -45,7 +45,7 @@ export const TLS_FLAGS = {
 
 type TlsFlag = keyof typeof TLS_FLAGS;
 
-/** In a config file these flags stand in two sections, under other names (etcd embed/config.go securityConfig). */
+/** In a config file, the TLS flags are in two sections under other names (etcd embed/config.go securityConfig). */
 export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFlag | undefined>>>> = {
   "client-transport-security": {
     "cert-file": "cert-file",
@@ -55,7 +55,7 @@ export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFl
     "auto-tls": "auto-tls",
     "allowed-cn": "client-cert-allowed-cn",
     "allowed-hostname": "client-cert-allowed-hostname",
-    // etcd dials itself with these, and this store does not.
+    // etcd uses these to dial itself, which this store never does.
     "client-cert-file": undefined,
     "client-key-file": undefined,
     "skip-client-san-verification": undefined,
@@ -74,7 +74,7 @@ export const TLS_SECTIONS: Readonly<Record<string, Readonly<Record<string, TlsFl
   },
 };
 
-/** The flags of `logstore` by which the first members of a cluster find each other. They are a part of its schema (store-config.ts). */
+/** The flags for cluster bootstrap through discovery. */
 export const DISCOVERY_FLAGS = {
   "discovery-endpoints": text(
     "Client URLs of another store, at which the first members of this cluster meet.",
@@ -112,7 +112,7 @@ export type DiscoveryFlags = {
   readonly [Name in DiscoveryFlag]: ReturnType<(typeof DISCOVERY_FLAGS)[Name]["parse"]>;
 } & { readonly "initial-cluster": string };
 
-/** In a config file the v3 flags also stand in the section `discovery-config`, under these paths. */
+/** A config file can also set the v3 discovery flags in this section, under the keys below. */
 export const DISCOVERY_SECTION = "discovery-config";
 const SECTION_KEYS: Readonly<Record<string, DiscoveryFlag>> = {
   token: "discovery-token",
@@ -130,7 +130,7 @@ const SECTION_KEYS: Readonly<Record<string, DiscoveryFlag>> = {
   "client.auth.password": "discovery-password",
 };
 
-/** The values of the section, with their paths in it. `flag` is undefined for a key that is not known. */
+/** Flattens the section into dotted paths and values. `flag` is undefined for an unknown key. */
 export function* discoverySectionValues(
   content: unknown,
   path = "",
@@ -144,7 +144,7 @@ export function* discoverySectionValues(
     yield* discoverySectionValues(value, path === "" ? key : `${path}.${key}`);
 }
 
-/** The flags of `logstore` for HTTP on the client ports. They are a part of its schema (store-config.ts). */
+/** The flags for HTTP on the client ports. */
 export const HTTP_FLAGS = {
   "enable-grpc-gateway": goBoolean
     .default(true)
@@ -163,7 +163,6 @@ export const HTTP_FLAGS = {
     ),
 };
 
-/** The flags of `logstore` for its console. They are a part of its schema (store-config.ts). */
 export const CONSOLE_FLAGS = {
   "listen-console-urls": urlList
     .default([])
@@ -181,7 +180,6 @@ export const CONSOLE_FLAGS = {
   "console-prefix": goText.default("/logagent").describe("Where the console finds the agents' keys."),
 };
 
-/** The flags of `logstore` for the v2 API. They are a part of its schema (store-config.ts). */
 export const V2_FLAGS = {
   "enable-v2": goBoolean
     .default(false)
@@ -194,7 +192,7 @@ const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */
 export const DEFAULT_SNAPSHOT_COUNT = 10_000;
 
-/** A choice of words. */
+/** A case-insensitive enum. */
 function oneOf<const Words extends readonly [string, ...string[]]>(...words: Words) {
   return z
     .unknown()
@@ -203,8 +201,8 @@ function oneOf<const Words extends readonly [string, ...string[]]>(...words: Wor
 }
 
 /**
- * Every flag of `logstore` that has an effect, by etcd's name, with etcd's default: the one place of defaults and docs. As
- * a variable the name is `ETCD_` and the flag in capitals with `_` for `-`; in the YAML config file it is as here.
+ * The `logstore` flags that have an effect, with etcd's names and defaults. The config file uses the same names. The
+ * environment variable for `--foo-bar` is `ETCD_FOO_BAR`.
  */
 export const storeFlagsSchema = z.strictObject({
   name: goText.default("default").describe("Human-readable name of this member."),
@@ -323,7 +321,7 @@ export const storeFlagsSchema = z.strictObject({
 export type StoreFlags = z.output<typeof storeFlagsSchema>;
 export type StoreFlagName = keyof StoreFlags;
 
-/** Flags that say what the command does instead of how the store runs. */
+/** Flags that control the command itself rather than the store. */
 export const COMMAND_FLAGS = {
   "config-file": {
     schema: goText,

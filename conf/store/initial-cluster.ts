@@ -1,12 +1,12 @@
 import { UsageError } from "./command-line.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 
-/** The members of `--initial-cluster`: name → peer URLs, sorted. */
+/** The members in `--initial-cluster`: name → sorted peer URLs. */
 export type InitialCluster = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Reads "<name>=<peer URL>,…"; a name that comes several times has several URLs (etcd client/pkg/types NewURLsMap). Throws
- * UsageError with etcd's words.
+ * Parses "<name>=<peer URL>,…", where a repeated name has several URLs (etcd client/pkg/types NewURLsMap). Throws
+ * UsageError with etcd's wording.
  */
 export function parseInitialCluster(text: string): InitialCluster {
   const textsByName = new Map<string, string[]>();

@@ -10,14 +10,14 @@ import { UsageError } from "./command-line.ts";
 import { urlList } from "./flag-types.ts";
 import { isSecure } from "./tls.ts";
 
-/** An address to listen on, and how it was given, for messages. */
+/** A listen address, with its URL and flag for error messages. */
 export type ListenAddress = SocketAddress & {
   readonly isSecure: boolean;
   readonly url: string;
   readonly flag: string;
 };
 
-/** The addresses of a flag's URLs. `localhost` and 127.0.0.1 are two URLs, and one address. Throws UsageError. */
+/** Parses a flag's URLs and drops duplicates, such as `localhost` and 127.0.0.1. Throws UsageError. */
 export function listenAddresses(urls: readonly string[], flag: string): ListenAddress[] {
   const addresses = urls.map((url) => ({ ...placeOf(url, flag), isSecure: isSecure(url), url, flag }));
   const keys = addresses.map((address) => `${address.isSecure} ${socketAddressText(address)}`);
@@ -37,17 +37,17 @@ function placeOf(url: string, flag: string): SocketAddress {
   const host = withoutBrackets(hostname);
   const isAddress = /^[\d.]+$/.test(host) || host.includes(":");
   if (!isAddress && host !== "localhost") throw refusal(`an IP address to listen on, not the name "${host}"`);
-  // Of localhost's two addresses the IPv4 one, as Go listens.
+  // Like Go, listen on the IPv4 address of localhost.
   return { host: host === "localhost" ? "127.0.0.1" : host, port: port === "" ? 80 : Number(port) };
 }
 
-/** `logctl console` prints this as one line of JSON when it listens, for the `logstore` that started it. */
+/** `logctl console` prints this JSON line once it is listening, for the `logstore` that started it. */
 export interface ConsoleReady {
   readonly event: "ready";
   readonly url: string;
 }
 
-/** Where a console listens. Throws UsageError. */
+/** The console's listen addresses. Throws UsageError. */
 export function consolePlaces(
   urls: readonly string[],
   flag: string,
@@ -61,7 +61,7 @@ export function consolePlaces(
   });
 }
 
-/** Returns it without a slash at its end. Throws UsageError. */
+/** Validates the URL and strips trailing slashes. Throws UsageError. */
 export function advertisedConsoleUrl(text: string, flag: string): string {
   const url = URL.parse(text);
   const plain = url === null ? "" : `${url.origin}${url.pathname}`;

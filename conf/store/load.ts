@@ -16,13 +16,12 @@ import { COMMAND_FLAGS, storeFlagsSchema } from "./flags.ts";
 import { type StoreSettings, storeSettings } from "./settings.ts";
 import { urlsWithoutTls } from "./tls.ts";
 
-/** What a command line asks for. */
 export type StoreCommand =
   | { readonly kind: "version" }
   | { readonly kind: "help"; readonly text: string }
   | { readonly kind: "run"; readonly settings: StoreSettings; readonly warnings: readonly ConfigWarning[] };
 
-/** Something that was given and does not count; logged once there is a log. */
+/** Settings that were ignored. They are logged once the logger exists. */
 export interface ConfigWarning {
   readonly message: string;
   readonly names: readonly string[];
@@ -31,8 +30,8 @@ export interface ConfigWarning {
 const without: ReadonlySet<string> = new Set([...FLAGS_WITHOUT_EFFECT, ...Object.keys(OLD_CONFIG_KEYS)]);
 
 /**
- * Reads flags, `ETCD_*` variables and the config file with etcd's precedence: a flag counts before its variable; with a
- * config file neither counts. Throws UsageError.
+ * Reads flags, `ETCD_*` variables and the config file with etcd's precedence: a flag overrides its variable, and a
+ * config file replaces both. Throws UsageError.
  */
 export function loadStoreConfig(
   argv: readonly string[],
@@ -68,7 +67,7 @@ export function loadStoreConfig(
   return { kind: "run", settings, warnings };
 }
 
-/** `--feature-gates LeaseCheckpoint`. */
+/** The given gates that have no effect, formatted as `--feature-gates LeaseCheckpoint`. */
 function idleGates(given: GivenValues): readonly string[] {
   const gates = given.get("feature-gates");
   if (gates === undefined) return [];
@@ -101,7 +100,7 @@ function readConfigFile(path: string): GivenValues {
   return readConfigDocument(yaml.value, path);
 }
 
-/** Refused unless its value is the same as not setting it: empty, or false. */
+/** Rejects a key for a removed feature, unless it is empty or false. */
 function refuseBetrayal(name: string, value: unknown, origin: string): void {
   const reason = OLD_CONFIG_KEYS[name];
   if (reason === undefined) return;
@@ -110,7 +109,6 @@ function refuseBetrayal(name: string, value: unknown, origin: string): void {
   if (!isUnset) throw new UsageError(`Cannot use ${origin}: ${reason}`);
 }
 
-/** Every flag that has an effect, with its default and what it does. */
 function helpText(): string {
   const lines = [
     "Usage: logstore [flags]",

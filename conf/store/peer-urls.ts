@@ -1,7 +1,4 @@
-/**
- * Reads the peer URLs of one member: trimmed and sorted, or what is wrong with the first bad one, in etcd's words (etcd
- * client/pkg/types NewURLs).
- */
+/** Trims and sorts a member's peer URLs, or reports the first bad one in etcd's wording (client/pkg/types NewURLs). */
 export function parsePeerUrls(
   texts: readonly string[],
 ): { readonly urls: readonly string[] } | { readonly problem: string } {

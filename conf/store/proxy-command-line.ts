@@ -12,7 +12,6 @@ import {
 
 export type ProxyKind = "gateway" | "grpc-proxy";
 
-/** What the command line of a proxy asks for. */
 export type ProxyCommand =
   | { readonly kind: "help"; readonly text: string }
   | {
@@ -24,7 +23,7 @@ export type ProxyCommand =
 type Shape = Readonly<Record<string, z.ZodPrefault>>;
 
 const LISTS: ReadonlySet<string> = new Set(["endpoints", "listen-cipher-suites"]);
-/** These do nothing without the flag that the key names. */
+/** Flags that have no effect without the flag in the key. */
 const SERVANTS: Readonly<Record<ProxyKind, Readonly<Record<string, readonly string[]>>>> = {
   gateway: { "discovery-srv": ["discovery-srv-name", "insecure-discovery", "trusted-ca-file"] },
   "grpc-proxy": {
@@ -34,8 +33,8 @@ const SERVANTS: Readonly<Record<ProxyKind, Readonly<Record<string, readonly stri
 };
 
 /**
- * Reads the words after `logstore gateway` or `logstore grpc-proxy`. As in etcd, no variable counts: those of a member on the same
- * machine would mean something else here. Throws UsageError.
+ * Parses the arguments after `logstore gateway` or `logstore grpc-proxy`. As in etcd, environment variables are
+ * ignored, because those of a member on the same machine would mean something else. Throws UsageError.
  */
 export function loadProxyConfig(
   kind: ProxyKind,

@@ -4,7 +4,7 @@ import { goBoolean, goDuration, goInteger, goText } from "./flag-types.ts";
 const INT32_MAX = 2 ** 31 - 1;
 const UINT32_MAX = 2 ** 32 - 1;
 
-// Defaults are written as on the command line, so that the help can show them.
+// Defaults use command-line syntax, so that the help can print them.
 const text = (value: string, doc: string) => goText.prefault(value).describe(doc);
 const duration = (value: string, doc: string) =>
   goDuration
@@ -23,14 +23,14 @@ const COMMON = {
   "insecure-discovery": onOff("Also take the records of members without TLS."),
 };
 
-/** Every flag of `logstore gateway start`, by etcd's name and with etcd's default. */
+/** The flags of `logstore gateway start`, with etcd's names and defaults. */
 export const gatewayFlagsSchema = z.strictObject({
   ...COMMON,
   "retry-delay": duration("1m0s", "How long a member that took no connection is passed over."),
   "trusted-ca-file": text("", "Authorities that must have signed the members found by --discovery-srv."),
 });
 
-/** Every flag of `logstore grpc-proxy start`, by etcd's name and with etcd's default. */
+/** The flags of `logstore grpc-proxy start`, with etcd's names and defaults. */
 export const grpcProxyFlagsSchema = z.strictObject({
   ...COMMON,
   "advertise-client-url": text(

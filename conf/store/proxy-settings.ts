@@ -7,7 +7,7 @@ import { storeFlagsSchema } from "./flags.ts";
 import type { GatewayFlags, GrpcProxyFlags } from "./proxy-flags.ts";
 import { tlsProtocol } from "./tls.ts";
 
-/** Where a proxy listens, and the flag that says so. */
+/** A proxy's listen address, with its URL and flag for error messages. */
 export interface ProxyAddress {
   readonly host: string;
   readonly port: number;
@@ -28,7 +28,7 @@ export interface GatewaySettings extends MemberSearch {
   readonly kind: "gateway";
   readonly address: ProxyAddress;
   readonly retryDelayMs: number;
-  /** To check the members that DNS names. Undefined: they are not checked. */
+  /** For verifying members found through DNS. Undefined: they are not verified. */
   readonly memberTls: TlsSettings | undefined;
 }
 
@@ -41,7 +41,7 @@ export interface GrpcProxySettings extends MemberSearch {
   readonly clientTls: TlsSettings | undefined;
   /** For endpoints with TLS. */
   readonly memberTls: TlsSettings;
-  /** An endpoint without a scheme has TLS. */
+  /** Use TLS for endpoints without a scheme. */
   readonly prefersTls: boolean;
 }
 
@@ -134,7 +134,7 @@ function metricsAddress(url: string, hasTls: boolean): ProxyAddress | undefined 
   return { ...place, isSecure: scheme === "https", url, flag: "metrics-addr" };
 }
 
-/** An empty host stands for all addresses of the machine. */
+/** An empty host means all addresses. */
 function hostPortOf(text: string): { readonly host: string; readonly port: number } | undefined {
   const [, host, port] = /^(\[[^\]]+\]|[^:/[\]\s]*):(\d{1,5})$/.exec(text) ?? [];
   if (host === undefined || Number(port) > 65_535) return undefined;
@@ -167,7 +167,7 @@ function clientTlsOf(flags: GrpcProxyFlags, address: ProxyAddress): TlsSettings 
   };
 }
 
-/** A member has the same rules, and another name for one of the flags. */
+/** Reuses the member's validation. Only the name of the cipher suite flag differs. */
 function protocolOf(flags: GrpcProxyFlags): ReturnType<typeof tlsProtocol> {
   try {
     return tlsProtocol({

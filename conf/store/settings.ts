@@ -11,12 +11,12 @@ import { advertisedConsoleUrl, consolePlaces, type ListenAddress, listenAddresse
 import { parsePeerUrls } from "./peer-urls.ts";
 import { tlsSettings } from "./tls.ts";
 
-/** Highest election timeout that etcd accepts. */
+/** The highest election timeout that etcd accepts. */
 const ELECTION_MS_MAX = 50_000;
-/** Least interval of watch progress (etcd). */
+/** etcd's minimum interval for watch progress notifications. */
 const PROGRESS_INTERVAL_MS_MIN = 100;
 
-/** What --auto-compaction-mode and -retention ask for. */
+/** The parsed --auto-compaction-mode and --auto-compaction-retention. */
 export type AutoCompaction =
   | { readonly kind: "off" }
   /** Keep at least this long. */
@@ -24,7 +24,7 @@ export type AutoCompaction =
   /** Keep this many revisions. */
   | { readonly kind: "revision"; readonly retention: number };
 
-/** The flags of one run, checked against each other and in the store's own terms. */
+/** The validated settings, derived from the flags. */
 export interface StoreSettings {
   readonly name: string;
   readonly dataFolder: string;
@@ -37,12 +37,12 @@ export interface StoreSettings {
   /** Undefined: that side has no TLS. */
   readonly clientTls: TlsSettings | undefined;
   readonly peerTls: TlsSettings | undefined;
-  /** The first members of a new cluster, or those that there are when this one joins. */
+  /** The founding members of a new cluster, or the current members of the cluster to join. */
   readonly initialCluster: InitialCluster;
-  /** Where a member without data asks for them instead. */
+  /** If set, a new member gets the initial cluster from here instead. */
   readonly discovery: Discovery | undefined;
   readonly clusterToken: string;
-  /** True: a new cluster may be made where there is no data. */
+  /** Whether to bootstrap a new cluster if there is no data. */
   readonly mayBootstrap: boolean;
   readonly autoCompaction: AutoCompaction;
   readonly featureGates: FeatureGates;
@@ -50,7 +50,7 @@ export interface StoreSettings {
   readonly flags: StoreFlags;
 }
 
-/** Checks given values and makes settings of them. Throws UsageError, naming each flag that is wrong. */
+/** Validates the values and derives the settings. Throws UsageError naming the invalid flags. */
 export function storeSettings(given: GivenValues): StoreSettings {
   const flags = parse(given);
   checkElection(flags);
@@ -102,7 +102,7 @@ function parse(given: GivenValues): StoreFlags {
   throw new UsageError(problems.join("\n"));
 }
 
-/** In etcd's words (embed/config.go Validate). */
+/** Uses etcd's wording (embed/config.go Validate). */
 function checkElection(flags: StoreFlags): void {
   const heartbeat = flags["heartbeat-interval"];
   const election = flags["election-timeout"];
@@ -120,7 +120,7 @@ function checkElection(flags: StoreFlags): void {
   }
 }
 
-/** In etcd's words (embed/config.go Validate). */
+/** Uses etcd's wording (embed/config.go Validate). */
 function checkCompactHashTime({ "compact-hash-check-time": ms }: StoreFlags): void {
   if (ms <= 0) throw new UsageError(`--compact-hash-check-time must be >0 (set to ${ms / 1_000}s)`);
 }
@@ -136,7 +136,7 @@ function checkConsole({
     throw new UsageError("Cannot use --advertise-console-url alone: expected --listen-console-urls too");
 }
 
-/** With no --initial-cluster it is this member alone, by its name and its advertised peer URLs. */
+/** Defaults to just this member, with its advertised peer URLs. */
 function initialCluster(flags: StoreFlags): InitialCluster {
   const text = flags["initial-cluster"];
   if (text !== "") return parseInitialCluster(text);
@@ -152,7 +152,7 @@ function advertisedPeerUrls(flags: StoreFlags): readonly string[] {
   );
 }
 
-/** etcd's parseCompactionRetention: a bare number is hours, or revisions; in mode revision a duration is refused. */
+/** As in etcd's parseCompactionRetention, a bare number means hours or revisions. Revision mode rejects durations. */
 function autoCompaction(flags: StoreFlags): AutoCompaction {
   const mode = flags["auto-compaction-mode"];
   const text = flags["auto-compaction-retention"];

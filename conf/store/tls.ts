@@ -10,7 +10,7 @@ type TextFlag = {
   [Name in keyof StoreFlags]: StoreFlags[Name] extends string ? Name : never;
 }[keyof StoreFlags];
 
-/** The flags of each side, by what they mean. */
+/** The flag names for each side. */
 const FLAGS = {
   client: {
     pair: ["cert-file", "key-file"],
@@ -40,7 +40,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   const secureUrls = named.urls.flatMap((flag) => flags[flag]).filter(isSecure);
   const given = pairOf(flags, named.pair);
   const authorities = pathOf(flags, named.authorities);
-  // A member may dial others by TLS before it has moved to TLS itself.
+  // A member may dial peers over TLS before it serves TLS itself.
   const mayDial = side === "peer" && (given !== undefined || authorities !== undefined || flags[named.auto]);
   if (secureUrls.length === 0 && !mayDial) return undefined;
   const isSelfSigned = given === undefined && flags[named.auto];
@@ -64,7 +64,10 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   };
 }
 
-/** The URLs that serve without TLS, although a flag asks for certificates there. Metrics are often left open on purpose, and the console guards itself. */
+/**
+ * The plaintext URLs on a side that has TLS flags set. Metrics are often plaintext on purpose, and the console has its
+ * own check, so both are exempt.
+ */
 export function urlsWithoutTls(flags: StoreFlags): readonly string[] {
   return Object.values(FLAGS).flatMap(({ pair, authorities, requires, auto, urls }) => {
     const isAsked = flags[pair[0]] !== "" || flags[authorities] !== "" || flags[requires] || flags[auto];
@@ -79,7 +82,7 @@ export function isSecure(url: string): boolean {
   return /^(?:https|unixs):/.test(url);
 }
 
-/** A rule about certificates is refused if nobody has to show one. It would look like a lock, and let everybody in. */
+/** Rejects certificate restrictions unless client certificates are required, because they would not be enforced. */
 function admission(
   side: Side,
   flags: StoreFlags,
@@ -111,7 +114,7 @@ function pairOf(
   throw new UsageError(`Cannot use --${has} alone: expected --${lacks} too`);
 }
 
-/** Where etcd keeps them. */
+/** The same paths as in etcd. */
 function selfSignedPair(folder: string, flag: string): KeyPairPaths {
   return { cert: { path: join(folder, "cert.pem"), flag }, key: { path: join(folder, "key.pem"), flag } };
 }
@@ -123,14 +126,14 @@ function hostsOf(side: Side, flags: StoreFlags): readonly string[] {
 }
 
 const VERSIONS: Readonly<Record<string, TlsVersion>> = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" };
-/** As in Go, these can't be switched off. */
+/** As in Go, these can't be disabled. */
 const SUITES_OF_1_3 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 const SUITE =
   /^TLS_(ECDHE_RSA|ECDHE_ECDSA|RSA)_WITH_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|AES_(?:128|256)_CBC_SHA|AES_128_CBC_SHA256|CHACHA20_POLY1305(?:_SHA256)?)$/;
-/** Go knows them and OpenSSL has dropped them. Old lists have them beside good ones. */
+/** Go supports these and OpenSSL doesn't. They are skipped, because old lists have them next to good ones. */
 const BROKEN_SUITE = /^TLS_\w+_WITH_(?:RC4_128|3DES_EDE_CBC)_SHA$/;
 
-/** Reads the flags for versions and cipher suites. Throws UsageError. */
+/** Parses the TLS version and cipher suite flags. Throws UsageError. */
 export function tlsProtocol(flags: StoreFlags): Pick<TlsSettings, "minVersion" | "maxVersion" | "ciphers"> {
   const minVersion = versionOf(flags, "tls-min-version") ?? "TLSv1.2";
   const maxVersion = versionOf(flags, "tls-max-version") ?? "TLSv1.3";

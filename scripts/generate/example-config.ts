@@ -8,7 +8,7 @@ const HEAD = [
   "# Each option can be set by the variable in brackets instead, which counts more than the file; lists have commas there.",
 ];
 
-/** The agent's config with every option, its default and its doc, as YAML: written from the schema, so that it is true. */
+/** Generates conf/examples/agent.yaml from the schema: every option with its default and description. */
 export function exampleAgentConfig(): string {
   const lines = [...HEAD];
   let sections: readonly string[] = [];
@@ -25,7 +25,7 @@ function startsWith(path: readonly string[], prefix: readonly string[]): boolean
   return prefix.every((name, depth) => path[depth] === name);
 }
 
-/** The headings of `parents` that the option before did not stand under. */
+/** The section headings in `parents` that the previous option has not opened already. */
 function openSections(before: readonly string[], parents: readonly string[]): string[] {
   const shared = parents.findIndex((name, depth) => before[depth] !== name);
   if (shared === -1) return [];

@@ -3,7 +3,7 @@ import { compileGroups, patternProblem } from "../../../base/patterns/linear-pat
 import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
 
-/** A label of the WHATWG Encoding Standard; a file in another encoding than UTF-8 is shipped in UTF-8. */
+/** A WHATWG Encoding Standard label. Files in other encodings are converted to UTF-8. */
 export const encodingField = z
   .string()
   .refine(
@@ -13,7 +13,7 @@ export const encodingField = z
   .transform((label) => encodingNamed(label) ?? label)
   .default(UTF_8);
 
-/** One of the ways to say which lines belong together, and when they are shipped although more may come. */
+/** How lines are joined into records, and when an incomplete record is flushed. */
 export const multilineField = z
   .strictObject({
     preset: z
@@ -49,21 +49,20 @@ export const multilineField = z
 
 export type Multiline = z.output<typeof multilineField>;
 
-/** Patterns that leave files out of one entry's path. */
 const EXCLUDED_PATTERNS_MAX = 64;
 const DAY_MS = 86_400_000;
 const YEAR_SECONDS = 31_536_000;
 
 const CONTAINER_FORMATS = ["auto", "docker", "cri", "none"] as const;
 
-/** How the log of a container is read; `none`: the file is not one. */
+/** The format of a container log. `none` is a plain file. */
 export type ContainerFormat = (typeof CONTAINER_FORMATS)[number];
 
-/** Where runtimes write the logs of containers, and where the kubelet keeps links to them. */
+/** Where container runtimes write logs, and where the kubelet links to them. */
 const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
 const WILDCARD = /[*?[{\\]/;
 
-/** A pattern of files, absolute. It may begin with a variable that stands for the folder. */
+/** An absolute glob. It may also begin with a variable. */
 function globField(expected: string) {
   return z
     .string()
@@ -79,7 +78,7 @@ const excludePathsField = z
   .max(EXCLUDED_PATTERNS_MAX)
   .default([]);
 
-/** A pattern that is looked for in the path of each file; its named groups are variables. */
+/** A regex that is matched against each file's path. Its named groups become variables. */
 const pathPatternField = patternField.superRefine((text, context) => {
   if (patternProblem(text) !== undefined) return;
   const names = compileGroups(text).names.map((name) => name.toLowerCase());
@@ -163,13 +162,13 @@ export function deliveryRefusal(entry: Delivering, sinkType: string | undefined)
   return `field "delivery" is "exactly-once", which needs the sink "kafka", and the agent has the sink ${JSON.stringify(sinkType)}`;
 }
 
-/** Of the file at `path`, for an entry with this field. */
+/** The format of the file at `path`, given the entry's `container` field. */
 export function containerFormat(field: ContainerFormat | undefined, path: string): ContainerFormat {
   if (field !== undefined) return field;
   return RUNTIME_FOLDERS.some((folder) => path.startsWith(folder)) ? "auto" : "none";
 }
 
-/** May one of the files that an entry's pattern matches be the log of a container? */
+/** Whether the glob could match a container log. */
 export function mayMatchContainers(field: ContainerFormat | undefined, pattern: string): boolean {
   if (field !== undefined) return field !== "none";
   const wildcard = pattern.search(WILDCARD);

@@ -1,14 +1,14 @@
 import { z } from "zod";
 import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 
-/** From the gravest on: the place of a word is its number in the journal and in syslog (RFC 5424 §6.2.1). */
+/** Most severe first. The index is the numeric severity in the journal and in syslog (RFC 5424 §6.2.1). */
 export const PRIORITIES = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"] as const;
-/** Where journald keeps what outlasts a boot. */
+/** journald's persistent storage. */
 export const JOURNAL_DIRECTORY_DEFAULT = "/var/log/journal";
 
-/** Units, or identifiers, of one entry. */
+/** The maximum number of units, and of identifiers, in one entry. */
 const FILTERS_MAX = 64;
-/** systemd's limit for the name of a unit. */
+/** systemd's limit for unit names. */
 const NAME_CHARACTERS_MAX = 255;
 
 const nameField = z
@@ -19,10 +19,10 @@ const nameField = z
 
 const unitField = nameField.refine(hasAscendingRanges, "a pattern whose ranges ascend, as [a-z] does");
 
-/** An empty list is refused: it reads as "none", and would ship all. */
+/** An empty list is rejected: it reads as "none", but would ship everything. */
 const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTERS_MAX).optional();
 
-/** Which messages of the systemd journal an entry ships. A message has to pass each filter that is given; `{}` is the whole journal. */
+/** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
 export const journalField = z.strictObject({
   units: filterField(unitField).describe("As for journalctl --unit."),
   priority: z.enum(PRIORITIES).optional().describe("This priority and the graver ones."),
@@ -50,7 +50,7 @@ export const journalEntrySchema = z
 
 export type Journal = z.output<typeof journalField>;
 
-/** `journal:nginx.service,priority=info`. The order in which filters are written does not count. */
+/** The derived path, such as `journal:nginx.service,priority=info`. It does not depend on the filters' order. */
 export function journalPath({ name, units = [], identifiers = [], priority, directory }: Journal): string {
   const sorted = (names: readonly string[]) => [...new Set(names)].sort();
   const filters = [

@@ -10,12 +10,12 @@ const PORT_MAX = 65_535;
 const LISTEN_CHARACTERS_MAX = 256;
 const LISTEN = /^([a-z]+):\/\/(\[[^\]]*\]|[^:]*):(\d+)$/i;
 
-/** Where a syslog source listens. The host is an IP address, in its shortest spelling. */
+/** A syslog input's listen address. The host is an IP address in canonical form. */
 export interface SyslogAddress extends HostPort {
   readonly protocol: (typeof PROTOCOLS)[number];
 }
 
-/** One address has one spelling afterwards. One with variables is judged when they have their values. */
+/** Normalizes the address. One with variables is validated after interpolation. */
 export const listenField = z
   .string()
   .max(LISTEN_CHARACTERS_MAX)
@@ -28,7 +28,7 @@ export const listenField = z
     'tcp://, udp:// or tls:// with an IP address and a port, such as "udp://0.0.0.0:5514"',
   );
 
-/** Where an entry takes syslog messages. Certificates stand in the agent's own file, never in the store. */
+/** The `syslog` field of an entry. TLS certificates are set in the agent's config file, never in the store. */
 export const syslogField = z.strictObject({
   listen: listenField.describe("tcp://HOST:PORT, udp://… or tls://…"),
   bufferBytes: z
@@ -39,7 +39,7 @@ export const syslogField = z.strictObject({
     .describe("Disk for messages that have arrived and are not acknowledged yet."),
 });
 
-/** A port has no past to begin in. */
+/** It has no `from`, because a port has no history to read. */
 export const syslogEntrySchema = z
   .strictObject({ ...commonFields, ...recordFields })
   .omit({ from: true })
@@ -54,7 +54,7 @@ export function syslogPath({ listen }: Pick<Syslog, "listen">): string {
   return `syslog:${listen}`;
 }
 
-/** The parts of the `listen` of an entry that runs: it is checked, and its variables have their values. */
+/** Parses a `listen` value that is already validated and interpolated. */
 export function syslogAddress(listen: string): SyslogAddress {
   const address = readAddress(listen);
   invariant(address !== undefined, `${listen} is no address to listen on`);
@@ -77,24 +77,24 @@ function ipAddress(host: string): string | undefined {
   return url === null ? undefined : withoutBrackets(url.hostname);
 }
 
-/** It takes the port on all IPv4 addresses. */
+/** Binds all IPv4 addresses. */
 const ANY_IPV4 = "0.0.0.0";
-/** It takes the port on all addresses, those of IPv4 too. */
+/** Binds all addresses, including IPv4. */
 const ANY = "::";
 
 interface Port {
-  /** Names of entries, by their addresses. */
+  /** Entry names, keyed by address. */
   readonly owners: Map<string, string>;
   firstOnIpv4?: string;
 }
 
-/** The ports that the entries of one list listen on. TCP and TLS share their ports, and UDP has its own. */
+/** Detects port conflicts within one list. TCP and TLS share a port space, and UDP has its own. */
 export class TakenPorts {
   readonly #ports = new Map<string, Port>();
 
   /**
-   * Returns a clause if an earlier entry has the port. `name` is what later ones call this one. An entry with another source takes
-   * nothing, and neither does one whose variables have no values yet.
+   * Claims the entry's port under `name`, or returns an error message if an earlier entry has it. Ignores other input
+   * kinds, and addresses that are not interpolated yet.
    */
   take({ syslog }: { readonly syslog?: Syslog | undefined }, name: string): string | undefined {
     if (syslog === undefined || variablesIn(syslog.listen).length > 0) return undefined;
