@@ -10,6 +10,7 @@ import {
 import type { CallContext } from "../../server/rpc/service.ts";
 import { decodeRequest } from "../../server/rpc/service.ts";
 import { OutboundQueue } from "../../server/watch/outbound-queue.ts";
+import { DUPLICATE_ID } from "../../server/watch/watch-response.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { requiresLeader } from "./login.ts";
 import { tooLarge, unavailable } from "./member-call.ts";
@@ -31,8 +32,6 @@ interface Watch extends Subscriber {
   id: number | undefined;
 }
 
-/** The words of the members, which clients match on. */
-const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const FROM_FIRST_KEY = Buffer.from([0]);
 const FILTERS = [WatchCreateRequest_FilterType.NOPUT, WatchCreateRequest_FilterType.NODELETE];
 /** Estimated memory overhead of a decoded response or event, excluding keys and values. */

@@ -17,15 +17,16 @@ import { LocalCalls } from "../rpc/local-calls.ts";
 import { type CallContext, CallError, decodeRequest } from "../rpc/service.ts";
 import {
   assertNotRefused,
+  type ConcurrencyOptions,
   firstOf,
   keysOf,
   leaseOrNew,
   leave,
+  type Method,
   type Place,
   setValue,
   takeTurn,
 } from "./queue.ts";
-import type { ConcurrencyOptions, Method } from "./services.ts";
 
 /** etcd's error messages, which clients match on. */
 const NOT_LEADER = "election: not leader";

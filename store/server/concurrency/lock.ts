@@ -4,8 +4,7 @@ import { GRPC_CODE } from "../../proto/errors.ts";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../proto/gen/lock.ts";
 import { LocalCalls } from "../rpc/local-calls.ts";
 import { CallError, decodeRequest } from "../rpc/service.ts";
-import { takeTurn } from "./queue.ts";
-import type { Method } from "./services.ts";
+import { type Method, takeTurn } from "./queue.ts";
 
 /** The error message of etcd's concurrency package, which clients match on. */
 const EXPIRED = "mutex: session is expired";

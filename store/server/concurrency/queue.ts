@@ -2,6 +2,7 @@
 // puts `<name>/<lease ID in hex>` under its lease. The key with the lowest create revision is the owner.
 import { errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";
 import type { KeyValue } from "../../proto/gen/kv.ts";
 import {
@@ -14,12 +15,28 @@ import {
   WatchCreateRequest_FilterType,
   type WatchResponse,
 } from "../../proto/gen/rpc.ts";
+import type { Callers } from "../auth/callers.ts";
 import { LocalCalls } from "../rpc/local-calls.ts";
-import { type CallContext, CallError } from "../rpc/service.ts";
-import type { ConcurrencyOptions } from "./services.ts";
+import { type CallContext, CallError, type ServiceTable } from "../rpc/service.ts";
 
 /** TTL of the lease granted to a caller that supplies none (etcd concurrency.Session). */
 export const DEFAULT_TTL_SECONDS = 60;
+
+export interface ConcurrencyOptions {
+  /** The member's full service table, including interceptors. A getter, because these services are part of it. */
+  readonly table: () => ServiceTable;
+  readonly callers: Pick<Callers, "prepare" | "callerOf">;
+  readonly logger: Logger;
+  /** Aborted when the member shuts down. */
+  readonly signal: AbortSignal;
+}
+
+/** A unary method on marshalled messages. */
+export type Method = (
+  bytes: Uint8Array,
+  context: CallContext,
+  options: ConcurrencyOptions,
+) => Promise<Buffer>;
 
 /** A waiter's key. The create revision distinguishes it from a later key with the same name. */
 export interface Place {

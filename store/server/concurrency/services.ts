@@ -1,7 +1,6 @@
-import type { Logger } from "../../../base/log/logger.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
-import type { Callers } from "../auth/callers.ts";
-import { type CallContext, CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
+import { CallError, type Handler, type ServiceTable } from "../rpc/service.ts";
+import type { ConcurrencyOptions, Method } from "./queue.ts";
 
 /** The Lock and Election services, loaded on first use. */
 export function concurrencyServices(options: ConcurrencyOptions): ServiceTable {

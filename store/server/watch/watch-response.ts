@@ -5,6 +5,10 @@ import type { ResponseHeaders } from "../rpc/response-header.ts";
 /** Tag of WatchResponse.events (field 11, length-delimited). */
 const EVENTS_TAG = 0x5a;
 
+/** Error messages of etcd's mvcc package, which clients match on. */
+export const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+export const EMPTY_RANGE = "mvcc: watcher range is empty";
+
 /** The fields of a WatchResponse (rpc.proto). */
 export interface WatchNotice {
   readonly watchId: number;

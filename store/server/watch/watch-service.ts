@@ -14,6 +14,8 @@ import { OutboundQueue } from "./outbound-queue.ts";
 import type { StepPump } from "./step-pump.ts";
 import {
   cutIntoPieces,
+  DUPLICATE_ID,
+  EMPTY_RANGE,
   encodeEvents,
   encodeWatchResponse,
   eventsBytes,
@@ -61,9 +63,6 @@ function cancelled(context: CallContext): Promise<never> {
 
 /** The watch ID of a response for the whole stream (etcd clientv3 InvalidWatchID). */
 const NO_WATCH_ID = -1;
-/** Error messages of etcd's mvcc package, which clients match on. */
-const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
-const EMPTY_RANGE = "mvcc: watcher range is empty";
 /** The queue size charged for a response without events. */
 const NOTICE_BYTES = 64;
 /** If watchers × changes in a revision exceeds this, responses aren't marked as complete. */

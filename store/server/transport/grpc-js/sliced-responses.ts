@@ -2,6 +2,7 @@ import { once } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
 import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import { invariant } from "../../../../base/invariant.ts";
+import { prefixOf } from "../grpc/wire.ts";
 
 type NextCall = Parameters<ServerInterceptor>[1];
 type Listener = Parameters<NextCall["start"]>[0];
@@ -9,8 +10,6 @@ type Status = Parameters<NextCall["sendStatus"]>[0];
 
 /** Larger messages are written in slices of this size. */
 const SLICE_BYTES = 1024 * 1024;
-/** In front of a message: whether it is compressed (1 byte; never), and its length (gRPC over HTTP/2, Length-Prefixed-Message). */
-const PREFIX_BYTES = 5;
 
 /** Interceptor that writes large messages in slices. Everything else passes through. */
 export const slicedAnswers: ServerInterceptor = (_method, nextCall) => new SlicedAnswers(nextCall);
@@ -50,9 +49,7 @@ class SlicedAnswers extends ServerInterceptingCall {
     invariant(stream !== undefined, "a call of grpc-js has its HTTP/2 stream");
     if (isOver(stream)) return;
     this.#next.sendMetadata(new Metadata());
-    const prefix = Buffer.alloc(PREFIX_BYTES);
-    prefix.writeUInt32BE(message.byteLength, 1);
-    stream.write(prefix);
+    stream.write(prefixOf(message.byteLength));
     for (let from = 0; from < message.byteLength; from += SLICE_BYTES) {
       if (!stream.write(message.subarray(from, from + SLICE_BYTES))) await drained(stream);
       if (isOver(stream)) return;

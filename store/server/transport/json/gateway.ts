@@ -1,15 +1,6 @@
-import type { Clock } from "../../../../base/async/clock.ts";
-import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { type AnswerHttp, NOT_FOUND } from "../http/exchange.ts";
 import type { Routes } from "../http/routes.ts";
-
-export interface JsonGatewayOptions
-  extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled" | "traffic"> {
-  /** etcd `--enable-grpc-gateway`. */
-  readonly isEnabled: boolean;
-  readonly auth: { readonly isEnabled: boolean };
-  readonly clock: Clock;
-}
+import type { JsonGatewayOptions } from "./json-call.ts";
 
 /** JSON over HTTP, compatible with etcd's grpc-gateway. The implementation is loaded on the first request. */
 export function jsonGateway(options: JsonGatewayOptions): Routes {

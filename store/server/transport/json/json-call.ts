@@ -7,10 +7,9 @@ import { type CallContext, CallError, type Handler, type StreamHandler } from ".
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import type { Turns } from "../../rpc/time-slicer.ts";
 import { parseTimeoutMs } from "../grpc/wire.ts";
-import { RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
+import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
 import { errorAnswer, errorLine, streamErrorAnswer } from "./error-response.ts";
-import type { JsonGatewayOptions } from "./gateway.ts";
 import { readRequest } from "./read-request.ts";
 import { splitObjects, tooLarge } from "./split-objects.ts";
 import { writeAnswer } from "./write-response.ts";
@@ -23,6 +22,14 @@ export const JSON_SIZE_FACTOR = 2;
 export const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
 
 const BODY_BROKEN = new DOMException("The client has left", "AbortError");
+
+export interface JsonGatewayOptions
+  extends Pick<GrpcAdapterOptions, "table" | "logger" | "requestBytesMax" | "onHandled" | "traffic"> {
+  /** etcd `--enable-grpc-gateway`. */
+  readonly isEnabled: boolean;
+  readonly auth: { readonly isEnabled: boolean };
+  readonly clock: Clock;
+}
 
 type Options = JsonGatewayOptions & { readonly turns: Turns };
 

@@ -2,8 +2,7 @@ import { GRPC_CODE } from "../../../proto/errors.ts";
 import { Turns } from "../../rpc/time-slicer.ts";
 import { type AnswerHttp, textAnswer } from "../http/exchange.ts";
 import { errorAnswer } from "./error-response.ts";
-import type { JsonGatewayOptions } from "./gateway.ts";
-import { JsonCall } from "./json-call.ts";
+import { JsonCall, type JsonGatewayOptions } from "./json-call.ts";
 import { ROUTES } from "./routes.ts";
 
 /** etcd's error message. */
