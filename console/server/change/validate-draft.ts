@@ -38,9 +38,7 @@ export function reviewDraft({ request, change }: ValidDraft, fleet: FleetKeys): 
     alive: summarizeHosts(total.alive),
     away: summarizeHosts(total.away),
     tooOld: summarizeHosts(total.tooOld),
-    questions: subjects.flatMap(({ entry, queriedHosts: asked }) =>
-      asked.length === 0 ? [] : { entry, asked },
-    ),
+    questions: subjects.flatMap(({ entry, asked }) => (asked.length === 0 ? [] : { entry, asked })),
   };
 }
 

@@ -23,7 +23,7 @@ export interface QueriedEntry {
   /** The number of online hosts on which it's new. */
   hosts: number;
   /** The hosts that are queried about it. */
-  readonly queriedHosts: string[];
+  readonly asked: string[];
 }
 
 export interface Queries {
@@ -39,7 +39,7 @@ export function chooseQueries(affected: readonly AffectedHost[], sample: Sample)
   const queriedEntryOf = (placed: PlacedEntry): QueriedEntry => {
     const entry = queryEntry(placed);
     const name = JSON.stringify([placed.group, entry]);
-    const queried = entries.get(name) ?? { group: placed.group, entry, hosts: 0, queriedHosts: [] };
+    const queried = entries.get(name) ?? { group: placed.group, entry, hosts: 0, asked: [] };
     entries.set(name, queried);
     ofEntry.set(placed, queried);
     return queried;
@@ -56,8 +56,8 @@ export function chooseQueries(affected: readonly AffectedHost[], sample: Sample)
     for (const queried of fresh) queried.hosts += 1;
     // An agent that doesn't follow groups doesn't see queries either.
     if (host.status?.groups === undefined || byHost.size >= sample.hostsMax) continue;
-    const query = fitting(fresh.filter(({ queriedHosts }) => queriedHosts.length < sample.hostsPerEntry));
-    for (const { queriedHosts } of query) queriedHosts.push(host.ip);
+    const query = fitting(fresh.filter(({ asked }) => asked.length < sample.hostsPerEntry));
+    for (const { asked } of query) asked.push(host.ip);
     if (query.length > 0) byHost.set(host.ip, query);
   }
   return { entries: [...entries.values()], byHost };

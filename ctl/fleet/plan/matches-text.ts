@@ -10,7 +10,7 @@ const HOST_LINES_MAX = 5;
 export function matchLines({ entries, silent, failure }: QueryResults): readonly string[] {
   if (failure !== undefined) return [`The agents cannot be asked which files match: ${failure}.`];
   const responded = entries.filter(({ responses }) => responses.length > 0);
-  const unqueried = entries.filter(({ queriedHosts }) => queriedHosts.length === 0).length;
+  const unqueried = entries.filter(({ asked }) => asked.length === 0).length;
   const ordered = responded.sort((a, b) => byName(titleOf(a), titleOf(b)));
   return [
     ...(responded.length === 0 ? [] : ["Files that match today:", ...ordered.flatMap(entryLines)]),

@@ -47,7 +47,7 @@ export async function queryHosts({ entries, byHost }: Queries, options: QueryOpt
     failure = isDenied(error) ? "this login may not write their questions" : printedError(error);
   }
   const responsesFor = (queried: QueriedEntry) =>
-    queried.queriedHosts.toSorted(byName).flatMap((ip) => {
+    queried.asked.toSorted(byName).flatMap((ip) => {
       const matches = responses.get(ip)?.matches[byHost.get(ip)?.indexOf(queried) ?? -1];
       return matches === undefined ? [] : [{ ip, ...matches }];
     });

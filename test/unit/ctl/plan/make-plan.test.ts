@@ -246,7 +246,7 @@ suite("chooseQuestions()", () => {
   test("asks a few living hosts, about the entries that are new to them", () => {
     const { entries: subjects, byHost } = chooseQueries(affectedBy(entry("a"), entry("b")), DEFAULT_SAMPLE);
     assert.deepEqual(
-      subjects.map(({ entry, hosts, queriedHosts: asked }) => [entry.path, hosts, asked.length]),
+      subjects.map(({ entry, hosts, asked }) => [entry.path, hosts, asked.length]),
       [
         ["/var/log/a.log", 20, 3],
         ["/var/log/b.log", 20, 3],
