@@ -18,7 +18,7 @@ export interface ResolvedLists {
 /** The last good config fills in for keys that the store has `lost`, and for those that the read did not cover. */
 export function resolveLists(
   host: Host,
-  { read, saved, lost }: { readonly read: HostRead } & Record<"kept" | "lost", readonly SavedSource[]>,
+  { read, saved, lost }: { readonly read: HostRead } & Record<"saved" | "lost", readonly SavedSource[]>,
 ): ResolvedLists {
   const fallbacks = [...lost, ...saved.filter(({ key }) => !read.covers(key))];
   const lists = hostLists(host, withSaved(read.keys, fallbacks));

@@ -30,7 +30,7 @@ import {
 import { LastGoodWriter } from "./last-good-writer.ts";
 import { StoreAvailability } from "./store-contact.ts";
 
-export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onWish"> {
+export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
   readonly host: FollowedHost;
   /** Throws CodedError "EBADCONFIG" if any list is invalid. */
@@ -162,7 +162,7 @@ export class RemoteConfig {
 
   async #validateAndApply(
     lists: HostLists,
-    { revision, deferMs }: Pick<HostRead, "revision" | "yieldMs">,
+    { revision, deferMs }: Pick<HostRead, "revision" | "deferMs">,
   ): Promise<void> {
     // A read after a broken watch usually finds no change.
     if (lists.digest === this.#seen?.digest && isDeepStrictEqual(revisionsOf(lists), revisionsOf(this.#seen)))
@@ -228,7 +228,7 @@ export class RemoteConfig {
     const isTrusted = origin === "store" && { failed: undefined };
     this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, deferMs);
     log.info({ revision, entries: entries.length, origin }, "config applied");
-    if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with slips in it");
+    if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with warnings");
   }
 
   #change(state: ConfigState, deferMs = 0): void {

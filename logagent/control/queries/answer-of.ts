@@ -11,7 +11,7 @@ import { tasksResponse } from "./task-figures.ts";
 export interface QueryDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
   readonly supervisor: Pick<Supervisor, "tasks">;
   readonly sink: Pick<Sink, "topic">;
-  readonly checkpoints: Pick<CheckpointStore, "wereLeftOpen">;
+  readonly checkpoints: Pick<CheckpointStore, "hadUncleanShutdown">;
 }
 
 /** Dispatches a query by its kind. Returns undefined for an unknown query. */

@@ -119,7 +119,6 @@ export class QueryResponder {
 
   #failed({ key }: KeyValue, error: unknown): void {
     const { signal, log } = this.#deps;
-    if (!signal.aborted)
-      log.warn({ key: key.toString(), reason: errorMessage(error) }, "question not answered");
+    if (!signal.aborted) log.warn({ key: key.toString(), reason: errorMessage(error) }, "query not answered");
   }
 }

@@ -88,7 +88,7 @@ export function encodeStatus(status: AgentStatus): Buffer {
   const bytes = encoded(least);
   if (bytes.byteLength <= STATUS_BYTES_MAX) return bytes;
   const warnings = status.config.warnings && [
-    "The config has slips that are too long to be shown: logagent check names them",
+    "The config has warnings that are too long to be shown: logagent check names them",
   ];
   return encoded({ ...least, config: { ...status.config, warnings, conflicts: undefined } });
 }
@@ -100,7 +100,7 @@ function encoded(status: AgentStatus): Buffer {
 function shownWarnings(warnings: readonly string[]): string[] {
   if (warnings.length <= STATUS_WARNINGS_MAX) return warnings.map(truncated);
   const shown = warnings.slice(0, STATUS_WARNINGS_MAX - 1).map(truncated);
-  return [...shown, `And ${warnings.length - shown.length} slips more in the config`];
+  return [...shown, `And ${warnings.length - shown.length} more warnings in the config`];
 }
 
 function shownConflict({ path, groups }: Conflict): { path: string; groups: [string, string] } {

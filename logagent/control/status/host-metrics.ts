@@ -59,7 +59,7 @@ const SUMS: readonly Metric[] = [
   },
   {
     name: "logagent_host_dead_letters_total",
-    help: "Lines that the destination refused for good, of all tasks since the start",
+    help: "Lines that the destination refused permanently, of all tasks since the start",
     of: (scrape) => countsOf(scrape).linesRejected,
   },
   {

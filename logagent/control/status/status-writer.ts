@@ -170,7 +170,7 @@ export class StatusWriter {
       lease,
       config: JSON.stringify(status.config),
       flags: JSON.stringify([status.flags, status.details, this.#connections]),
-      figures: JSON.stringify(stats),
+      stats: JSON.stringify(stats),
       notable: notableStats(status),
     };
     const atMs = clock.monotonicMs();
@@ -191,7 +191,7 @@ export class StatusWriter {
     return true;
   }
 
-  #areStatsDue({ stats, notable }: Pick<Written, "figures" | "notable">, atMs: number): boolean {
+  #areStatsDue({ stats, notable }: Pick<Written, "stats" | "notable">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;

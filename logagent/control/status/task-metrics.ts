@@ -54,7 +54,7 @@ const TASK_METRICS: readonly TaskMetric[] = [
   },
   {
     name: "logagent_dead_letters_total",
-    help: "Lines that the destination refused for good",
+    help: "Lines that the destination refused permanently",
     kind: "counter",
     of: (task) => task.linesRejected,
   },

@@ -11,7 +11,7 @@ export interface CheckpointContent {
   readonly entries: ReadonlyMap<string, number>;
   readonly removed: RemovedTotals;
   /** Stored as `graves`, and omitted if empty. */
-  readonly graves?: readonly Tombstone[];
+  readonly tombstones?: readonly Tombstone[];
   /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
   /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
@@ -33,7 +33,7 @@ const LINES_PER_STEP = 250;
 
 /** Encoding spans many event loop turns, so it needs a copy in which totals and checkpoints are consistent. */
 export function snapshotOf(
-  content: Omit<CheckpointContent, "records"> & { readonly files: Iterable<Checkpoint> },
+  content: Omit<CheckpointContent, "files"> & { readonly files: Iterable<Checkpoint> },
 ): CheckpointContent {
   const files: Checkpoint[] = [];
   // The other nested fields are replaced, never mutated.
@@ -46,8 +46,12 @@ export function snapshotOf(
  * totals of removed files, then one line per checkpoint. 64-bit numbers are strings.
  */
 export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
-  const { losses, removed, files, entries, isClosed, graves = [] } = content;
-  const totals = { losses, removed: shortAccount(removed), ...(graves.length > 0 && { graves }) };
+  const { losses, removed, files, entries, isClosed, tombstones = [] } = content;
+  const totals = {
+    losses,
+    removed: shortAccount(removed),
+    ...(tombstones.length > 0 && { graves: tombstones }),
+  };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
     parts.push(linesOf(files.slice(from, from + LINES_PER_STEP).map(encodeCheckpoint)));
@@ -107,7 +111,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
     entries: new Map(Object.entries(JSON.parse(entries) as Record<string, number>)),
     files: lines.map(parseCheckpoint),
     removed: { ...newRemovedTotals(), ...totals.removed },
-    ...(totals.graves !== undefined && { graves: totals.graves }),
+    ...(totals.graves !== undefined && { tombstones: totals.graves }),
     losses: totals.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };

@@ -62,7 +62,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#options = options;
     this.#losses = losses;
     this.#removed = { ...content.removed };
-    this.tombstones = new Tombstones(content.graves ?? [], this.#removed);
+    this.tombstones = new Tombstones(content.tombstones ?? [], this.#removed);
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
@@ -304,7 +304,7 @@ export class CheckpointStore implements AsyncDisposable {
       files: this.#index.all(),
       entries: this.#applied.all(),
       removed: this.#removed,
-      graves: this.tombstones.all(),
+      tombstones: this.tombstones.all(),
       losses: this.#losses.state.last,
       isClosed: how.isLast,
     });

@@ -11,7 +11,7 @@ export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;
 export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 
 interface PrunableStore {
-  records(): Iterable<Checkpoint>;
+  all(): Iterable<Checkpoint>;
   recordLossWithoutTask(checkpoint: Checkpoint, loss: Loss): LossRecord;
   remove(checkpoint: Checkpoint): void;
 }
@@ -35,7 +35,7 @@ export class Pruner {
   }
 
   async prune(store: PrunableStore): Promise<void> {
-    for (const checkpoint of await this.#expired(store.records())) {
+    for (const checkpoint of await this.#expired(store.all())) {
       for (const loss of lossesOfGone(checkpoint))
         this.#logger.error({ loss: store.recordLossWithoutTask(checkpoint, loss) }, "bytes are lost");
       this.#logger.info(
@@ -47,11 +47,11 @@ export class Pruner {
   }
 
   /** Empty if pruning is not due yet. */
-  async #expired(records: Iterable<Checkpoint>): Promise<readonly Checkpoint[]> {
+  async #expired(checkpoints: Iterable<Checkpoint>): Promise<readonly Checkpoint[]> {
     if (this.#clock.monotonicMs() - this.#prunedAtMs < PRUNE_INTERVAL_MS) return [];
     this.#prunedAtMs = this.#clock.monotonicMs();
     const oldestMs = this.#clock.wallMs() - CHECKPOINT_RETENTION_MS;
-    const stale = [...records].filter((checkpoint) => checkpoint.seenAtMs < oldestMs);
+    const stale = [...checkpoints].filter((checkpoint) => checkpoint.seenAtMs < oldestMs);
     const gone = await goneCheckpoints(stale, this.#folders);
     // Some may have been seen again while the folders were listed.
     return gone.filter((checkpoint) => checkpoint.seenAtMs < oldestMs);

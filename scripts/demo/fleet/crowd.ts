@@ -15,8 +15,8 @@ const START_PAUSE_MS = 10;
 const [folder = "", endpoint = "", from, to] = process.argv.slice(2);
 const log = createLogger({ name: "logagent", level: "info" });
 const stop = new AbortController();
-const signals = { stop: stop.signal, hurry: new AbortController().signal };
-setMaxListeners(0, signals.stop, signals.hurry);
+const signals = { stop: stop.signal, force: new AbortController().signal };
+setMaxListeners(0, signals.stop, signals.force);
 for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => stop.abort(new Error(`stopped by ${name}`)));
 
 for (const host of hostsOf(folder, Number(to)).slice(Number(from))) {

@@ -95,7 +95,7 @@ async function changeInSteps(demo: Demo): Promise<void> {
 }
 
 async function rollBack(demo: Demo): Promise<void> {
-  heading("4. A bad change takes itself back");
+  heading("4. A bad change is rolled back automatically");
   for (const { delivered } of demo.hosts) await mkdir(join(delivered, `${TYPO}.log`), { recursive: true });
   await writeFleetFile(demo, { ...GOOD, access: TYPO });
   say(

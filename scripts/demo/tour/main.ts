@@ -43,10 +43,10 @@ async function run(
     sink: destination.sink,
     useDefaultPorts: options.folder === undefined,
   });
-  const demo = { host, destination, signal, stays: options.keep || isStartedAtTerminal() };
+  const demo = { host, destination, signal, keepRunning: options.keep || isStartedAtTerminal() };
   try {
     if ((await runScenario(demo)) > 0) return 1;
-    if (demo.stays) await runUntilStopped(demo);
+    if (demo.keepRunning) await runUntilStopped(demo);
     else {
       heading("All of it ends now");
       say("No console runs now. To see one, run npm start at a terminal, or: npm start -- --keep");

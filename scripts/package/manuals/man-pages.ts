@@ -57,7 +57,7 @@ const NOTES: Readonly<Record<CommandName, Notes>> = {
   logctl: {
     summary: "change and show the store of logagent, or any etcd",
     description: [
-      "`logctl` has the verbs of etcdctl, and those that steer a fleet of logagent(1).",
+      "`logctl` has the verbs of etcdctl, and those that manage a fleet of logagent(1).",
       "Each verb takes the options of the next section. Each of them is also a variable: `--endpoints` is `ETCDCTL_ENDPOINTS`.",
     ],
     files: { "~/.cache/logagent": "Compiled code, for a faster start. It may be deleted at any time." },

@@ -65,7 +65,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     });
   },
   "unread bytes that are seen and forgotten": (mock) =>
-    mock.method(CheckpointStore.prototype, "reached", () => undefined),
+    mock.method(CheckpointStore.prototype, "advanceFurthest", () => undefined),
   "a file that is read again before it is acknowledged": (mock) =>
     mock.method(HeldFiles.prototype, "isInFlight", () => false),
   "a file that gets no next look": (mock) => {
@@ -97,7 +97,7 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     );
   },
   "noise that is not passed over": (mock) =>
-    mock.method(CheckpointStore.prototype, "passOver", () => undefined),
+    mock.method(CheckpointStore.prototype, "skipSeen", () => undefined),
   "a copy-up that is taken for a new file": (mock) =>
     mock.method(MountTable.prototype, "mountOf", () => undefined),
   "preallocated zeros that count as written": (mock) =>

@@ -38,7 +38,7 @@ suite("a simulated fleet", () => {
   });
 
   test("finds an agent that trusts a stream which a proxy keeps open", async (t) => {
-    t.mock.method(KeyFollower.prototype, "startOver", () => undefined);
+    t.mock.method(KeyFollower.prototype, "resync", () => undefined);
     assert.notEqual(await firstFailure(), "none");
   });
 

@@ -89,7 +89,7 @@ suite("buildStatus()", () => {
       "b",
       "c",
       "d",
-      "And 3 slips more in the config",
+      "And 3 more warnings in the config",
     ]);
   });
 
@@ -262,7 +262,7 @@ suite("encodeStatus()", () => {
     const value = encodeStatus(buildStatus(view));
     assert.ok(value.byteLength <= STATUS_BYTES_MAX, `${value.byteLength} bytes`);
     const { config } = agentStatusSchema.parse(JSON.parse(value.toString()));
-    assert.match(config.warnings?.join() ?? "", /^The config has slips/);
+    assert.match(config.warnings?.join() ?? "", /^The config has warnings/);
   });
 
   test("shows what was lost last", () => {

@@ -177,7 +177,7 @@ suite("a wide task", () => {
       }
       return deliver.call(fixture.sink, delivery, options);
     };
-    const lost = mock.method(fixture.checkpoints, "lost").mock;
+    const lost = mock.method(fixture.checkpoints, "recordLoss").mock;
     await fixture.run(running, 120_000);
     const reported = new Set(lost.calls.map(({ arguments: [record] }) => record.path));
     const arrived = new Set(fixture.sink.lines());
