@@ -71,7 +71,7 @@ async function noCheckpointsYet(
   const stats = await stat(folder).catch(() => undefined);
   if (stats === undefined) throw noAccounts(folder);
   const checkpoints = {
-    records: [],
+    files: [],
     entries: new Map(),
     removed: newRemovedTotals(),
     losses: 0,

@@ -87,8 +87,8 @@ export class FleetMember {
     }
   }
 
-  async close(hurry: AbortSignal): Promise<void> {
-    await Promise.all([this.#candidates.follow([]), this.#session?.close(hurry)]);
+  async close(force: AbortSignal): Promise<void> {
+    await Promise.all([this.#candidates.follow([]), this.#session?.close(force)]);
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {

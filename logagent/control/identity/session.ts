@@ -106,11 +106,11 @@ export class Session {
   }
 
   /** Revokes the lease, which deletes the session's keys. Tasks keep running. Aborting `hurry` stops the wait. */
-  async close(hurry: AbortSignal): Promise<void> {
+  async close(force: AbortSignal): Promise<void> {
     this.#closing.abort(new Error("the session ends"));
     const limit = new AbortController();
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
-    await this.#lease.close({ signal: AbortSignal.any([limit.signal, hurry]) });
+    await this.#lease.close({ signal: AbortSignal.any([limit.signal, force]) });
     limit.abort();
     await Promise.allSettled([timer, this.#running, this.#responder?.settled()]);
   }

@@ -63,7 +63,7 @@ suite("chooseIdentity()", () => {
     address: undefined,
     shared: undefined,
     failures: [],
-    offers: new Map(),
+    candidates: new Map(),
   };
   for (const [name, facts, expected] of cases)
     test(name, () => assert.equal(chooseIdentity({ ...nothing, ...facts }), expected));

@@ -69,12 +69,12 @@ export async function findIdentity(query: StoreQuery): Promise<Identity> {
     shared: undefined,
     failures: [errorMessage(error)],
   }));
-  const offers = new Map<string, Candidate>();
+  const candidates = new Map<string, Candidate>();
   for (const ip of [found.address, kept?.hadOwnConfig ? undefined : found.shared]) {
     const offer = ip === undefined || ip === current ? undefined : await offerOf(ip);
-    if (ip !== undefined && offer !== undefined) offers.set(ip, offer);
+    if (ip !== undefined && offer !== undefined) candidates.set(ip, offer);
   }
-  const facts = { ...found, current, keyState, offers } as const;
+  const facts = { ...found, current, keyState, candidates } as const;
   const ip = chooseIdentity(facts);
   if (ip === undefined) return { ip, warnings: found.failures };
   const conditions = identityConditions({ ...facts, current: ip }).filter(

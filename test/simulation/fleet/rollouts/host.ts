@@ -158,7 +158,7 @@ export class Host implements Reader {
       random,
       log,
     };
-    const events = { onChange: () => undefined, onDoubt: () => undefined };
+    const events = { onChange: () => undefined, onResync: () => undefined };
     const session: Session = new Session({ ip, partitionBy: ip }, deps, events);
     return { clock, link, session, supervisor };
   }
