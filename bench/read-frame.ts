@@ -16,7 +16,7 @@ import { ScanQueue } from "../logagent/inputs/file/shared/scan-queue.ts";
 import { TailSource } from "../logagent/inputs/file/tail-source.ts";
 import type { Delivery, Sink } from "../logagent/outputs/port.ts";
 import { CheckpointStore } from "../logagent/state/checkpoints/checkpoint-store.ts";
-import { nullDisk } from "../logagent/state/checkpoints/forgetful-disk.ts";
+import { nullDisk } from "../logagent/state/checkpoints/null-disk.ts";
 
 /**
  * Reading and framing alone, into a sink that takes everything: `node bench/read-frame.ts [lines] [line bytes] [files] [fields]`.

@@ -14,15 +14,15 @@ import { listRules, variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
 import { FleetMember } from "./control/identity/fleet-member.ts";
 import { linuxMachine } from "./control/identity/linux-machine.ts";
-import type { QueryDeps } from "./control/queries/answer-of.ts";
-import type { QueryHandler } from "./control/queries/answerer.ts";
+import type { QueryDeps } from "./control/queries/handle-query.ts";
+import type { QueryHandler } from "./control/queries/responder.ts";
 import { Taps } from "./control/queries/taps.ts";
 import type { AgentView, Condition } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
 import { NO_CONFIG } from "./control/status/config-state.ts";
 import { RetryingStatusServer } from "./control/status/http-keeper.ts";
 import { type AgentMetrics, createMetrics } from "./control/status/metrics.ts";
-import { SilenceDetector } from "./control/status/silence.ts";
+import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { statusLine } from "./control/status/status-line.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
@@ -229,7 +229,7 @@ function lazyQueryHandler(
   >,
 ): QueryHandler {
   return async (query, signal) => {
-    const { handleQuery: answerOf } = await import("./control/queries/answer-of.ts");
+    const { handleQuery: answerOf } = await import("./control/queries/handle-query.ts");
     return answerOf(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }

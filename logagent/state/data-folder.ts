@@ -5,7 +5,7 @@ import type { FolderLock } from "../../base/fs/folder-lock.ts";
 import { lockFolder } from "../../base/fs/folder-lock.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
 import type { Condition } from "../control/status/agent-view.ts";
-import { keyOf } from "./checkpoints/record.ts";
+import { keyOf } from "./checkpoints/checkpoint.ts";
 
 /** How often to check that the path still leads to the locked folder. */
 const CHECK_MS = 5_000;

@@ -1,6 +1,6 @@
 import { printable } from "../../../base/text/printable.ts";
-import { lostBytes } from "../../state/checkpoints/loss.ts";
-import { lossText } from "../../state/checkpoints/lost-entries.ts";
+import { lossText } from "../../state/losses/journald-losses.ts";
+import { lostBytes } from "../../state/losses/loss.ts";
 import type { Audit, AuditRow } from "./audit.ts";
 import type { PortAccount } from "./port-accounts.ts";
 import type { JournalAccount } from "./read-cursors.ts";

@@ -4,9 +4,9 @@ import {
   newRemovedTotals,
   type RemovedTotals,
 } from "../../state/checkpoints/account.ts";
-import type { JournaledLoss } from "../../state/checkpoints/loss-line.ts";
-import { weightOf } from "../../state/checkpoints/loss-line.ts";
-import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/record.ts";
+import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/checkpoint.ts";
+import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
+import { weightOf } from "../../state/losses/loss-codec.ts";
 import type { FileLocation } from "./file-places.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import { type PortAccount, portAccounts } from "./port-accounts.ts";

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import type { FolderInodes, Folders } from "../../state/checkpoints/folder-inodes.ts";
 import { foldersOf } from "../../state/checkpoints/gone-records.ts";
-import type { FolderInodes, Folders } from "../../state/checkpoints/inodes-in.ts";
-import type { Checkpoint } from "../../state/checkpoints/record.ts";
 
 /** Where a checkpoint's file is now. */
 export type FileLocation =

@@ -1,5 +1,5 @@
 import type { FileAccount } from "../../state/checkpoints/account.ts";
-import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.ts";
+import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
 
 /** The losses that the checkpoints include, oldest first. Incomplete if the oldest were rotated out of the journal. */

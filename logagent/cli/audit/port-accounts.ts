@@ -1,4 +1,4 @@
-import { type JournaledLoss, weightOf } from "../../state/checkpoints/loss-line.ts";
+import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
 import type { BufferAccount } from "./read-buffers.ts";
 

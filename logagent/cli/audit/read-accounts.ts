@@ -4,10 +4,10 @@ import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import { newRemovedTotals } from "../../state/checkpoints/account.ts";
 import { readError } from "../../state/checkpoints/cannot-read.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
+import { CURRENT_FILE, PREVIOUS_FILE } from "../../state/checkpoints/checkpoint-file.ts";
 import { decodeJournal, type JournalFile } from "../../state/checkpoints/decode-journal.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/checkpoints/loss-journal.ts";
-import type { JournaledLoss } from "../../state/checkpoints/loss-line.ts";
-import { CURRENT_FILE, PREVIOUS_FILE } from "../../state/checkpoints/read-newest.ts";
+import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/losses/loss-journal.ts";
 import { type BufferAccount, readBuffers } from "./read-buffers.ts";
 import { type JournalAccount, readCursors } from "./read-cursors.ts";
 

@@ -4,7 +4,7 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { readError } from "../../state/checkpoints/cannot-read.ts";
 import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
-import type { JournalLosses } from "../../state/checkpoints/lost-entries.ts";
+import type { JournalLosses } from "../../state/losses/journald-losses.ts";
 
 /** The account of a current or former systemd journal entry. */
 export interface JournalAccount {

@@ -8,7 +8,7 @@ import { prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
 import { readLists, variablesOf } from "../../control/config/entry-checks.ts";
 import { lastGoodFile, savedLists } from "../../control/config/last-good.ts";
-import { identityFile } from "../../control/identity/kept-identity.ts";
+import { identityFile } from "../../control/identity/stored-identity.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
@@ -23,7 +23,7 @@ import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import type { CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
 import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
-import { readOnlyDisk } from "../../state/checkpoints/forgetful-disk.ts";
+import { readOnlyDisk } from "../../state/checkpoints/null-disk.ts";
 
 /** Task dependencies for a command without side effects. The caller must close the checkpoints. */
 export async function dryRunDeps(

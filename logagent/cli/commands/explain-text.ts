@@ -14,7 +14,7 @@ import type { Action, Decision, Step } from "../../inputs/file/lanes/plan.ts";
 import type { UnclearFile } from "../../inputs/file/scanning/unclear-files.ts";
 import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
-import type { Checkpoint } from "../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** One file of a log, as `logagent explain` shows it. */
 export interface ExplainedFile {

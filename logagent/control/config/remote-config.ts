@@ -28,7 +28,7 @@ import {
   withSaved,
 } from "./last-good.ts";
 import { LastGoodWriter } from "./last-good-writer.ts";
-import { StoreAvailability } from "./store-contact.ts";
+import { StoreAvailability } from "./store-availability.ts";
 
 export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;

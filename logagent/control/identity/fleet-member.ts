@@ -9,14 +9,14 @@ import { lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { AddressCache } from "./address-watch.ts";
+import { Candidates } from "./candidates.ts";
 import type { IdentityFacts } from "./choose-identity.ts";
 import { chooseIdentity, identityConditions } from "./choose-identity.ts";
-import { StoredIdentity } from "./kept-identity.ts";
 import type { Addresses } from "./machine.ts";
 import { isOtherMachine, isSharedAddress, mergeFingerprints } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
-import { Candidates } from "./offers.ts";
 import { Session } from "./session.ts";
+import { StoredIdentity } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
 export const MACHINE_POLL_MS = 5_000;

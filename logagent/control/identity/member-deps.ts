@@ -9,7 +9,7 @@ import type { StoreClient } from "../../../store/client/client.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
-import type { QueryHandler } from "../queries/answerer.ts";
+import type { QueryHandler } from "../queries/responder.ts";
 import type { Machine } from "./machine.ts";
 
 /** Everything a fleet member depends on. All of it is injected, so that tests can simulate a fleet. */

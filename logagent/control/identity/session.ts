@@ -10,7 +10,7 @@ import { readLists } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
-import { QueryResponder } from "../queries/answerer.ts";
+import { QueryResponder } from "../queries/responder.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";

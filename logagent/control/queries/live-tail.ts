@@ -8,8 +8,8 @@ import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
 import { readTlsFiles, withGrpcAuthorities } from "../../../base/net/tls-files.ts";
 import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-query.ts";
-import type { QueryResponse } from "./answerer.ts";
 import { LineSampler } from "./line-sampler.ts";
+import type { QueryResponse } from "./responder.ts";
 import { type TailRules, tailTarget } from "./tail-target.ts";
 import type { Taps } from "./taps.ts";
 

@@ -5,7 +5,7 @@ import type { TopicStatus } from "../../outputs/port.ts";
 import type { TransactionCounts } from "../../outputs/transactional-port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
-import type { LossRecord } from "../../state/checkpoints/loss.ts";
+import type { LossRecord } from "../../state/losses/loss.ts";
 import type { ConfigState } from "./config-state.ts";
 
 export interface InFlight {

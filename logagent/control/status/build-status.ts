@@ -16,7 +16,7 @@ import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { TaskStatus } from "../../runtime/types.ts";
-import type { LossRecord } from "../../state/checkpoints/loss.ts";
+import type { LossRecord } from "../../state/losses/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
 import { publishedRules } from "./shown-rules.ts";

@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
-import { CHECKPOINT_RETENTION_MS } from "../../state/checkpoints/long-gone.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../state/checkpoints/pruner.ts";
 import { SourceContext } from "./context/source-context.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
 import { msOf } from "./disk/kernel-tick.ts";

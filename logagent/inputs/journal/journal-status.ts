@@ -1,5 +1,5 @@
 import type { InputTask, TaskStatus } from "../../runtime/types.ts";
-import type { JournalLoss } from "../../state/checkpoints/lost-entries.ts";
+import type { JournalLoss } from "../../state/losses/journald-losses.ts";
 
 /** These count all journal entries, including those that the filters exclude. */
 export interface JournalStats {

@@ -8,7 +8,7 @@ import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { TaskDeps } from "../../runtime/types.ts";
-import { type JournalLoss, lossText, NO_LOSSES } from "../../state/checkpoints/lost-entries.ts";
+import { type JournalLoss, lossText, NO_LOSSES } from "../../state/losses/journald-losses.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
 import type { JournalFile } from "./file-header.ts";

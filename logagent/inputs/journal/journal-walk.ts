@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { JournalEntry } from "../../../conf/collect/entry.ts";
-import { type JournalLoss, LOSS_REASONS, withLoss } from "../../state/checkpoints/lost-entries.ts";
+import { type JournalLoss, LOSS_REASONS, withLoss } from "../../state/losses/journald-losses.ts";
 import type { Message } from "../shared/types.ts";
 import type { Cursor } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";

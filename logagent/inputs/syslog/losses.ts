@@ -1,7 +1,7 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { NO_BYTES } from "../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
-import type { LossRecord } from "../../state/checkpoints/loss.ts";
-import { NO_BYTES } from "../../state/checkpoints/record.ts";
+import type { LossRecord } from "../../state/losses/loss.ts";
 
 /** Messages that reached the machine but can't be shipped. */
 export interface SyslogLoss {

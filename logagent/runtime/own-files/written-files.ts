@@ -7,8 +7,8 @@ import { presentPath } from "../../inputs/file/disk/open-file.ts";
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import { outputFileName } from "../../outputs/topic-file-name.ts";
-import type { FileIdentity } from "../../state/checkpoints/record.ts";
-import { keyOf } from "../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../state/checkpoints/checkpoint.ts";
+import { keyOf } from "../../state/checkpoints/checkpoint.ts";
 import { DATA_FILES } from "./data-files.ts";
 import type { OutputManifest } from "./output-note.ts";
 import {

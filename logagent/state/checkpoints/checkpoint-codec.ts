@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { accountFromV1, fullAccount, newRemovedTotals, type RemovedTotals, shortAccount } from "./account.ts";
-import type { Tombstone } from "./graves.ts";
-import type { Checkpoint } from "./record.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+import type { Tombstone } from "./tombstones.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
 export interface CheckpointContent {

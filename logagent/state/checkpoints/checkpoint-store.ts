@@ -2,18 +2,17 @@ import { join } from "node:path";
 import { systemLater } from "../../../base/async/clock.ts";
 import { runInSlices } from "../../../base/async/steps.ts";
 import { ignoreDiskFull } from "../../../base/errors.ts";
+import { type Loss, type LossRecord, lostBytes } from "../losses/loss.ts";
+import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
+import type { BytesHash, Checkpoint, FileIdentity } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
+import { CURRENT_FILE, readNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { newFileId } from "./file-id.ts";
 import { PendingCheckpoints } from "./fresh-records.ts";
-import { Tombstones } from "./graves.ts";
-import { Pruner } from "./long-gone.ts";
-import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
-import { LossJournal } from "./loss-journal.ts";
-import { CURRENT_FILE, readNewest } from "./read-newest.ts";
-import type { BytesHash, Checkpoint, FileIdentity } from "./record.ts";
+import { Pruner } from "./pruner.ts";
 import {
   advanceFurthest,
   lowerSeen,
@@ -25,9 +24,10 @@ import {
   skipSeen,
 } from "./record-changes.ts";
 import { CheckpointIndex } from "./record-index.ts";
-import type { LifecycleEvent } from "./record-life.ts";
-import { applyEvent } from "./record-life.ts";
 import type { CheckpointStoreOptions } from "./store-options.ts";
+import { Tombstones } from "./tombstones.ts";
+import type { LifecycleEvent } from "./transitions.ts";
+import { applyEvent } from "./transitions.ts";
 import { writeNewest } from "./write-newest.ts";
 
 export type { CheckpointStoreOptions };

@@ -1,4 +1,4 @@
-import { type DecodedLosses, decodeLosses, type JournaledLoss } from "./loss-line.ts";
+import { type DecodedLosses, decodeLosses, type JournaledLoss } from "../losses/loss-codec.ts";
 
 /** The raw bytes of the loss journal's two files. A missing file is empty. */
 export interface JournalFiles {

@@ -1,4 +1,4 @@
-import type { Checkpoint } from "./record.ts";
+import type { Checkpoint } from "./checkpoint.ts";
 
 /** Checkpoints whose id or first fingerprint is not on disk yet. */
 export class PendingCheckpoints {

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
-import type { FolderInodes, Folders, FoundInode } from "./inodes-in.ts";
-import type { Checkpoint } from "./record.ts";
-import { isDetached } from "./record.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+import { isDetached } from "./checkpoint.ts";
+import type { FolderInodes, Folders, FoundInode } from "./folder-inodes.ts";
 
 /** The folders in which the checkpoint's file has been found. */
 export function foldersOf({ path, folder }: Checkpoint): readonly string[] {

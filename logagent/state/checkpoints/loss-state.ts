@@ -1,5 +1,5 @@
+import type { LossTotals } from "../losses/loss-codec.ts";
 import type { CheckpointContent } from "./checkpoint-codec.ts";
-import type { LossTotals } from "./loss-line.ts";
 
 /** The losses that the checkpoints include. */
 export interface LossState {

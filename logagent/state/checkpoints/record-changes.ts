@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
 import type { RemovedTotals } from "./account.ts";
 import { addRemoved, newAccount } from "./account.ts";
-import type { BytesHash, Checkpoint } from "./record.ts";
-import { applyEvent } from "./record-life.ts";
+import type { BytesHash, Checkpoint } from "./checkpoint.ts";
+import { applyEvent } from "./transitions.ts";
 
 // The functions below return true if they changed the checkpoint.
 

@@ -1,5 +1,5 @@
-import type { Checkpoint, FileIdentity } from "./record.ts";
-import { identityOf, isDetached } from "./record.ts";
+import type { Checkpoint, FileIdentity } from "./checkpoint.ts";
+import { identityOf, isDetached } from "./checkpoint.ts";
 
 /** Indexes checkpoints by id, by inode and by entry. */
 export class CheckpointIndex {

@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { Folders } from "./inodes-in.ts";
+import type { Folders } from "./folder-inodes.ts";
 
 export interface CheckpointStoreOptions {
   readonly folder: string;

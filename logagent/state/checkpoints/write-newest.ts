@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { errorCode } from "../../../base/errors.ts";
 import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { CURRENT_FILE, PREVIOUS_FILE } from "./read-newest.ts";
+import { CURRENT_FILE, PREVIOUS_FILE } from "./checkpoint-file.ts";
 
 /** Renames the current checkpoint file to the previous one, and writes a new one. Returns its size in bytes. */
 export async function writeNewest(disk: Disk, folder: string, content: readonly Buffer[]): Promise<number> {

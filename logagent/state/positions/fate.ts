@@ -1,5 +1,5 @@
 import { keyPrefixOf } from "../../outputs/transactional-port.ts";
-import { type Checkpoint, isDetached } from "../checkpoints/record.ts";
+import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
 import type { Stamp } from "./format.ts";
 
 /** What is known about a checkpoint that has no position in the topic. */

@@ -2,8 +2,8 @@ import { z } from "zod";
 import { CodedError } from "../../../base/errors.ts";
 import { jsonOf } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/transactional-port.ts";
+import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
-import type { Checkpoint } from "../checkpoints/record.ts";
 
 export const POSITION_VERSION = 1;
 

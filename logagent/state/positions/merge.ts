@@ -1,6 +1,6 @@
 import { newAccount } from "../checkpoints/account.ts";
+import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import { type Checkpoint, isDetached } from "../checkpoints/record.ts";
 import { decideMissing } from "./fate.ts";
 import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint } from "./format.ts";
 

@@ -1,6 +1,6 @@
 import type { PositionWrite, StagedChanges } from "../../outputs/transactional-port.ts";
+import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import type { Checkpoint } from "../checkpoints/record.ts";
 import {
   changeKeyOf,
   type Decoded,

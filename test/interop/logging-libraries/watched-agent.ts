@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pino } from "pino";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
+import { readNewest } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { type RunningProcess, runBin, spawnBin } from "../../support/process.ts";
 import type { Arrival } from "./account.ts";
 

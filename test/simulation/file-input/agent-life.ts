@@ -16,7 +16,7 @@ import { LeftFiles } from "../../../logagent/inputs/file/shared/left-files.ts";
 import { OpenFiles } from "../../../logagent/inputs/file/shared/open-files.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
 

@@ -1,4 +1,4 @@
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { hold } from "../../support/violation.ts";
 import type { Content } from "./content.ts";
 import { isStrangerInItsPlace } from "./exceptions.ts";

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { BytesHash } from "../../../logagent/state/checkpoints/record.ts";
+import type { BytesHash } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { ByteSet } from "./byte-set.ts";
 import type { Inode } from "./inode.ts";
 

@@ -1,7 +1,7 @@
 import { pino } from "pino";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
-import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
+import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { Content } from "./content.ts";
 import { IdBook } from "./id-book.ts";
 import type { Plan } from "./plan.ts";

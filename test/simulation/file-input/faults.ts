@@ -12,9 +12,9 @@ import { hashHead } from "../../../logagent/inputs/file/identity/file-hash.ts";
 import { WrittenEnd } from "../../../logagent/inputs/file/identity/written-end.ts";
 import { Lane } from "../../../logagent/inputs/file/lanes/lane.ts";
 import { Lanes } from "../../../logagent/inputs/file/lanes/lanes.ts";
+import { NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { CheckpointStoreOptions } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
 import type { OpKind } from "./plan.ts";
 
 type Mock = TestContext["mock"];

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { KNOWN_BYTES_MIN } from "../../../logagent/inputs/file/copies/made-of.ts";
-import { type Checkpoint, isDistinct } from "../../../logagent/state/checkpoints/record.ts";
+import { type Checkpoint, isDistinct } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { Content } from "./content.ts";
 import { isRenumberedAndMoved } from "./exceptions.ts";
 import type { Facts } from "./facts.ts";

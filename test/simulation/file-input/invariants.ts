@@ -1,4 +1,4 @@
-import type { LossRecord } from "../../../logagent/state/checkpoints/loss.ts";
+import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { hold } from "../../support/violation.ts";
 import type { Arrival } from "./arrivals.ts";
 import { ByteSet } from "./byte-set.ts";

@@ -1,6 +1,6 @@
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import type { ManualClock } from "../../support/manual-clock.ts";
 import { hold } from "../../support/violation.ts";
 import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";

@@ -3,9 +3,9 @@ import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { audit } from "../../../logagent/cli/audit/audit.ts";
 import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
+import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { decodeJournal } from "../../../logagent/state/checkpoints/decode-journal.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/checkpoints/loss-journal.ts";
-import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/read-newest.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
 import { hold } from "../../support/violation.ts";
 
 /** What is on the agent's disk adds up, wherever it ended. `mayRepeatLoss`: positions have vanished, so a removed record may come back. */

@@ -11,9 +11,9 @@ import { locateFiles } from "../../../logagent/cli/audit/file-places.ts";
 import { readAccounts, type StoredAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
-import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
-import type { JournaledLoss } from "../../../logagent/state/checkpoints/loss-line.ts";
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
+import type { JournaledLoss } from "../../../logagent/state/losses/loss-codec.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 const accountsOf = (fixture: SourceFixture) => readAccounts(join(fixture.folder, "checkpoints"));

@@ -10,11 +10,13 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { newAccount, newRemovedTotals } from "../../../logagent/state/checkpoints/account.ts";
+import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import {
   decodeCheckpoints,
   encodeInSteps,
   snapshotOf,
 } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
+import { readNewest } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import {
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
@@ -23,9 +25,7 @@ import {
   WriteRateLimiter,
 } from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
-import { readNewest } from "../../../logagent/state/checkpoints/read-newest.ts";
-import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const FILES = 2_000;

@@ -5,13 +5,13 @@ import { suite, test } from "node:test";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import type { IdentityFacts } from "../../../logagent/control/identity/choose-identity.ts";
 import { chooseIdentity } from "../../../logagent/control/identity/choose-identity.ts";
-import { StoredIdentity } from "../../../logagent/control/identity/kept-identity.ts";
 import type { Machine } from "../../../logagent/control/identity/machine.ts";
 import {
   findAddresses,
   isOtherMachine,
   mergeFingerprints,
 } from "../../../logagent/control/identity/machine.ts";
+import { StoredIdentity } from "../../../logagent/control/identity/stored-identity.ts";
 import { partitionFor } from "../../../logagent/outputs/partition-for.ts";
 import { temporaryFolder } from "../../support/process.ts";
 import { recordedLog } from "../../support/recorded-log.ts";

@@ -18,16 +18,16 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { audit } from "../../../logagent/cli/audit/audit.ts";
 import { readAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
+import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { listInodes } from "../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
+import { decodeLosses, encodeLoss } from "../../../logagent/state/losses/loss-codec.ts";
 import {
   LOSSES_NEWEST_MAX,
   LOSSES_PENDING_MAX,
   LossJournal,
-} from "../../../logagent/state/checkpoints/loss-journal.ts";
-import { decodeLosses, encodeLoss } from "../../../logagent/state/checkpoints/loss-line.ts";
-import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/record.ts";
+} from "../../../logagent/state/losses/loss-journal.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { MortalDisk } from "../../support/mortal-disk.ts";
 
@@ -301,7 +301,7 @@ suite("the loss journal in a folder", () => {
 
     test("a file that is gone for long with bytes nobody has shipped is in a loss record", async () => {
       const { PRUNE_INTERVAL_MS, CHECKPOINT_RETENTION_MS } = await import(
-        "../../../logagent/state/checkpoints/long-gone.ts"
+        "../../../logagent/state/checkpoints/pruner.ts"
       );
       const store = await open();
       mint(store, 100);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Checkpoint } from "../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { type Arrival, accountOf } from "../../interop/logging-libraries/account.ts";
 import { headHash, PLAIN } from "../../interop/logging-libraries/lines.ts";
 import { mayRepeat } from "../../interop/logging-libraries/repeats.ts";

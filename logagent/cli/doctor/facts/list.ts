@@ -21,13 +21,13 @@ import {
   chooseIdentity,
   identityConditions,
 } from "../../../control/identity/choose-identity.ts";
-import { identityFile } from "../../../control/identity/kept-identity.ts";
 import { linuxMachine } from "../../../control/identity/linux-machine.ts";
 import { findAddresses } from "../../../control/identity/machine.ts";
 import { hostOf } from "../../../control/identity/member-deps.ts";
+import { identityFile } from "../../../control/identity/stored-identity.ts";
 import { PreviousLease } from "../../../control/status/previous-lease.ts";
 import { dataPath } from "../../../runtime/own-files/data-files.ts";
-import { readOnlyDisk as disk } from "../../../state/checkpoints/forgetful-disk.ts";
+import { readOnlyDisk as disk } from "../../../state/checkpoints/null-disk.ts";
 import type { Claimant, ListState } from "../checks/list.ts";
 import { storeErrorInfo } from "./store.ts";
 

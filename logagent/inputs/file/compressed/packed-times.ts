@@ -1,4 +1,4 @@
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 
 /** Some compressors round the modification time to seconds. zip rounds it to two seconds. */

@@ -1,8 +1,8 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { Rejection, ShippedFile } from "../../../outputs/port.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
 import { raiseSeen } from "../../../state/checkpoints/record-changes.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";

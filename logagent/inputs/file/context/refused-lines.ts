@@ -4,7 +4,7 @@ import type { Entry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Rejection } from "../../../outputs/port.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "./problems.ts";
 
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */

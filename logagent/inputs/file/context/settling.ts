@@ -1,4 +1,4 @@
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { LEFT_OUT } from "../shared/file-claims.ts";
 import type { ContentLedger } from "./content-ledger.ts";
 import type { TailDeps } from "./tail-deps.ts";

@@ -1,8 +1,8 @@
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
-import type { Loss } from "../../../state/checkpoints/loss.ts";
-import { lossesOfRest, lostBytes } from "../../../state/checkpoints/loss.ts";
-import type { BytesHash, Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
+import type { Loss } from "../../../state/losses/loss.ts";
+import { lossesOfRest, lostBytes } from "../../../state/losses/loss.ts";
 import type { OpenLimits } from "../disk/open-file.ts";
 import type { ContentLedgerOptions } from "./content-ledger.ts";
 import { ContentLedger } from "./content-ledger.ts";

@@ -1,6 +1,6 @@
 import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDone, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { hashOf } from "../identity/file-hash.ts";

@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { type Checkpoint, hasSeenPastHeader } from "../../../state/checkpoints/record.ts";
+import { type Checkpoint, hasSeenPastHeader } from "../../../state/checkpoints/checkpoint.ts";
 import { hasTimeOf, timesFitFile, timesFitRecord } from "../compressed/packed-times.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS } from "../disk/kernel-tick.ts";

@@ -2,7 +2,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { fileErrorProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { FileStamp } from "./file-stamp.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import { keyOf } from "../../../state/checkpoints/record.ts";
+import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { KERNEL_TICK_MS } from "./kernel-tick.ts";
 import { statOf } from "./stat-of.ts";
 

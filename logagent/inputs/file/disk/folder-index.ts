@@ -1,4 +1,4 @@
-import { type FolderInodes, folderMtimeNs, listInodes } from "../../../state/checkpoints/inodes-in.ts";
+import { type FolderInodes, folderMtimeNs, listInodes } from "../../../state/checkpoints/folder-inodes.ts";
 import type { MountTable } from "./mount-table.ts";
 
 /** The search for rotated files covers this many direct subfolders of a log's folder. */

@@ -2,8 +2,8 @@ import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "
 import { errorCode } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { FileIdentity } from "../../../state/checkpoints/record.ts";
-import { stableKeyOf } from "../../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { AllowList } from "./allow-list.ts";
 import { fileErrorProblem, refusalProblem, wrongTypeProblem } from "./file-problems.ts";
 import type { MountRefusal, MountTable } from "./mount-table.ts";

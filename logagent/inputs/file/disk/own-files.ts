@@ -1,5 +1,5 @@
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import type { FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 
 /** Tells the files that the agent writes itself. */
 export interface OwnFiles {

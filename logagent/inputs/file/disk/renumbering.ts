@@ -1,5 +1,5 @@
 import { join, relative } from "node:path";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Mount } from "./mount-table.ts";
 import { statOf } from "./stat-of.ts";
 

@@ -1,7 +1,7 @@
 import { type BigIntStats, realpathSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
-import type { FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 
 /** Undefined: the path does not exist, or access is denied. */
 export function statOf(path: string): BigIntStats | undefined {

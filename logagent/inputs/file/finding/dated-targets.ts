@@ -2,7 +2,7 @@ import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import { changingPartOf, FOLDER_DATE, formOf, isDate } from "../../../../base/patterns/rotated-names.ts";
-import { folderMtimeNs } from "../../../state/checkpoints/inodes-in.ts";
+import { folderMtimeNs } from "../../../state/checkpoints/folder-inodes.ts";
 import { findFiles } from "../disk/find-files.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { realPathOf, statOf } from "../disk/stat-of.ts";

@@ -1,4 +1,4 @@
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { Verdict } from "../lanes/evidence.ts";
 import type { NamedFile, Sighting } from "../lanes/sighting.ts";

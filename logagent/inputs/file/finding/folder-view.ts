@@ -9,10 +9,10 @@ import {
   namesBefore,
   unmarkedNamesBefore,
 } from "../../../../base/patterns/rotated-names.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import type { FolderInodes } from "../../../state/checkpoints/folder-inodes.ts";
 import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
-import type { FolderInodes } from "../../../state/checkpoints/inodes-in.ts";
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
-import { stableKeyOf } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";

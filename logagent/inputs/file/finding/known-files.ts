@@ -1,7 +1,7 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
-import { isDetached, isDone, stableKeyOf } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import { isDetached, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,6 +1,6 @@
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import { CHECKPOINT_RETENTION_MS } from "../../../state/checkpoints/long-gone.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../state/checkpoints/pruner.ts";
 import type { TailDeps } from "../context/tail-deps.ts";
 import type { FileClaims } from "../shared/file-claims.ts";
 import { PatternIndex } from "../shared/pattern-index.ts";

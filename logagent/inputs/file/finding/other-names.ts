@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { clearPathsBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
-import { folderMtimeNs } from "../../../state/checkpoints/inodes-in.ts";
+import { folderMtimeNs } from "../../../state/checkpoints/folder-inodes.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";
 import { byAge } from "../lanes/age.ts";

@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
 import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import {
   hasEndedInPlace,
   isDetached,
@@ -8,7 +8,7 @@ import {
   isDone,
   isUnreadCompressed,
   stableKeyOf,
-} from "../../../state/checkpoints/record.ts";
+} from "../../../state/checkpoints/checkpoint.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Whereabouts } from "../copies/made-of.ts";

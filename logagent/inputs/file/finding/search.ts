@@ -1,7 +1,7 @@
 import { Slice } from "../../../../base/async/slice.ts";
 import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isUnreadCompressed } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isUnreadCompressed } from "../../../state/checkpoints/checkpoint.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 import { AlikeNames } from "./alike-names.ts";
 import { DatedTargets } from "./dated-targets.ts";

@@ -1,7 +1,7 @@
 import { basename, dirname } from "node:path";
 import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import type { OpenLimits } from "../disk/open-file.ts";

@@ -1,5 +1,5 @@
 import type { FileProgress, RotatedFile } from "../../../../conf/fleet/tasks-query.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { HeldFiles } from "../held/held-files.ts";
 

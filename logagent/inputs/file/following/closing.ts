@@ -1,7 +1,7 @@
 import { closeSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-due.ts";
-import { identityOf, isDistinct } from "../../../state/checkpoints/record.ts";
+import { identityOf, isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,4 +1,4 @@
-import type { BytesHash } from "../../../state/checkpoints/record.ts";
+import type { BytesHash } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Generation } from "../lanes/generation.ts";
 import type { HeldFiles } from "./held-files.ts";

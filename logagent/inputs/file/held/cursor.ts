@@ -1,7 +1,7 @@
 import type { Flush, LinePosition } from "../../../pipeline/framing/types.ts";
 import { LINE_START } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
-import type { BytesHash } from "../../../state/checkpoints/record.ts";
+import type { BytesHash } from "../../../state/checkpoints/checkpoint.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 
 /** An unfinished line is read again from its start when the file grows. This many bytes a second may be spent on that, for each file. */

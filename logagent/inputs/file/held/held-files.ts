@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { keyOf } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { presentPath } from "../disk/open-file.ts";
 import type { Generation } from "../lanes/generation.ts";

@@ -1,6 +1,6 @@
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { NO_FLUSH } from "../../../pipeline/framing/types.ts";
-import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import type { ContentLedger } from "../context/content-ledger.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { statOf } from "../disk/stat-of.ts";

@@ -1,5 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { eachChunk } from "../compressed/unpack.ts";
 import { FINGERPRINT_BYTES, hashBefore, hashOf, holdsBefore, isSameBytes, TAIL_BYTES } from "./file-hash.ts";
 import { endOfUnits, withoutZeros, writtenSize } from "./written-end.ts";

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
-import { NO_BYTES } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { type FileBytes, readBytes } from "../disk/glance.ts";
 import { withoutZeros } from "./written-end.ts";
 

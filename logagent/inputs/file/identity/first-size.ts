@@ -1,5 +1,5 @@
 import { fstatSync } from "node:fs";
-import type { BytesHash } from "../../../state/checkpoints/record.ts";
+import type { BytesHash } from "../../../state/checkpoints/checkpoint.ts";
 import { descriptorOf, type FileBytes } from "../disk/glance.ts";
 
 /**

@@ -6,7 +6,7 @@ import {
   hasEndedInPlace,
   identityOf,
   NO_BYTES,
-} from "../../../state/checkpoints/record.ts";
+} from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { bytesAt, type FileBytes, type Glance } from "../disk/glance.ts";
 import { neverAtPathMs } from "../lanes/gap.ts";

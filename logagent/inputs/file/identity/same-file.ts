@@ -1,5 +1,5 @@
 import type { BigIntStats } from "node:fs";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 
 /**
  * Only a search updates `seenAtMs`, so a held file may have been seen this much later. The margin applies only without birth times.

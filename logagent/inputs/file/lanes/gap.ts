@@ -1,4 +1,4 @@
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { bornNs } from "../disk/file-stamp.ts";
 import { KERNEL_TICK_MS, msOf, NS_PER_MS } from "../disk/kernel-tick.ts";
 import type { NamedFile } from "./sighting.ts";

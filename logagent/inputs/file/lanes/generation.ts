@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
-import type { BytesHash, Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDone } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import type { Age } from "./age.ts";
 import { UNKNOWN_AGE } from "./age.ts";

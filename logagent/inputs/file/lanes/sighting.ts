@@ -1,4 +1,4 @@
-import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
 /** A file under one of its names. */

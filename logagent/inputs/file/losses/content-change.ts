@@ -1,5 +1,5 @@
-import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
-import { hasSeenPastHeader, isWrittenUnseen, NO_BYTES } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
+import { hasSeenPastHeader, isWrittenUnseen, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { Glance } from "../disk/glance.ts";
 import { awaitSearchForCopies } from "../held/awaited-search.ts";

@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import { hasEndedInPlace } from "../../../state/checkpoints/record.ts";
+import { hasEndedInPlace } from "../../../state/checkpoints/checkpoint.ts";
 import { presentPath } from "../disk/open-file.ts";
 import { IDLE_MS, ROTATE_QUIET_MS } from "../held/rotation-times.ts";
 import type { TailedFile, Usage } from "../held/tailed-file.ts";

@@ -1,7 +1,7 @@
 import { errorCode } from "../../../../base/errors.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDistinct } from "../../../state/checkpoints/record.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { descriptorOf, type FileBytes, type Glance } from "../disk/glance.ts";
 import type { TailedFile } from "../held/tailed-file.ts";

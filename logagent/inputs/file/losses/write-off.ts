@@ -1,4 +1,4 @@
-import type { Checkpoint, LossReason } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint, LossReason } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Digest } from "../identity/digest.ts";
 

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import { Slice } from "../../../../base/async/slice.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { FileIdentity } from "../../../state/checkpoints/record.ts";
+import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { ownFileProblem } from "../disk/own-files.ts";
 import { realPathOf } from "../disk/stat-of.ts";

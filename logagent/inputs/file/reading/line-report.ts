@@ -1,6 +1,6 @@
 import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 

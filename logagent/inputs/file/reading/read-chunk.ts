@@ -1,6 +1,6 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { TailedFile } from "../held/tailed-file.ts";
 import { FINGERPRINT_BYTES, hashOf, holdsRead, isSameBytes, TAIL_BYTES } from "../identity/file-hash.ts";

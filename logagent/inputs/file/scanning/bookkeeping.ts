@@ -1,5 +1,5 @@
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDone, isWrittenUnseen } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { endAwaitedSearch } from "../held/awaited-search.ts";
 import type { HeldFiles } from "../held/held-files.ts";

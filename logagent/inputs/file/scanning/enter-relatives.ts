@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
-import { isDone, NO_BYTES, stableKeyOf } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { isDone, NO_BYTES, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { Origin } from "../copies/origins.ts";
 import { msOf } from "../disk/kernel-tick.ts";

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Checkpoint } from "../../../state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { endedNs, mayBeGrowing } from "../compressed/packed-times.ts";
 import { unpack, whyUnreadable } from "../compressed/unpack.ts";
 import { Glance } from "../disk/glance.ts";

@@ -1,4 +1,4 @@
-import { NO_BYTES } from "../../../state/checkpoints/record.ts";
+import { NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { OpenedFile } from "../disk/open-file.ts";
 import { openAgain } from "../disk/open-file.ts";

@@ -1,7 +1,7 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { Slice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { isWrittenUnseen } from "../../../state/checkpoints/record.ts";
+import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";
 import type { HeldFiles } from "../held/held-files.ts";

@@ -1,5 +1,5 @@
 import { Slice } from "../../../../base/async/slice.ts";
-import { isWrittenUnseen } from "../../../state/checkpoints/record.ts";
+import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { SCAN_MS, SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { KERNEL_TICK_MS, msOf } from "../disk/kernel-tick.ts";

@@ -4,7 +4,12 @@ import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
-import { type Checkpoint, type FileIdentity, isDetached, keyOf } from "../../../state/checkpoints/record.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDetached,
+  keyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Claim {

@@ -2,9 +2,9 @@ import { closeSync } from "node:fs";
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { newAccount } from "../../../state/checkpoints/account.ts";
+import { type Checkpoint, type FileIdentity, keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { lossesOfRest } from "../../../state/checkpoints/loss.ts";
-import { type Checkpoint, type FileIdentity, keyOf } from "../../../state/checkpoints/record.ts";
+import { lossesOfRest } from "../../../state/losses/loss.ts";
 import { type FileClaims, LEFT_OUT } from "./file-claims.ts";
 import type { DescriptorHolder, OpenFiles } from "./open-files.ts";
 

@@ -1,4 +1,4 @@
-import type { Checkpoint } from "../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { hold } from "../../../support/violation.ts";
 import type { Arrivals } from "../arrivals.ts";
 import { hasReusedNumber, isBackWithoutBirth, isRenumberedAndMoved } from "../exceptions.ts";

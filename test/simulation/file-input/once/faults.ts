@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
 import { ContentLedger } from "../../../../logagent/inputs/file/context/content-ledger.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { Tombstones } from "../../../../logagent/state/checkpoints/graves.ts";
+import { Tombstones } from "../../../../logagent/state/checkpoints/tombstones.ts";
 import { Mirror } from "../../../../logagent/state/positions/mirror.ts";
 import { SessionSink } from "../../../../logagent/state/positions/session-sink.ts";
 import { SessionTask } from "../../../../logagent/state/positions/session-task.ts";

@@ -1,4 +1,4 @@
-import type { LossRecord } from "../../../../logagent/state/checkpoints/loss.ts";
+import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
 import { Violation } from "../../../support/violation.ts";
 import type { LogJudge } from "../once/model-log.ts";
 import type { Transaction } from "../once/model-producer.ts";

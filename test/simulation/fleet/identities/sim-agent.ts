@@ -7,8 +7,8 @@ import { buildStatus } from "../../../../logagent/control/status/build-status.ts
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import type { Sender } from "../../../../logagent/runtime/types.ts";
+import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { NO_BYTES } from "../../../../logagent/state/checkpoints/record.ts";
 import { hold } from "../../../support/violation.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
 import type { History } from "../store/history.ts";

@@ -9,7 +9,7 @@ import { hostKeys } from "../../../../../conf/fleet/keys.ts";
 import type { LastGood } from "../../../../../logagent/control/config/last-good.ts";
 import { LAST_GOOD_RETRY_MS } from "../../../../../logagent/control/config/last-good-writer.ts";
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
-import { STORE_OUTAGE_AFTER_MS } from "../../../../../logagent/control/config/store-contact.ts";
+import { STORE_OUTAGE_AFTER_MS } from "../../../../../logagent/control/config/store-availability.ts";
 import type {
   CallOptions,
   GetResult,

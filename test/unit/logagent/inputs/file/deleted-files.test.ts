@@ -7,7 +7,7 @@ import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles } from "../../../../../logagent/cli/audit/file-places.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const ERROR = 50;

@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { digestOfPacked, holdsRecord } from "../../../../../logagent/inputs/file/identity/digest.ts";
 import { hashOf } from "../../../../../logagent/inputs/file/identity/file-hash.ts";
-import type { Checkpoint } from "../../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
 const CONTENT = Buffer.from("first\nsecond\nthird\n");

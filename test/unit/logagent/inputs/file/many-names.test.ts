@@ -19,7 +19,7 @@ import { findFiles, type WalkOptions } from "../../../../../logagent/inputs/file
 import { MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
 import { LOOK_MS } from "../../../../../logagent/inputs/file/held/look-times.ts";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
-import { listInodes } from "../../../../../logagent/state/checkpoints/inodes-in.ts";
+import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const NAMES = 5_000;

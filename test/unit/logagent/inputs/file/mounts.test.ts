@@ -3,11 +3,11 @@ import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { MOUNTS_AGE_MAX_MS, MountTable } from "../../../../../logagent/inputs/file/disk/mount-table.ts";
+import { NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import {
   CHECKPOINT_RETENTION_MS,
   PRUNE_INTERVAL_MS,
-} from "../../../../../logagent/state/checkpoints/long-gone.ts";
-import { NO_BYTES } from "../../../../../logagent/state/checkpoints/record.ts";
+} from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";

@@ -10,7 +10,7 @@ import {
   SMALL_CHUNK_BYTES,
 } from "../../../../../logagent/inputs/file/shared/chunk-pool.ts";
 import { tailStatus } from "../../../../../logagent/inputs/file/tail-status.ts";
-import type { LossRecord } from "../../../../../logagent/state/checkpoints/loss.ts";
+import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { checkWritten } from "../../../../simulation/file-input/written-accounts.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";

@@ -16,8 +16,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SEARCH_MS } from "../../../../../logagent/inputs/file/context/scan-timing.ts";
 import { openAgain } from "../../../../../logagent/inputs/file/disk/open-file.ts";
 import { LINGER_MS } from "../../../../../logagent/inputs/file/held/rotation-times.ts";
-import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/state/checkpoints/long-gone.ts";
-import { identityOf } from "../../../../../logagent/state/checkpoints/record.ts";
+import { identityOf } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/state/checkpoints/pruner.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** Ends the source and starts another on the checkpoints that the first one left. */

@@ -8,8 +8,8 @@ import type { Action, Circumstances, Step } from "../../../../../../logagent/inp
 import { planLane } from "../../../../../../logagent/inputs/file/lanes/plan.ts";
 import type { Place, Sighting } from "../../../../../../logagent/inputs/file/lanes/sighting.ts";
 import { newAccount } from "../../../../../../logagent/state/checkpoints/account.ts";
-import type { Checkpoint } from "../../../../../../logagent/state/checkpoints/record.ts";
-import { identityOf, NO_BYTES } from "../../../../../../logagent/state/checkpoints/record.ts";
+import type { Checkpoint } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";
+import { identityOf, NO_BYTES } from "../../../../../../logagent/state/checkpoints/checkpoint.ts";
 
 const LANE = "/log/app.log";
 const STATS = {

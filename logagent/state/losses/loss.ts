@@ -1,4 +1,4 @@
-import type { Checkpoint, LossReason } from "./record.ts";
+import type { Checkpoint, LossReason } from "../checkpoints/checkpoint.ts";
 
 /** A byte range that the agent saw in a file and can no longer ship. */
 export interface LossRecord {

@@ -1,7 +1,7 @@
 import { CodedError, errorMessage } from "../../../base/errors.ts";
+import type { LossReason } from "../checkpoints/checkpoint.ts";
 import type { LossRecord } from "./loss.ts";
 import { lostBytes } from "./loss.ts";
-import type { LossReason } from "./record.ts";
 
 export const LOSSES_VERSION = 1;
 const NEWLINE = 10;

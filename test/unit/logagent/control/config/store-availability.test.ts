@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import {
   STORE_OUTAGE_AFTER_MS,
   StoreAvailability,
-} from "../../../../../logagent/control/config/store-contact.ts";
+} from "../../../../../logagent/control/config/store-availability.ts";
 import { recordedLog } from "../../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
 

@@ -3,10 +3,10 @@ import { isTasksQuestion } from "../../../conf/fleet/tasks-query.ts";
 import type { Sink } from "../../outputs/port.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
-import type { QueryResponse } from "./answerer.ts";
 import type { LiveTailDeps } from "./live-tail.ts";
 import { type MatchDeps, matchFiles } from "./match-files.ts";
-import { tasksResponse } from "./task-figures.ts";
+import type { QueryResponse } from "./responder.ts";
+import { tasksResponse } from "./task-stats.ts";
 
 export interface QueryDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
   readonly supervisor: Pick<Supervisor, "tasks">;

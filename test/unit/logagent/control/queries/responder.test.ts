@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { QueryResponder, WAITING_MAX } from "../../../../../logagent/control/queries/answerer.ts";
+import { QueryResponder, WAITING_MAX } from "../../../../../logagent/control/queries/responder.ts";
 import type { KeyValue, Transaction } from "../../../../../store/client/types.ts";
 import { keyValue } from "../../../ctl/fleet-keys.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SilenceDetector } from "../../../../../logagent/control/status/silence.ts";
+import { SilenceDetector } from "../../../../../logagent/control/status/silence-detector.ts";
 
 /** Seconds from the start. */
 interface Life {

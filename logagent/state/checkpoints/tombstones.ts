@@ -1,5 +1,5 @@
 import { type FileAccount, type RemovedTotals, subtractRemoved } from "./account.ts";
-import type { Checkpoint } from "./record.ts";
+import type { Checkpoint } from "./checkpoint.ts";
 
 export type Tombstone = Pick<Checkpoint, "id" | "mirrored" | "account">;
 

@@ -1,9 +1,9 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { type Loss, type LossRecord, lossesOfRest } from "../losses/loss.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+import type { Folders } from "./folder-inodes.ts";
 import { goneCheckpoints } from "./gone-records.ts";
-import type { Folders } from "./inodes-in.ts";
-import { type Loss, type LossRecord, lossesOfRest } from "./loss.ts";
-import type { Checkpoint } from "./record.ts";
 
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
 export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;

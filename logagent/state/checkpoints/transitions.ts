@@ -1,4 +1,4 @@
-import type { Checkpoint, LossReason } from "./record.ts";
+import type { Checkpoint, LossReason } from "./checkpoint.ts";
 
 /** An event in the life of a file's content. Times are milliseconds since the Unix epoch. */
 export type LifecycleEvent =
