@@ -12,7 +12,7 @@ export const PREFIX = "/logagent";
 const LOG_NAMES = ["access", "error", "app", "audit"] as const;
 const SCRIPTS = {
   light: join(import.meta.dirname, "light-crowd.ts"),
-  whole: join(import.meta.dirname, "../../scripts/demo/fleet/crowd.ts"),
+  whole: join(import.meta.dirname, "../../scripts/demo/fleet/simulated-agents.ts"),
 };
 /** Each agent has a socket, and a whole one has a dozen files open too. */
 const AGENTS_PER_PROCESS_MAX = 2_500;

@@ -18,7 +18,7 @@ import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/host
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 
 /**
- * As scripts/demo/fleet/crowd.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
+ * As scripts/demo/fleet/simulated-agents.ts, with agents that read no files: two cores can't look at the files of thousands. Each has the real client,
  * session, config, supervisor, status and log, and writes its lease and its last good config to disk. It has no sink, no checkpoints
  * and no lock on its folder, and does not look whether its machine has changed. Its tasks only count. The process runs until it is killed.
  *   node bench/fleet/light-crowd.ts FOLDER ENDPOINT FROM TO

@@ -6,7 +6,7 @@ import { licencesOf } from "./licences.ts";
 import { bashCompletion } from "./manuals/completion.ts";
 import { commandPage, configPage } from "./manuals/man-pages.ts";
 import { describeCommand } from "./manuals/verbs.ts";
-import type { PackageFile } from "./packed-file.ts";
+import type { PackageFile } from "./package-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import type { Target } from "./target.ts";
 

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { runWithProgress } from "../build/progress.js";
-import { ensurePackers } from "./fetched.ts";
-import { maintainerScripts } from "./host-files.ts";
-import { debDepends, type ElfRequirements, rpmRequires } from "./needs.ts";
-import { type PackageFile, writeFiles } from "./packed-file.ts";
+import { ensurePackers } from "./dependencies.ts";
+import { debDepends, type ElfRequirements, rpmRequires } from "./elf-requirements.ts";
+import { type PackageFile, writeFiles } from "./package-file.ts";
 import { PROGRAMS } from "./programs.ts";
+import { maintainerScripts } from "./service-files.ts";
 import { fileNameOf, type Target } from "./target.ts";
 
 type SystemTarget = Target & { readonly format: "deb" | "rpm" };

@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { Bundle } from "./bundle.ts";
 import { NATIVES } from "./natives.ts";
-import type { PackageFile } from "./packed-file.ts";
+import type { PackageFile } from "./package-file.ts";
 import type { Arch, CommandName, ProgramName } from "./programs.ts";
 
 /** The binaries of a package, as paths on the build machine. */

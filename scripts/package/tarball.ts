@@ -3,8 +3,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import { ensurePackers } from "./fetched.ts";
-import type { PackageFile } from "./packed-file.ts";
+import { ensurePackers } from "./dependencies.ts";
+import type { PackageFile } from "./package-file.ts";
 import { fileNameOf, folderNameOf, type Target } from "./target.ts";
 
 const BLOCK_BYTES = 512;

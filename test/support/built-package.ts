@@ -2,7 +2,7 @@ import { symlinkSync } from "node:fs";
 import path from "node:path";
 import { packageVersion } from "../../base/version.ts";
 import { bundleCommand } from "../../scripts/package/bundle.ts";
-import { type PackageFile, writeFiles } from "../../scripts/package/packed-file.ts";
+import { type PackageFile, writeFiles } from "../../scripts/package/package-file.ts";
 import { nativesOf, programFiles } from "../../scripts/package/program-files.ts";
 import {
   ARCHES,

@@ -3,7 +3,7 @@ import { createInterface, type Interface } from "node:readline";
 import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { printUsage } from "../answer-usage.ts";
-import { abortOnStop } from "../stop-request.ts";
+import { abortOnStop } from "../cli.ts";
 import { type ClusterFolder, openClusterFolder } from "./cluster-folder.ts";
 import { type ClusterOptions, readClusterOptions, USAGE } from "./cluster-options.ts";
 import { CommandProblem, runCommand } from "./commands.ts";

@@ -4,14 +4,8 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePort } from "../free-port.ts";
+import { cleanEnvironment, consoleSpec, type DemoProcess, type SpawnSpec, startProcess } from "../process.ts";
 import { cancelKillOnExit, killOnExit } from "../reaper.ts";
-import {
-  cleanEnvironment,
-  consoleSpec,
-  type DemoProcess,
-  type SpawnSpec,
-  startProcess,
-} from "../tour/stage.ts";
 
 const LOGCTL = join(import.meta.dirname, "../../../ctl/bin.js");
 /** A process uses as much memory as a hundred agents in it, so add one only per hundred agents and per core. */
@@ -70,7 +64,7 @@ export class LocalFleet implements AsyncDisposable {
     for (let i = 0; i < count; i += 1) {
       const args = [this.folder, this.endpoint, edge(i), edge(i + 1)];
       const log = join(this.folder, `agents-${i + 1}.log`);
-      this.#agents.push(await this.#start({ script: "scripts/demo/fleet/crowd.ts", args, log }));
+      this.#agents.push(await this.#start({ script: "scripts/demo/fleet/simulated-agents.ts", args, log }));
     }
     return count;
   }

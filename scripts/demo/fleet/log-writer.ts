@@ -1,7 +1,7 @@
 import { appendFileSync, createReadStream, existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { type Account, Tally } from "../tour/account.ts";
+import { type Account, Tally } from "../tally.ts";
 import type { Host } from "./hosts.ts";
 
 /** The logs of each host. Each ships to the topic of the same name. */

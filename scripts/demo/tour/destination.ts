@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Tail } from "tail";
-import { Tally } from "./account.ts";
+import { Tally } from "../tally.ts";
 
 /** Where the tour's lines go: a sink config for the agent, and a way to read them back. */
 export interface Destination extends AsyncDisposable {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import kafkajs from "kafkajs";
 import { startKafka } from "../../../test/support/kafka.ts";
 import "../../../test/support/kafkajs-zstd.ts";
-import { Tally } from "./account.ts";
+import { Tally } from "../tally.ts";
 import type { Destination } from "./destination.ts";
 
 /**

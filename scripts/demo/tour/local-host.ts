@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { type CommandName, SOURCES } from "../../package/programs.ts";
 import { freePort } from "../free-port.ts";
-import { showCommand, showLine } from "./narrator.ts";
-import { displayPath } from "./own-folder.ts";
-import { choosePort, consoleSpec, type DemoProcess, type SpawnSpec, startProcess } from "./stage.ts";
+import { showCommand, showLine } from "../output.ts";
+import { choosePort, consoleSpec, type DemoProcess, type SpawnSpec, startProcess } from "../process.ts";
+import { displayPath } from "../work-folder.ts";
 
 const IDENTITY = "127.0.0.1";
 export const CONFIG_KEY = `/logagent/${IDENTITY}/collect_config`;

@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
 import { printUsage } from "../answer-usage.ts";
-import { abortOnStop } from "../stop-request.ts";
+import { abortOnStop } from "../cli.ts";
+import { heading, say } from "../output.ts";
+import { lockWorkFolder } from "../work-folder.ts";
 import { type Destination, fileDestination } from "./destination.ts";
+import { isStartedAtTerminal } from "./keep-running.ts";
 import { DEFAULT_CONSOLE_PORT, LocalHost } from "./local-host.ts";
-import { heading, say } from "./narrator.ts";
-import { lockWorkFolder } from "./own-folder.ts";
 import { runScenario, runUntilStopped } from "./scenario.ts";
-import { isStartedAtTerminal } from "./staying.ts";
 import { readTourOptions, type TourOptions, USAGE } from "./tour-options.ts";
 
 /**

@@ -2,12 +2,12 @@ import { rename, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { styleText } from "node:util";
 import { bytesText } from "../../../console/web/components/format.ts";
-import type { Account } from "./account.ts";
+import { heading, say, showAccounts, showConsole, showLine } from "../output.ts";
+import type { DemoProcess } from "../process.ts";
+import type { Account } from "../tally.ts";
 import type { Destination } from "./destination.ts";
+import { stay } from "./keep-running.ts";
 import { CONFIG_KEY, type LocalHost } from "./local-host.ts";
-import { heading, say, showAccounts, showConsole, showLine } from "./narrator.ts";
-import type { DemoProcess } from "./stage.ts";
-import { stay } from "./staying.ts";
 
 export interface Demo {
   readonly host: LocalHost;

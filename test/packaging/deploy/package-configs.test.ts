@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { loadStoreConfig } from "../../../conf/store/load.ts";
-import { storeConfig } from "../../../scripts/package/host-files.ts";
+import { storeConfig } from "../../../scripts/package/service-files.ts";
 import { read, variablesOf } from "./deployed-files.ts";
 
 test("the package's agent.yaml has only the defaults, and is valid with its examples too", () => {

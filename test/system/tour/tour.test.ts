@@ -6,7 +6,7 @@ import { run } from "../../support/process.ts";
 import { onTerminal } from "../../unit/ctl/on-terminal.ts";
 import { TOUR_LIMIT_MS, tourCommand } from "./tour-command.ts";
 
-const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/staying.ts");
+const STAYING = path.resolve(import.meta.dirname, "../../../scripts/demo/tour/keep-running.ts");
 /** A scenario of one line, which goes on when something is typed, and leaves that unread. */
 const STAYER = `
   import { execFileSync } from "node:child_process";

@@ -1,6 +1,6 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { relative, resolve } from "node:path";
-import { type FolderLock, lockFolder } from "../../../base/fs/folder-lock.ts";
+import { type FolderLock, lockFolder } from "../../base/fs/folder-lock.ts";
 
 /** Locks an empty folder for one run. Only the default folder is ever emptied, and not while another run uses it. */
 export async function lockWorkFolder({

@@ -1,5 +1,5 @@
 import { styleText } from "node:util";
-import type { Account } from "./account.ts";
+import type { Account } from "./tally.ts";
 
 export function heading(text: string): void {
   print(`\n${styleText(["bold", "cyan"], text)}`);

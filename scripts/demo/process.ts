@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { cancelKillOnExit, killOnExit } from "../reaper.ts";
+import { cancelKillOnExit, killOnExit } from "./reaper.ts";
 
-const root = join(import.meta.dirname, "../../..");
+const root = join(import.meta.dirname, "../..");
 const PROBE_INTERVAL_MS = 50;
 const READY_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 20_000;

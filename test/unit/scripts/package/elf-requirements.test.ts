@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { debDepends, elfRequirements, rpmRequires } from "../../../../scripts/package/needs.ts";
+import { debDepends, elfRequirements, rpmRequires } from "../../../../scripts/package/elf-requirements.ts";
 
 const root = path.resolve(import.meta.dirname, "../../../..");
 const json = (file: string) => JSON.parse(readFileSync(path.join(root, file), "utf8"));

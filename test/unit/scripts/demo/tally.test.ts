@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Tally } from "../../../../scripts/demo/tour/account.ts";
+import { Tally } from "../../../../scripts/demo/tally.ts";
 
 const line = (name: string, number: number) => `2026-01-01T00:00:00.000Z ${name} #${number} GET /`;
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import type { PackageFile } from "./packed-file.ts";
+import type { PackageFile } from "./package-file.ts";
 import type { ProgramName } from "./programs.ts";
 
 const CONFIGS = { logagent: "agent.yaml", logstore: "logstore.env" } as const;

@@ -8,7 +8,7 @@ import { agentConfigOf, hostsOf } from "./hosts.ts";
 /**
  * Runs many simulated agents in one process until SIGTERM or SIGINT. Each is a full `logagent run` with its own
  * connection, data folder and file sink. They share the heap, the event loop and stderr, where `host` identifies them.
- *   node scripts/demo/fleet/crowd.ts FOLDER ENDPOINT FROM TO      runs hosts FROM to TO - 1
+ *   node scripts/demo/fleet/simulated-agents.ts FOLDER ENDPOINT FROM TO      runs hosts FROM to TO - 1
  */
 const START_PAUSE_MS = 10;
 
