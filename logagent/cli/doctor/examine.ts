@@ -46,7 +46,7 @@ export async function examine(examination: Examination, report: Reporter): Promi
       if (!["agent", "config", "clock"].includes(check)) report(check, [skipped(why)]);
     return;
   }
-  const ctx = { ...examination, ...files, config, tell: report };
+  const ctx = { ...examination, ...files, config, report };
   const [{ entries, identity, reached }, cluster] = await Promise.all([examineStore(ctx), examineSink(ctx)]);
   const certificates = examineCertificates(ctx, { reached, cluster });
   const sources = await examineSources(entries, ctx);

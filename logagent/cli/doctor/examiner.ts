@@ -23,7 +23,7 @@ const EXAMINED = CHECKS.filter((check) => check !== "agent");
 /** Resolves with a result for every check, even if the examiner dies or the signal is aborted. */
 export async function runExaminer(
   found: FoundTarget,
-  input: Omit<Examination, "subject" | "changesUser">,
+  input: Omit<Examination, "target" | "changesUser">,
   { signal }: Abortable,
 ): Promise<readonly Result[]> {
   const { target } = found;

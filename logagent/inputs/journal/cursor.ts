@@ -23,7 +23,7 @@ export function parseCursor(text: string): Cursor {
 
 /** Builds the cursor of an entry that is known only from a file header. */
 export function cursorAt(
-  { seqnumId, seqnum, timeUs }: Pick<Cursor, "series" | "seqnum" | "timeUs">,
+  { seqnumId, seqnum, timeUs }: Pick<Cursor, "seqnumId" | "seqnum" | "timeUs">,
   since?: { readonly bootId: string; readonly monotonicUs: number },
 ): Cursor {
   const inBoot = since === undefined ? "" : `b=${since.bootId};m=${since.monotonicUs.toString(16)};`;

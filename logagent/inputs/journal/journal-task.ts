@@ -153,7 +153,7 @@ class RunningJournalTask implements JournalTask {
     if (scan.files.length > 0) {
       const positioned = {
         ...progress,
-        place: initialPosition(scan.files, known === undefined ? from : "beginning"),
+        position: initialPosition(scan.files, known === undefined ? from : "beginning"),
       };
       this.#checkpointer.update(positioned, { hasShipped: true });
       return positioned;

@@ -31,7 +31,7 @@ export class JournalProcessor {
   readonly #deps: ProcessorDeps;
   readonly #filter: JournalFilter;
   #progress: PositionedProgress;
-  #source = { series: "", boot: "", id: "" };
+  #source = { seqnumId: "", bootId: "", id: "" };
 
   constructor(deps: ProcessorDeps, progress: PositionedProgress) {
     this.#deps = deps;
@@ -102,9 +102,9 @@ export class JournalProcessor {
 
   /** Includes the boot ID because clones share a seqnum ID, and the path because two tasks may ship the same message. */
   #sourceOf({ seqnumId, bootId }: Cursor): string {
-    if (this.#source.series !== seqnumId || this.#source.boot !== bootId) {
+    if (this.#source.seqnumId !== seqnumId || this.#source.bootId !== bootId) {
       const hash = createHash("sha256").update(`${seqnumId} ${bootId} ${this.#deps.entry.path}`);
-      this.#source = { series: seqnumId, boot: bootId, id: hash.digest("hex").slice(0, 24) };
+      this.#source = { seqnumId, bootId, id: hash.digest("hex").slice(0, 24) };
     }
     return this.#source.id;
   }

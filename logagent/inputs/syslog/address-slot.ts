@@ -15,7 +15,7 @@ const NEVER = new AbortController().signal;
 export type DesiredState =
   | { readonly kind: "listen" }
   /** No entry uses the address any more, but its buffer is still shipped. */
-  | { readonly kind: "ship the rest"; readonly sender: Sender }
+  | { readonly kind: "drain"; readonly sender: Sender }
   /** The agent is shutting down. */
   | { readonly kind: "close"; readonly signal: AbortSignal };
 

@@ -31,7 +31,7 @@ export class LazySyslog implements DetachedWork {
 
   setEntries(entries: readonly Entry[], sender: Sender): void {
     this.#paths = new Set(entries.flatMap(({ syslog, path }) => (syslog === undefined ? [] : [path])));
-    this.#defaultState = { kind: "ship the rest", sender };
+    this.#defaultState = { kind: "drain", sender };
     if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#reconcile();
   }
 

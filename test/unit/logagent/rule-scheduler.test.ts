@@ -264,7 +264,7 @@ suite("rules on messages", () => {
         );
         const messages = ["token=1", LONG, "last"].map((text, offset) => {
           const bytes = Buffer.from(`<13>1 2030-01-02T03:04:05Z web app 7 - - ${text}`);
-          const arrival = { peer: { address: "192.0.2.7", port: 514 }, atMs: 0, isRest: false };
+          const arrival = { peer: { address: "192.0.2.7", port: 514 }, atMs: 0, isContinuation: false };
           return { source: "s", offset, bytes, arrival, attributes: { unit: "token=2" }, mark: offset };
         });
         await shipper.ship(messages);

@@ -62,7 +62,7 @@ export function hiddenBy(
   if (sandbox === undefined) return undefined;
   const by = (setting: string, ...instead: readonly string[]) => ({
     setting: `${setting} of ${target.unit?.name}`,
-    mend: { commands: changeUnit(target, instead) },
+    fix: { commands: changeUnit(target, instead) },
   });
   if (isIn(sandbox.inaccessible)) {
     const others = sandbox.inaccessible.filter((folder) => !isInside(path, folder));

@@ -39,7 +39,7 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
   return brokers.map((broker) => {
     const { address, nodeId, isConfigured, result } = broker;
     const name = `broker ${nodeId === undefined ? "" : `${nodeId} at `}${hostPortText(address)}`;
-    if ("trouble" in result) {
+    if ("failure" in result) {
       const bad = nodeId === undefined && ids.length > 0 ? warning : failed;
       const advertised = isConfigured ? "" : " (the address that it advertises)";
       return bad(`${name}${advertised}: ${result.failure.message}`, fixFor(broker, result.failure, context));

@@ -35,7 +35,7 @@ export interface TargetOptions {
 
 export interface FoundTarget {
   readonly target: Target;
-  readonly facts: Omit<AgentFacts, "words">;
+  readonly facts: Omit<AgentFacts, "args">;
   readonly caller: Account;
   /** See {@link nsenterFlags}. */
   readonly namespaces: readonly string[];
@@ -50,12 +50,7 @@ export async function findTarget(requested: TargetOptions, options: Abortable): 
   invariant(self !== undefined, "/proc is mounted");
   const { configFile, unit, maskedUnit } = await findUnit(requested, options);
   const expected = nextVariables({ configFile, unit });
-  const {
-    running,
-    isUnseen: isInvisible,
-    isConfigNewer,
-    isConfigUsable,
-  } = await findProcess({
+  const { running, isInvisible, isConfigNewer, isConfigUsable } = await findProcess({
     configFile,
     unit,
     variables: expected.variables,
@@ -87,7 +82,7 @@ export async function findTarget(requested: TargetOptions, options: Abortable): 
   const facts = {
     unreadableVariableFiles,
     ignoredVariables,
-    askedUser: requested.user,
+    requestedUser: requested.user,
     isConfigNewer,
     isConfigUsable,
     maskedUnit,
@@ -129,7 +124,7 @@ async function findProcess({
   const startedAtMs = owner?.sinceMs ?? startOf(unit);
   return {
     running,
-    isUnseen:
+    isInvisible:
       running === undefined && dataDir !== undefined && (await isFolderLocked(dataDir).catch(() => false)),
     isConfigNewer: startedAtMs !== undefined && changedAtMs > startedAtMs,
     isConfigUsable: dataDir !== undefined,

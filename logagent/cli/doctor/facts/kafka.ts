@@ -32,7 +32,7 @@ export interface Cluster extends ClusterFacts {
   readonly connection: KafkaConnection | undefined;
 }
 
-interface Dialled extends Pick<BrokerFacts, "address" | "answer"> {
+interface Dialled extends Pick<BrokerFacts, "address" | "result"> {
   readonly connection?: KafkaConnection;
   readonly nodes?: ReadonlyMap<number, HostPort>;
 }
@@ -60,7 +60,7 @@ export async function probeBrokers(
   const advertised = await dialAll(others.map(splitHostPort));
   const brokers = [...configured, ...advertised].map(({ address, result }, at) => ({
     address,
-    answer: result,
+    result,
     isConfigured: at < configured.length,
     nodeId: nodeIds.get(hostPortText(address)),
   }));
@@ -118,7 +118,7 @@ async function dial(dialer: Dialer, address: HostPort, options: Abortable): Prom
     return {
       address,
       connection,
-      answer: { clusterId },
+      result: { clusterId },
       nodes: (await connection.request(METADATA, [])).nodes,
     };
   };

@@ -64,7 +64,7 @@ async function stateOf(store: StoreConfig, options: RequestTimeout & Abortable):
     await client.get(ANY_KEY, { signal });
   } catch (error) {
     if (!isDenied(error))
-      return { kind: isRefusal(error) ? "login-refused" : "not-serving", trouble: storeErrorInfo(error) };
+      return { kind: isRefusal(error) ? "login-refused" : "not-serving", failure: storeErrorInfo(error) };
   }
   const status = await client.status(store.endpoints[0] ?? "", { signal }).catch(() => undefined);
   return {
@@ -81,7 +81,7 @@ export async function probePermissions(
   client: StoreClient,
   permissions: readonly KeyPermission[],
   { signal }: Abortable,
-): Promise<Pick<LoginFacts, "denied" | "trouble">> {
+): Promise<Pick<LoginFacts, "denied" | "failure">> {
   const errors = await Promise.all(
     permissions.map(({ key, isPrefix, access }) => {
       const one = isPrefix ? `${key}any` : key;

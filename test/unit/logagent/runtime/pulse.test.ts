@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../logagent/runtime/pulse.ts";
+import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../logagent/runtime/scheduler.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 /** A clock that counts how often somebody slept. */
@@ -16,7 +16,7 @@ class CountingClock extends SettlingClock {
 
 function setUp() {
   const clock = new CountingClock();
-  return { clock, pulse: new Scheduler({ clock, logger: pino({ level: "silent" }) }) };
+  return { clock, scheduler: new Scheduler({ clock, logger: pino({ level: "silent" }) }) };
 }
 
 /** Beaten every `everyMs`; notes when. */
@@ -36,33 +36,33 @@ class Member implements ScheduledTask {
   }
 }
 
-suite("Pulse", () => {
+suite("Scheduler", () => {
   test("a thousand members that are due together wake the agent as often as one", async () => {
-    const { clock, pulse } = setUp();
+    const { clock, scheduler } = setUp();
     const members = Array.from({ length: 1_000 }, () => new Member(clock, 250));
-    for (const member of members) pulse.add(member);
+    for (const member of members) scheduler.add(member);
     await clock.advance(1_000);
     for (const { beatsMs } of members) assert.deepEqual(beatsMs, [0, 250, 500, 750, 1_000]);
     assert.ok(clock.sleeps <= 15, `${clock.sleeps} sleeps in a second`);
-    for (const member of members) pulse.remove(member);
+    for (const member of members) scheduler.remove(member);
     await clock.advance(1_000);
     const { sleeps } = clock;
     await clock.advance(10_000);
     assert.equal(clock.sleeps, sleeps);
   });
 
-  test("beats that are due together and take long leave the event loop to others between them", async () => {
-    const { clock, pulse } = setUp();
+  test("ticks that are due together and take long leave the event loop to others between them", async () => {
+    const { clock, scheduler } = setUp();
     let turn = 0;
     const turns: number[] = [];
     const members = Array.from({ length: 10 }, () => ({
-      beat: async () => {
+      tick: async () => {
         turns.push(turn);
         clock.jump(6);
         return Number.POSITIVE_INFINITY;
       },
     }));
-    for (const member of members) pulse.add(member);
+    for (const member of members) scheduler.add(member);
     while (turns.length < members.length) {
       await new Promise((resolve) => setImmediate(resolve));
       turn += 1;
@@ -71,47 +71,47 @@ suite("Pulse", () => {
       turns.map((one) => one - (turns[0] ?? 0)),
       [0, 0, 1, 1, 2, 2, 3, 3, 4, 4],
     );
-    for (const member of members) pulse.remove(member);
+    for (const member of members) scheduler.remove(member);
     await clock.advance(2_000);
   });
 
-  test("hurry() brings the next beat as soon as the grid allows, also when asked for within a beat", async () => {
-    const { clock, pulse } = setUp();
+  test("requestTick() brings the next tick as soon as the grid allows, also when asked for within a tick", async () => {
+    const { clock, scheduler } = setUp();
     const member = new Member(clock, 1_000);
-    pulse.add(member);
+    scheduler.add(member);
     await clock.advance(5);
-    pulse.requestTick(member);
+    scheduler.requestTick(member);
     await clock.advance(500);
     assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS]);
-    pulse.requestTick(member);
+    scheduler.requestTick(member);
     await clock.advance(0);
     assert.deepEqual(member.beatsMs, [0, TICK_MIN_MS, 505]);
-    pulse.remove(member);
+    scheduler.remove(member);
     await clock.advance(1_000);
   });
 
-  test("a beat that takes its time is not begun again, and holds up nobody", async () => {
-    const { clock, pulse } = setUp();
+  test("a tick that takes its time is not begun again, and holds up nobody", async () => {
+    const { clock, scheduler } = setUp();
     const slow = { begun: 0, end: Promise.withResolvers<number>() };
     const slowMember = {
-      beat: () => {
+      tick: () => {
         slow.begun += 1;
         return slow.end.promise;
       },
     };
     const other = new Member(clock, 250);
-    pulse.add(slowMember);
-    pulse.add(other);
+    scheduler.add(slowMember);
+    scheduler.add(other);
     await clock.advance(0);
-    pulse.requestTick(slowMember);
+    scheduler.requestTick(slowMember);
     await clock.advance(1_000);
     assert.equal(slow.begun, 1);
     assert.equal(other.beatsMs.length, 5);
     slow.end.resolve(100_000);
     await clock.advance(TICK_MIN_MS);
     assert.equal(slow.begun, 2);
-    pulse.remove(slowMember);
-    pulse.remove(other);
+    scheduler.remove(slowMember);
+    scheduler.remove(other);
     await clock.advance(1_000);
   });
 });

@@ -8,7 +8,7 @@ import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/che
 import { checkIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
 import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
 import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
-import type { Target } from "../../../../../logagent/cli/doctor/checks/subject.ts";
+import type { Target } from "../../../../../logagent/cli/doctor/checks/target.ts";
 import { checkCertificates, checkClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
 import { checkTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { command } from "../../../../../logagent/cli/doctor/checks/words.ts";
@@ -16,7 +16,7 @@ import { unitIn } from "../../../../../logagent/cli/doctor/facts/unit.ts";
 import { statusOf } from "../../../ctl/fleet-keys.ts";
 
 const DAY_MS = 86_400_000;
-const SUBJECT: Target = {
+const TARGET: Target = {
   configFile: "/etc/logagent/agent.yaml",
   origin: "option",
   user: "logagent",
@@ -47,34 +47,34 @@ const FACTS: AgentFacts = {
 const unitThatIs = (fileState: string) =>
   unitIn(`Id=logagent.service\nLoadState=loaded\nActiveState=inactive\nUnitFileState=${fileState}`);
 
-test("judgeAgent() fails a unit that is masked, or enabled and not started", () => {
-  const of = (fileState: string) => checkAgent({ ...SUBJECT, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
+test("checkAgent() fails a unit that is masked, or enabled and not started", () => {
+  const of = (fileState: string) => checkAgent({ ...TARGET, unit: unitThatIs(fileState) }, FACTS)[0]?.status;
   assert.deepEqual([of("disabled"), of("enabled")], ["warning", "failed"]);
-  const [masked] = checkAgent(SUBJECT, { ...FACTS, maskedUnit: "logagent.service" });
+  const [masked] = checkAgent(TARGET, { ...FACTS, maskedUnit: "logagent.service" });
   assert.equal(masked?.status, "failed");
   assert.equal(masked.commands?.[0], "systemctl unmask logagent.service");
 });
 
-test("judgeAgent() does not have root run the agent of another user", () => {
-  const of = (user: string) => checkAgent({ ...SUBJECT, user }, FACTS)[0]?.commands?.join() ?? "";
+test("checkAgent() does not have root run the agent of another user", () => {
+  const of = (user: string) => checkAgent({ ...TARGET, user }, FACTS)[0]?.commands?.join() ?? "";
   assert.match(of("logagent"), /^runuser -u logagent -- logagent run /);
   assert.match(of("999"), /^setpriv --reuid=999 .* logagent run /);
 });
 
-test("judgeAgent() offers no restart into a config that cannot be loaded", () => {
+test("checkAgent() offers no restart into a config that cannot be loaded", () => {
   const running = {
     pid: 7,
     ownPid: 7,
-    account: SUBJECT.account,
+    account: TARGET.account,
     isStopped: false,
     descriptorsMax: 1024,
     descriptors: 20,
     variables: {},
     sockets: [],
   };
-  const subject = { ...SUBJECT, running, unit: unitThatIs("enabled") };
+  const target = { ...TARGET, running, unit: unitThatIs("enabled") };
   const of = (isConfigUsable: boolean) =>
-    checkAgent(subject, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
+    checkAgent(target, { ...FACTS, isConfigNewer: true, isConfigUsable }).flatMap(
       ({ commands = [] }) => commands,
     );
   assert.deepEqual([of(true), of(false)], [["systemctl restart logagent.service"], []]);
@@ -83,11 +83,11 @@ test("judgeAgent() offers no restart into a config that cannot be loaded", () =>
 test("connectionMend() names the place where the address is set", () => {
   const peer = { section: "sink", address: { host: "127.0.0.1", port: 9092 } } as const;
   assert.match(
-    connectionFix({ code: "ECONNREFUSED" }, peer, SUBJECT).advice ?? "",
+    connectionFix({ code: "ECONNREFUSED" }, peer, TARGET).advice ?? "",
     /sink.brokers in \/etc\/logagent\/agent.yaml/,
   );
   const byVariable = {
-    ...SUBJECT,
+    ...TARGET,
     variables: { LOGAGENT_SINK_BROKERS: "127.0.0.1:9092" },
     variablesFrom: "/etc/a.env",
   };
@@ -106,29 +106,29 @@ test("command() keeps each word one word, and one line", () => {
 
 test("letReadFile() offers a group only if it is one for logs, and installs setfacl where it lacks", () => {
   const obstacle = { wanted: "/var/log/a/b/c.log", path: "/var/log/a", owner: "root", mode: 0o750 };
-  assert.deepEqual(grantReadFile(SUBJECT, { ...obstacle, group: "adm" }).commands, [
+  assert.deepEqual(grantReadFile(TARGET, { ...obstacle, group: "adm" }).commands, [
     "usermod -aG adm logagent",
   ]);
-  assert.deepEqual(grantReadFile(SUBJECT, { ...obstacle, group: "docker" }).commands, [
+  assert.deepEqual(grantReadFile(TARGET, { ...obstacle, group: "docker" }).commands, [
     "apt-get install -y acl",
     "setfacl -m u:logagent:x /var/log/a /var/log/a/b",
     "setfacl -m u:logagent:r /var/log/a/b/c.log",
   ]);
 });
 
-test("judgeClock() blames the clock only for what a slow answer cannot explain", () => {
+test("checkClock() blames the clock only for what a slow answer cannot explain", () => {
   const of = (ms: number, errorMs: number) =>
-    statuses(checkClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, SUBJECT));
+    statuses(checkClock({ isSynchronized: true, skew: { ms, errorMs, endpoint: "store" } }, TARGET));
   assert.equal(of(9_000, 4_500), "ok,ok");
   assert.equal(of(-9_000, 500), "ok,warning");
   assert.equal(of(4_000_000, 500), "ok,failed");
   assert.equal(
-    statuses(checkClock({ isSynchronized: "no libc", skew: "no answer" }, SUBJECT)),
+    statuses(checkClock({ isSynchronized: "no libc", skew: "no answer" }, TARGET)),
     "skipped,skipped",
   );
 });
 
-test("judgeCertificates() warns a month ahead, and later for one that lasts only days", () => {
+test("checkCertificates() warns a month ahead, and later for one that lasts only days", () => {
   const of = (fromDay: number, toDay: number) =>
     statuses(
       checkCertificates(
@@ -142,7 +142,7 @@ test("judgeCertificates() warns a month ahead, and later for one that lasts only
   );
 });
 
-test("judgeTopic() does not pass a right that the broker has not told", () => {
+test("checkTopic() does not pass a right that the broker has not told", () => {
   const partitions = [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 } as const];
   const topic = {
     name: "app",
@@ -157,7 +157,7 @@ test("judgeTopic() does not pass a right that the broker has not told", () => {
   assert.doesNotMatch(findings[0]?.text ?? "", /written/);
 });
 
-test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
+test("checkSyslog() minds only the listeners whose addresses overlap", () => {
   const of = (host: string, other: string) => {
     const address = { protocol: "tcp", host, port: 5514 } as const;
     const facts = {
@@ -167,7 +167,7 @@ test("judgeSyslog() minds only the listeners whose addresses overlap", () => {
       unprivilegedFrom: 1024,
       listeners: [{ host: other, inode: 1 }],
     };
-    return statuses(checkSyslog(facts, { target: SUBJECT, hasCertificate: false }));
+    return statuses(checkSyslog(facts, { target: TARGET, hasCertificate: false }));
   };
   assert.deepEqual(
     [of("127.0.0.1", "127.0.0.2"), of("::1", "0.0.0.0"), of("127.0.0.1", "0.0.0.0"), of("127.0.0.1", "::")],
@@ -196,8 +196,8 @@ test("reportText() orders the checks, folds many of a kind, and lets no text ste
   });
 });
 
-test("judgeIdentity() advises another identity only when the holder of the key has shown life", () => {
-  const context = { store: agentConfigSchema.parse({}).store, subject: SUBJECT };
+test("checkIdentity() advises another identity only when the holder of the key has shown life", () => {
+  const context = { store: agentConfigSchema.parse({}).store, target: TARGET };
   const adviceAt = (flag: string) => {
     const claimants = [
       { status: statusOf(), hasOurLease: false },

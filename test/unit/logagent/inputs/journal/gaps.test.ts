@@ -7,12 +7,12 @@ import { advancedTo, initialPosition } from "../../../../../logagent/inputs/jour
 
 const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 
-function file(series: string, numbers: readonly number[], isOfUser = series === USER): JournalFile {
+function file(seqnumId: string, numbers: readonly number[], isOfUser = seqnumId === USER): JournalFile {
   const [head = 0, tail = 0] = [numbers[0], numbers.at(-1)];
   return {
-    id: `${series}${head}`,
+    id: `${seqnumId}${head}`,
     directory: "/journal",
-    seqnumId: series,
+    seqnumId,
     isUserJournal: isOfUser,
     isArchived: false,
     entries: numbers.length,
@@ -29,11 +29,8 @@ function gapsOf(
   shown: readonly (readonly [string, number])[],
 ): string[] {
   let place = initialPosition(before, "end");
-  return shown.flatMap(([series, seqnum]) => {
-    const cursor = cursorAt(
-      { seqnumId: series, seqnum, timeUs: seqnum },
-      { bootId: BOOT, monotonicUs: seqnum },
-    );
+  return shown.flatMap(([seqnumId, seqnum]) => {
+    const cursor = cursorAt({ seqnumId, seqnum, timeUs: seqnum }, { bootId: BOOT, monotonicUs: seqnum });
     const missing = missingBefore(place, cursor);
     const kind = missing === 0 ? "harmless" : classifyGap(place, { cursor, missing }, files);
     place = advancedTo(place, cursor);

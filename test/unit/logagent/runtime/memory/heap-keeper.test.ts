@@ -13,7 +13,7 @@ import { ManualClock } from "../../../../support/manual-clock.ts";
 
 const CALM_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;
 
-test("keepHeap() shrinks the heap once after each burst, and never during one", async () => {
+test("tuneHeap() shrinks the heap once after each burst, and never during one", async () => {
   const { heap, after } = start();
   assert.equal((await after(SHRINK_EVERY_MS, { coreShare: 0.5 })).shrinks, 0);
   assert.equal((await after(3 * SHRINK_EVERY_MS)).shrinks, 1);
@@ -24,15 +24,15 @@ test("keepHeap() shrinks the heap once after each burst, and never during one", 
   assert.equal((await after(CALM_MS)).shrinks, 3);
 });
 
-test("keepHeap() gives room only to a large heap, and only while the agent is busy", async () => {
+test("tuneHeap() gives room only to a large heap, and only while the agent is busy", async () => {
   const { heap, after } = start();
-  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isRoomy, false);
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isBurst, false);
   heap.bytes = 2 * LARGE_HEAP_BYTES;
-  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isRoomy, true);
-  assert.equal((await after(HEAP_SAMPLE_MS)).isRoomy, false);
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isBurst, true);
+  assert.equal((await after(HEAP_SAMPLE_MS)).isBurst, false);
 });
 
-test("keepHeap() starts the compilers once, for real work, and not for a start or idling", async () => {
+test("tuneHeap() starts the compilers once, for real work, and not for a start or idling", async () => {
   const { after } = start();
   await after(HEAP_SAMPLE_MS, { coreShare: 0.3 });
   assert.equal((await after(600 * HEAP_SAMPLE_MS, { coreShare: IDLE_CORE_SHARE / 2 })).compilerStarts, 0);
@@ -43,9 +43,9 @@ test("keepHeap() starts the compilers once, for real work, and not for a start o
 
 function start() {
   const clock = new ManualClock();
-  const heap = { cpuMs: 0, bytes: LARGE_HEAP_BYTES, shrinks: 0, isRoomy: false, compilerStarts: 0 };
+  const heap = { cpuMs: 0, bytes: LARGE_HEAP_BYTES, shrinks: 0, isBurst: false, compilerStarts: 0 };
   const shrink = () => void Object.assign(heap, { bytes: 100, shrinks: heap.shrinks + 1 });
-  const setRoomy = (isRoomy: boolean) => void Object.assign(heap, { isRoomy });
+  const setBurstMode = (isBurst: boolean) => void Object.assign(heap, { isBurst });
   const startCompilers = () => void Object.assign(heap, { compilerStarts: heap.compilerStarts + 1 });
   void tuneHeap(
     {
@@ -53,7 +53,7 @@ function start() {
       cpuMs: () => heap.cpuMs,
       heapBytes: () => heap.bytes,
       shrink,
-      setBurstMode: setRoomy,
+      setBurstMode,
       startCompilers,
     },
     new AbortController().signal,

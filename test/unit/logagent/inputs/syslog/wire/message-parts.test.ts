@@ -5,8 +5,8 @@ import { toRfc3339 } from "../../../../../../logagent/pipeline/rules/time/instan
 
 const ARRIVAL = "2026-03-10T12:00:00.000Z";
 
-function partsOf(message: string | Buffer, { at = ARRIVAL, timeZone = "UTC", isRest = false } = {}) {
-  const arrival = { peer: { address: "127.0.0.1", port: 1 }, atMs: Date.parse(at), isRest };
+function partsOf(message: string | Buffer, { at = ARRIVAL, timeZone = "UTC", isContinuation = false } = {}) {
+  const arrival = { peer: { address: "127.0.0.1", port: 1 }, atMs: Date.parse(at), isContinuation };
   const { bytes, time, attributes } = new MessageSplitter({ timeZone }).split({
     ...arrival,
     bytes: Buffer.from(message),
@@ -176,7 +176,7 @@ test("MessageParts.of() reads Latin-1, but not into UTF-8 that is only cut", () 
 });
 
 test("MessageParts.of() looks for no header in the rest of a message", () => {
-  assert.deepEqual(partsOf("<13>a: b", { isRest: true }), { time: ARRIVAL, text: "<13>a: b" });
+  assert.deepEqual(partsOf("<13>a: b", { isContinuation: true }), { time: ARRIVAL, text: "<13>a: b" });
 });
 
 test("MessageParts.of() takes __proto__ as a name like any other", () => {

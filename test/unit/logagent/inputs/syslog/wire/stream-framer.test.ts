@@ -10,7 +10,8 @@ function framed(chunks: readonly string[], bytesMax?: number): string[] {
   const messages: string[] = [];
   const framer = new StreamFramer(
     {
-      onMessage: (bytes, isRest) => messages.push((isRest ? "+" : "") + bytes.toString("latin1")),
+      onMessage: (bytes, isContinuation) =>
+        messages.push((isContinuation ? "+" : "") + bytes.toString("latin1")),
       onWrongCount: () => messages.push(WRONG_COUNT),
     },
     bytesMax,
@@ -83,7 +84,7 @@ test("StreamFramer keeps a stack trace whole that is the first message of a send
 test("StreamFramer.flush() frees the memory, and the connection goes on in step", () => {
   const messages: string[] = [];
   const framer = new StreamFramer({
-    onMessage: (bytes, isRest) => messages.push(`${isRest} ${bytes}`),
+    onMessage: (bytes, isContinuation) => messages.push(`${isContinuation} ${bytes}`),
     onWrongCount: assert.fail,
   });
   for (const chunk of ["8 <1>a", "bcde4 <2>b<3>c", "d\n<4>e", "<5>f"]) {
