@@ -7,8 +7,7 @@ import { isExactlyOnce } from "../conf/collect/inputs/file.ts";
 import type { Condition } from "./control/status/agent-view.ts";
 import type { TransactionalSink } from "./outputs/transactional-port.ts";
 import type { InputTask, Sender, TailDeps } from "./runtime/types.ts";
-import type { Beginning } from "./state/positions/beginning.ts";
-import type { Beginnings } from "./state/positions/beginnings.ts";
+import type { Beginning, Beginnings } from "./state/positions/beginnings.ts";
 import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/exactly-once.ts";
 
 /** Stored in the checkpoint folder until checkpoints supersede it. Older agents ignore it. */

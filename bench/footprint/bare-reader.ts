@@ -12,8 +12,8 @@ import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { SCAN_MS } from "../../logagent/inputs/file/context/scan-timing.ts";
 import { LOOK_MS } from "../../logagent/inputs/file/held/look-times.ts";
 import { FINGERPRINT_BYTES, TAIL_BYTES } from "../../logagent/inputs/file/identity/file-hash.ts";
-import { CHECKPOINT_INTERVAL_MS } from "../../logagent/state/checkpoints/checkpoint-pace.ts";
-import { writeNewest } from "../../logagent/state/checkpoints/write-newest.ts";
+import { writeNewest } from "../../logagent/state/checkpoints/checkpoint-file.ts";
+import { CHECKPOINT_INTERVAL_MS } from "../../logagent/state/checkpoints/checkpoint-writer.ts";
 
 const ROUND_BYTES_MAX = 16 * 1024 * 1024;
 

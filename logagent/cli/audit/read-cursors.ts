@@ -2,7 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { readError } from "../../state/checkpoints/cannot-read.ts";
+import { readError } from "../../state/checkpoints/checkpoint-file.ts";
 import { cursorFile, isCursorFileName } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/losses/journald-losses.ts";
 

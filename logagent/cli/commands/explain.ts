@@ -10,7 +10,7 @@ import { inspect } from "../../inputs/file/inspect.ts";
 import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
 import { LEFT_OUT } from "../../inputs/file/shared/file-claims.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
-import { foldersOf } from "../../state/checkpoints/gone-records.ts";
+import { foldersOf } from "../../state/checkpoints/pruner.ts";
 import { withConfig } from "./config-option.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";

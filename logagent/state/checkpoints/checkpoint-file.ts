@@ -1,10 +1,9 @@
 import { join } from "node:path";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { readWholeFile } from "../../../base/fs/atomic-file.ts";
+import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
+import { readWholeFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { newRemovedTotals } from "./account.ts";
-import { readError } from "./cannot-read.ts";
 import { type CheckpointContent, decodeCheckpoints } from "./checkpoint-codec.ts";
 
 export const CURRENT_FILE = "checkpoints";
@@ -46,4 +45,29 @@ export async function readNewest(options: {
   }
   if (damaged > 0) logger.error({ folder }, "no checkpoints can be used; every file is read again");
   return { content: EMPTY_CONTENT, isLost: damaged > 0 };
+}
+
+/** Renames the current checkpoint file to the previous one, and writes a new one. Returns its size in bytes. */
+export async function writeNewest(disk: Disk, folder: string, content: readonly Buffer[]): Promise<number> {
+  const path = join(folder, CURRENT_FILE);
+  try {
+    await disk.rename(path, join(folder, PREVIOUS_FILE));
+  } catch (error) {
+    // After a failed write there is no current file, and the previous one is still the newest.
+    if (errorCode(error) !== "ENOENT") throw error;
+  }
+  await writeFileAtomically(disk, path, content);
+  return content.reduce((bytes, part) => bytes + part.byteLength, 0);
+}
+
+/** Wraps an I/O error (not corruption) with the path and kind of the file, which the system error lacks. */
+export function readError(
+  what: "checkpoints" | "loss records",
+  path: string,
+  error: unknown,
+): CodedError<string> {
+  if (error instanceof CodedError) return error;
+  return new CodedError("EUNREADABLE", `Cannot read ${what} ${path}: ${fileProblem(error)}`, {
+    cause: error,
+  });
 }

@@ -1,20 +1,32 @@
 import { join } from "node:path";
-import { systemLater } from "../../../base/async/clock.ts";
+import { type Clock, systemLater } from "../../../base/async/clock.ts";
 import { runInSlices } from "../../../base/async/steps.ts";
 import { ignoreDiskFull } from "../../../base/errors.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { Random } from "../../../base/random.ts";
 import { type Loss, type LossRecord, lostBytes } from "../losses/loss.ts";
 import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
-import type { BytesHash, Checkpoint, FileIdentity } from "./checkpoint.ts";
+import {
+  type BytesHash,
+  type Checkpoint,
+  type FileIdentity,
+  identityOf,
+  isDetached,
+  newFileId,
+} from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
-import { CURRENT_FILE, readNewest } from "./checkpoint-file.ts";
+import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
-import { newFileId } from "./file-id.ts";
-import { PendingCheckpoints } from "./fresh-records.ts";
+import type { Folders } from "./folder-inodes.ts";
 import { Pruner } from "./pruner.ts";
+import { Tombstones } from "./tombstones.ts";
 import {
   advanceFurthest,
+  applyEvent,
+  type LifecycleEvent,
   lowerSeen,
   noteUnverifiedSize,
   raiseSeen,
@@ -22,13 +34,17 @@ import {
   rewindFurthest,
   setFolder,
   skipSeen,
-} from "./record-changes.ts";
-import { CheckpointIndex } from "./record-index.ts";
-import type { CheckpointStoreOptions } from "./store-options.ts";
-import { Tombstones } from "./tombstones.ts";
-import type { LifecycleEvent } from "./transitions.ts";
-import { applyEvent } from "./transitions.ts";
-import { writeNewest } from "./write-newest.ts";
+} from "./transitions.ts";
+
+export interface CheckpointStoreOptions {
+  readonly folder: string;
+  readonly disk: Disk;
+  /** Lists folders, so that pruning can confirm that a file is gone. */
+  readonly folders: Folders;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
 
 export type { CheckpointStoreOptions };
 
@@ -313,5 +329,131 @@ export class CheckpointStore implements AsyncDisposable {
     if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();
     return await writeNewest(disk, folder, parts);
+  }
+}
+
+/** Indexes checkpoints by id, by inode and by entry. */
+export class CheckpointIndex {
+  readonly #byId = new Map<string, Checkpoint>();
+  /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
+  readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
+  readonly #byEntry = new Map<string, Set<Checkpoint>>();
+
+  /** In insertion order. */
+  all(): Iterable<Checkpoint> {
+    return this.#byId.values();
+  }
+
+  get(id: string): Checkpoint | undefined {
+    return this.#byId.get(id);
+  }
+
+  ofEntry(entryPath: string): Iterable<Checkpoint> {
+    return this.#byEntry.get(entryPath) ?? [];
+  }
+
+  /** The checkpoints with this inode and btime, those on the same device first. */
+  find(identity: FileIdentity): readonly Checkpoint[] {
+    const fits = (checkpoint: Checkpoint) =>
+      checkpoint.birthtimeNs === identity.birthtimeNs && !isDetached(checkpoint);
+    const all = this.#byInode.get(identity.ino) ?? [];
+    if (all.length <= 1 && all.every(fits)) return all;
+    const found = all.filter(fits);
+    return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
+  }
+
+  add(checkpoint: Checkpoint): void {
+    this.#byId.set(checkpoint.id, checkpoint);
+    this.#addToInode(checkpoint);
+    addTo(this.#byEntry, checkpoint.entry, checkpoint);
+  }
+
+  /** Hides a replaced checkpoint from `find`, or shows it again. */
+  setReplaced(checkpoint: Checkpoint, isReplaced: boolean): void {
+    if (isReplaced) this.#removeFromInode(checkpoint);
+    else if (this.#byId.has(checkpoint.id)) this.#addToInode(checkpoint);
+  }
+
+  reidentify(checkpoint: Checkpoint, file: FileIdentity): void {
+    this.setReplaced(checkpoint, true);
+    this.setReplaced(Object.assign(checkpoint, identityOf(file)), false);
+  }
+
+  /** Calls `renew` to change the id of each checkpoint. */
+  rekey(renew: (checkpoint: Checkpoint) => void): void {
+    for (const checkpoint of [...this.all()]) {
+      this.#byId.delete(checkpoint.id);
+      renew(checkpoint);
+      this.#byId.set(checkpoint.id, checkpoint);
+    }
+  }
+
+  /** Returns false if the checkpoint was not in the index. */
+  remove(checkpoint: Checkpoint): boolean {
+    const wasThere = this.#byId.delete(checkpoint.id);
+    this.#removeFromInode(checkpoint);
+    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    return wasThere;
+  }
+
+  assign(checkpoint: Checkpoint, entryPath: string): void {
+    if (checkpoint.entry === entryPath) return;
+    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    checkpoint.entry = entryPath;
+    if (this.#byId.has(checkpoint.id)) addTo(this.#byEntry, checkpoint.entry, checkpoint);
+  }
+
+  #addToInode(checkpoint: Checkpoint): void {
+    const same = this.#byInode.get(checkpoint.ino) ?? [];
+    if (!same.includes(checkpoint)) this.#byInode.set(checkpoint.ino, same.concat(checkpoint));
+  }
+
+  #removeFromInode(checkpoint: Checkpoint): void {
+    const others = this.#byInode.get(checkpoint.ino)?.filter((other) => other !== checkpoint) ?? [];
+    if (others.length === 0) this.#byInode.delete(checkpoint.ino);
+    else this.#byInode.set(checkpoint.ino, others);
+  }
+}
+
+function addTo<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
+  map.set(key, (map.get(key) ?? new Set()).add(checkpoint));
+}
+
+function removeFrom<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
+  const same = map.get(key);
+  same?.delete(checkpoint);
+  if (same?.size === 0) map.delete(key);
+}
+
+/** Checkpoints whose id or first fingerprint is not on disk yet. */
+export class PendingCheckpoints {
+  /** Checkpoint → the first store version that includes it. */
+  readonly #versions = new Map<Checkpoint, number>();
+
+  get size(): number {
+    return this.#versions.size;
+  }
+
+  has(checkpoint: Checkpoint): boolean {
+    return this.#versions.has(checkpoint);
+  }
+
+  /** The store version that makes it durable; 0 if it already is. */
+  versionOf(checkpoint: Checkpoint): number {
+    return this.#versions.get(checkpoint) ?? 0;
+  }
+
+  /** Overwrites an older version, because a write that has already started lacks the latest change. */
+  add(checkpoint: Checkpoint, version: number): void {
+    this.#versions.set(checkpoint, version);
+  }
+
+  remove(checkpoint: Checkpoint): void {
+    this.#versions.delete(checkpoint);
+  }
+
+  /** Call this when the write of a version has finished or failed. */
+  written(version: number): void {
+    for (const [checkpoint, since] of this.#versions) if (since <= version) this.#versions.delete(checkpoint);
   }
 }

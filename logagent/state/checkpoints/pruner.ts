@@ -1,9 +1,9 @@
+import { dirname } from "node:path";
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { type Loss, type LossRecord, lossesOfRest } from "../losses/loss.ts";
-import type { Checkpoint } from "./checkpoint.ts";
-import type { Folders } from "./folder-inodes.ts";
-import { goneCheckpoints } from "./gone-records.ts";
+import { type Checkpoint, isDetached } from "./checkpoint.ts";
+import type { FolderInodes, Folders, FoundInode } from "./folder-inodes.ts";
 
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
 export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;
@@ -62,4 +62,36 @@ export class Pruner {
 function lossesOfGone(checkpoint: Checkpoint): readonly Loss[] {
   const { seen, offset } = checkpoint;
   return seen > offset ? lossesOfRest(checkpoint, offset, "gone while nobody held it") : [];
+}
+
+/** The folders in which the checkpoint's file has been found. */
+export function foldersOf({ path, folder }: Checkpoint): readonly string[] {
+  return folder === undefined ? [dirname(path)] : [dirname(path), folder];
+}
+
+/**
+ * The checkpoints whose inode is no longer in any of their folders, under any name. Files in a missing folder count as
+ * gone; files in an unreadable one do not.
+ */
+export async function goneCheckpoints(
+  checkpoints: readonly Checkpoint[],
+  folders: Folders,
+): Promise<readonly Checkpoint[]> {
+  const gone = new Set(checkpoints);
+  const byFolder = new Map<string, FolderInodes>();
+  for (const checkpoint of checkpoints.filter((one) => !isDetached(one))) {
+    for (const folder of foldersOf(checkpoint)) {
+      const inodes = byFolder.get(folder) ?? (await folders.list(folder));
+      byFolder.set(folder, inodes);
+      const file = inodes.files.get(checkpoint.ino);
+      if (!inodes.isComplete || (file !== undefined && btimeMatches(file, checkpoint)))
+        gone.delete(checkpoint);
+    }
+  }
+  return [...gone];
+}
+
+/** A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile. */
+function btimeMatches(file: FoundInode, { birthtimeNs }: Checkpoint): boolean {
+  return file.birthtimeNs === birthtimeNs || file.birthtimeNs === 0n || birthtimeNs === 0n;
 }

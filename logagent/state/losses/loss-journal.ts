@@ -4,13 +4,18 @@ import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { cutTornLine } from "../../../base/torn-line.ts";
-import { readError } from "../checkpoints/cannot-read.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
-import { decodeJournal, type JournalFile } from "../checkpoints/decode-journal.ts";
-import { type LossState, lossState } from "../checkpoints/loss-state.ts";
+import { readError } from "../checkpoints/checkpoint-file.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
-import { encodeLoss, type JournaledLoss, type LossTotals, weightOf } from "./loss-codec.ts";
+import {
+  decodeJournal,
+  encodeLoss,
+  type JournaledLoss,
+  type JournalFile,
+  type LossTotals,
+  weightOf,
+} from "./loss-codec.ts";
 
 export const LOSSES_FILE = "losses.jsonl";
 export const LOSSES_PREVIOUS_FILE = "losses.previous.jsonl";
@@ -162,4 +167,21 @@ async function truncateTo(disk: Disk, path: string, length: number): Promise<voi
   } finally {
     await file.close();
   }
+}
+
+/** The losses that the checkpoints include. */
+export interface LossState {
+  /** Number of the last loss record. */
+  readonly last: number;
+  readonly totals: LossTotals;
+}
+
+/** Sums the losses of all accounts. The result equals the `totals` of the last loss record that they include. */
+export function lossState({ files, removed, losses }: CheckpointContent): LossState {
+  let { lost: bytes, lossesUnknown: unknown } = removed;
+  for (const { account } of files) {
+    bytes += account.lost;
+    unknown += account.lossesUnknown;
+  }
+  return { last: losses, totals: { bytes, unknown } };
 }

@@ -1,14 +1,27 @@
 import { dirname } from "node:path";
+import { z } from "zod";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { Slice } from "../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { clearPathsBefore, isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
+import { SourceContext } from "../../inputs/file/context/source-context.ts";
+import type { EntryBeginning, TailDeps } from "../../inputs/file/context/tail-deps.ts";
+import { Glance } from "../../inputs/file/disk/glance.ts";
+import { type OpenedFile, peek } from "../../inputs/file/disk/open-file.ts";
+import { isAtItsPath } from "../../inputs/file/disk/stat-of.ts";
+import { firstLook, lastLineStart } from "../../inputs/file/identity/mint-record.ts";
+import { writtenSize } from "../../inputs/file/identity/written-end.ts";
+import { neverAtPathMs } from "../../inputs/file/lanes/gap.ts";
+import { PatternFiles } from "../../inputs/file/matching/pattern-files.ts";
+import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
+import { isIgnoredByAge } from "../../pipeline/rules/ignored-by-age.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import { Beginning } from "./beginning.ts";
-import { beginningsFile } from "./beginnings-file.ts";
 
 /** How often to check whether the checkpoints have taken over, and to retry a failed write. */
 const POLL_MS = 1_000;
@@ -156,4 +169,130 @@ export class Beginnings {
     this.#isPollScheduled = false;
     if (!this.#closing.signal.aborted) await this.#save();
   }
+}
+
+/**
+ * A snapshot of a new entry's files, taken when the entry is applied, so that its start point does not depend on how
+ * long the brokers take to respond. Only the positions topic can confirm that the entry is new, so the snapshot enters
+ * the checkpoints after the merge.
+ */
+export class Beginning implements EntryBeginning {
+  readonly atMs: number;
+  readonly keys: ReadonlySet<string>;
+  readonly stored: StoredBeginning;
+
+  constructor(stored: StoredBeginning) {
+    this.atMs = stored.atMs;
+    this.keys = new Set(stored.keys);
+    this.stored = stored;
+  }
+
+  /** Rejects with the signal's reason. */
+  static async take(
+    entry: FileEntry,
+    deps: TailDeps,
+    options: { readonly signal: AbortSignal },
+  ): Promise<Beginning> {
+    const stored: StoredBeginning = { entry: entry.path, atMs: deps.clock.wallMs(), keys: [], files: [] };
+    // Silent, because the task reports the same problems at its first scan.
+    const context = new SourceContext(entry, { ...deps, logger: deps.logger.child({}, { level: "silent" }) });
+    await deps.scans.run(async () => {
+      const { present } = await new PatternFiles(context).match(options);
+      const slice = new Slice(deps.clock);
+      for (const [key, { paths }] of present) {
+        stored.keys.push(key);
+        const [path] = paths;
+        const snapshot =
+          path === undefined || isCompressedName(path)
+            ? undefined
+            : peek(path, context.openLimits, (file) => snapshotFile(path, file, context));
+        if (snapshot !== undefined) stored.files.push(snapshot);
+        if (slice.isOver) await slice.giveTurn(options);
+      }
+    }, options);
+    return new Beginning(stored);
+  }
+
+  /** Creates the checkpoints. Call this after the merge, if the entry is still new. The files may have changed since. */
+  enter(entry: FileEntry, { checkpoints, claims }: Pick<TailDeps, "checkpoints" | "claims">): void {
+    const knownPaths = new Set([...checkpoints.ofEntry(entry.path)].map(({ path }) => path));
+    for (const { folder, ...fields } of this.stored.files) {
+      const { path } = fields;
+      if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
+      // The first scan decides whether a file with a rotated name is a log of its own.
+      const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
+      if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
+      const topic = topicOfFile(entry, path);
+      const checkpoint = checkpoints.create({
+        ...fields,
+        foundAtMs: fields.seenAtMs,
+        entry: entry.path,
+        topic,
+      });
+      checkpoints.setFolder(checkpoint, folder);
+      // Other files may have been at the path between the known ones and this one.
+      if (knownPaths.has(path))
+        checkpoints.apply(checkpoint, { kind: "gap opened", sinceMs: neverAtPathMs(checkpoint) });
+    }
+  }
+}
+
+/** Undefined if the first scan would not create a checkpoint for this file. */
+function snapshotFile(
+  path: string,
+  { fd, stats, path: realPath }: OpenedFile,
+  { entry, deps }: SourceContext,
+): FileSnapshot | undefined {
+  const glance = new Glance(fd, stats);
+  const nowMs = deps.clock.wallMs();
+  const isTooOld = isIgnoredByAge(entry, { mtimeMs: glance.mtimeMs, nowMs, isKnown: false });
+  if (isCompressed(glance) || (isTooOld && entry.from === "beginning")) return undefined;
+  const offset = entry.from === "end" ? lastLineStart(glance, writtenSize(glance, glance.size)) : 0;
+  const initial = firstLook({ path, glance, identity: stats }, { offset, nowMs });
+  return { ...initial, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
+}
+
+const VERSION = 1;
+
+const count = z.int().min(0);
+const bigintString = z.codec(z.string().regex(/^-?\d+$/), z.bigint(), { decode: BigInt, encode: String });
+const bytesHash = z.object({ length: count, hash: z.string() });
+const snapshotSchema = z
+  .object({
+    path: z.string(),
+    /** With symlinks resolved. */
+    folder: z.string(),
+    dev: bigintString,
+    ino: bigintString,
+    birthtimeNs: bigintString,
+    fingerprint: bytesHash,
+    offset: count,
+    tail: bytesHash,
+    seen: count,
+    seenAtMs: z.number(),
+    writtenAtMs: z.number(),
+  })
+  .refine(({ seen, offset }) => seen >= offset);
+const beginningSchema = z.object({
+  /** The `path` of the config entry. */
+  entry: z.string(),
+  atMs: z.number(),
+  keys: z.array(z.string()),
+  files: z.array(snapshotSchema),
+});
+const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
+
+/** A file at the time of the snapshot. The fields are those of its checkpoint. */
+export type FileSnapshot = z.output<typeof snapshotSchema>;
+export type StoredBeginning = z.output<typeof beginningSchema>;
+
+/** See docs/file-formats.md. */
+export function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
+  return versionedFile({
+    disk,
+    path,
+    version: VERSION,
+    parse: (value) => contentSchema.parse(value),
+    asJson: (content) => contentSchema.encode(content),
+  });
 }

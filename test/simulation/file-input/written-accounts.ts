@@ -4,7 +4,7 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import { audit } from "../../../logagent/cli/audit/audit.ts";
 import { decodeCheckpoints } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
-import { decodeJournal } from "../../../logagent/state/checkpoints/decode-journal.ts";
+import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
 import { hold } from "../../support/violation.ts";
 

@@ -17,14 +17,14 @@ import {
   snapshotOf,
 } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { readNewest } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
+import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
   CHECKPOINT_INTERVAL_MS,
   NEW_ID_BYTES_PER_SECOND_MAX,
   WriteRateLimiter,
-} from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
-import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
+} from "../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 

@@ -20,11 +20,11 @@ import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { seededRandom } from "../../../base/random.ts";
 import { readAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { type Checkpoint, NO_BYTES } from "../../../logagent/state/checkpoints/checkpoint.ts";
+import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
   CHECKPOINT_INTERVAL_MS,
   CHECKPOINT_RETRY_MS,
-} from "../../../logagent/state/checkpoints/checkpoint-pace.ts";
-import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
+} from "../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { listInodes } from "../../../logagent/state/checkpoints/folder-inodes.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "../../../logagent/state/checkpoints/pruner.ts";
 import { ManualClock } from "../../support/manual-clock.ts";

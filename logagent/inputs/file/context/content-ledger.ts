@@ -3,7 +3,7 @@ import type { Rejection, ShippedFile } from "../../../outputs/port.ts";
 import { isLineStart, type LinePosition } from "../../../pipeline/framing/types.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { raiseSeen } from "../../../state/checkpoints/record-changes.ts";
+import { raiseSeen } from "../../../state/checkpoints/transitions.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";
 import type { TailTotals } from "./totals.ts";

@@ -12,7 +12,7 @@ import {
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { FolderInodes } from "../../../state/checkpoints/folder-inodes.ts";
-import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
+import { foldersOf } from "../../../state/checkpoints/pruner.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";
 import { statOf } from "../disk/stat-of.ts";

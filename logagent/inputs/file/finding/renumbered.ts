@@ -4,7 +4,7 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { keyOf, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
-import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
+import { foldersOf } from "../../../state/checkpoints/pruner.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import { peek } from "../disk/open-file.ts";
 import { mayRenumber } from "../disk/renumbering.ts";

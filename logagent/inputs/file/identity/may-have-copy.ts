@@ -6,7 +6,7 @@ import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotate
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { hasEndedInPlace, isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { foldersOf } from "../../../state/checkpoints/gone-records.ts";
+import { foldersOf } from "../../../state/checkpoints/pruner.ts";
 import type { SourceContext } from "../context/source-context.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 import { SUBFOLDERS_MAX } from "../disk/folder-index.ts";

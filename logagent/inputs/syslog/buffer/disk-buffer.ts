@@ -4,7 +4,7 @@ import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
-import { newFileId } from "../../../state/checkpoints/file-id.ts";
+import { newFileId } from "../../../state/checkpoints/checkpoint.ts";
 import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";
 import { SegmentWriter } from "./segment-writer.ts";
