@@ -6,20 +6,23 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { VersionedFile } from "../../../base/versioned-file.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import type { MergedConfig } from "../../../conf/collect/parse-config.ts";
-import { CollectConfigError } from "../../../conf/collect/parse-config.ts";
-import { type HostLists, hostLists, type Snapshot } from "../../../conf/fleet/host-lists.ts";
+import { CollectConfigError, type MergedConfig } from "../../../conf/collect/parse-config.ts";
+import {
+  type Host,
+  type HostLists,
+  hostLists,
+  type Snapshot,
+  type Source,
+} from "../../../conf/fleet/host-lists.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
-import type { ConfigState, KeyState } from "../status/config-state.ts";
-import { NO_CONFIG } from "../status/config-state.ts";
-import { appliedConfig } from "./applied-config.ts";
+import { type AppliedConfig, type ConfigState, type KeyState, NO_CONFIG } from "../status/config-state.ts";
 import { type FollowedHost, HostFollower, type HostFollowerDeps, type HostRead } from "./host-follower.ts";
-import { resolveLists } from "./host-reading.ts";
 import { lostKeys, markSeen, valueKey } from "./key-history.ts";
 import {
   type LastGood,
+  LastGoodWriter,
   lastGoodOf,
   readLastGood,
   type SavedSource,
@@ -27,7 +30,6 @@ import {
   withFallback,
   withSaved,
 } from "./last-good.ts";
-import { LastGoodWriter } from "./last-good-writer.ts";
 import { StoreAvailability } from "./store-availability.ts";
 
 export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest"> {
@@ -284,4 +286,64 @@ function mistakesDigest(error: unknown): string {
   const keys =
     error instanceof CollectConfigError ? error.mistakes.map(({ key }) => key) : [errorMessage(error)];
   return hash("sha256", JSON.stringify(keys.sort())).slice(0, 16);
+}
+
+/** A host's lists, resolved from one read of the store. */
+export interface ResolvedLists {
+  readonly lists: HostLists;
+  /** The values that came from the store. */
+  readonly stored: readonly Source[];
+  /** The keys in use that the store has lost. */
+  readonly missed: readonly string[];
+  /** The store has lost all keys of the last good config, and has no others for this host. */
+  readonly isAllLost: boolean;
+  readonly keyState: KeyState;
+}
+
+/** The last good config fills in for keys that the store has `lost`, and for those that the read did not cover. */
+export function resolveLists(
+  host: Host,
+  { read, saved, lost }: { readonly read: HostRead } & Record<"saved" | "lost", readonly SavedSource[]>,
+): ResolvedLists {
+  const fallbacks = [...lost, ...saved.filter(({ key }) => !read.covers(key))];
+  const lists = hostLists(host, withSaved(read.keys, fallbacks));
+  const sources = [lists.membership ?? [], lists.lists].flat();
+  const stored = sources.filter(({ key }) => !fallbacks.some((one) => one.key === key));
+  const missed = lost.map(({ key }) => key).filter((key) => sources.some((one) => one.key === key));
+  const isOwn = (key: string) => key === host.keys.list || key === host.keys.groups;
+  const ofMissing = missed.some(isOwn) ? "lost" : "none";
+  return {
+    lists,
+    stored,
+    missed,
+    isAllLost: missed.length > 0 && missed.length === saved.length && stored.length === 0,
+    keyState: stored.some(({ key }) => isOwn(key)) ? "present" : ofMissing,
+  };
+}
+
+/** Summarizes the running config for the status and the metrics. */
+export function appliedConfig(
+  { entries, warnings, merged: { conflicts } }: MergedConfig,
+  from: { readonly lists: HostLists } & Pick<AppliedConfig, "revision" | "origin">,
+): AppliedConfig {
+  const { lists, digest, groups } = from.lists;
+  const sources = lists.map(({ group, revision, isStaged }) => ({
+    ...(group !== undefined && { group }),
+    revision,
+    ...(isStaged && { staged: isStaged }),
+  }));
+  const isOwnAlone = lists.every(
+    (list) => list.group === undefined && !list.isStaged && list.revision === from.revision,
+  );
+  return {
+    revision: from.revision,
+    entries: entries.length,
+    origin: from.origin,
+    ...(warnings.length > 0 && { warnings }),
+    paths: entries.map(({ path }) => path),
+    digest,
+    groups,
+    ...(!isOwnAlone && { sources }),
+    ...(conflicts.length > 0 && { conflicts }),
+  };
 }

@@ -4,16 +4,18 @@ import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
-import type { LastGood } from "../config/last-good.ts";
-import { lastGoodFile } from "../config/last-good.ts";
+import { type LastGood, lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
 import type { Condition } from "../status/agent-view.ts";
-import { AddressCache } from "./address-watch.ts";
 import { Candidates } from "./candidates.ts";
-import type { IdentityFacts } from "./choose-identity.ts";
-import { chooseIdentity, identityConditions } from "./choose-identity.ts";
-import type { Addresses } from "./machine.ts";
-import { isOtherMachine, isSharedAddress, mergeFingerprints } from "./machine.ts";
+import { chooseIdentity, type IdentityFacts, identityConditions } from "./choose-identity.ts";
+import {
+  type Addresses,
+  findAddresses,
+  isOtherMachine,
+  isSharedAddress,
+  mergeFingerprints,
+} from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { Session } from "./session.ts";
 import { StoredIdentity } from "./stored-identity.ts";
@@ -202,5 +204,39 @@ export class FleetMember {
       if (!this.#logged.includes(condition.message))
         this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "identity needs a look");
     this.#logged = conditions.map(({ message }) => message);
+  }
+}
+
+/** How long routes are cached while the interfaces are unchanged. A lookup may involve DNS. */
+const ROUTES_AGE_MAX_MS = 60_000;
+
+/** Caches the machine's addresses, and looks up routes again when they may have changed. */
+export class AddressCache {
+  readonly #deps: MemberDeps;
+  #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
+
+  constructor(deps: MemberDeps) {
+    this.#deps = deps;
+  }
+
+  /** From the last poll. */
+  get found(): Addresses | undefined {
+    return this.#last?.found;
+  }
+
+  async poll(identity: string | undefined): Promise<Addresses> {
+    const { machine, config, clock } = this.#deps;
+    const interfaces = machine.addresses().join();
+    const atMs = clock.monotonicMs();
+    const last = this.#last;
+    if (
+      last?.found.address !== undefined &&
+      last.interfaces === interfaces &&
+      atMs - last.atMs < ROUTES_AGE_MAX_MS
+    )
+      return last.found;
+    const found = await findAddresses(machine, config.store.endpoints, identity);
+    this.#last = { found, interfaces, atMs };
+    return found;
   }
 }

@@ -7,10 +7,17 @@ import { dial } from "../../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
 import { readTlsFiles, withGrpcAuthorities } from "../../../base/net/tls-files.ts";
-import { TAIL_BEAT_MS, type TailRefusal, type TailRequest } from "../../../conf/fleet/tail-query.ts";
-import { LineSampler } from "./line-sampler.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
+import {
+  TAIL_BEAT_MS,
+  TAIL_DOOR,
+  TAIL_LIMITS,
+  type TailItem,
+  type TailRefusal,
+  type TailRequest,
+} from "../../../conf/fleet/tail-query.ts";
+import type { Delivery } from "../../outputs/port.ts";
 import type { QueryResponse } from "./responder.ts";
-import { type TailRules, tailTarget } from "./tail-target.ts";
 import type { Taps } from "./taps.ts";
 
 /** Concurrent live tails per agent. */
@@ -120,4 +127,95 @@ async function post(
   const request = httpRequest(socket, target, { method: "POST", headers });
   request.flushHeaders();
   return request;
+}
+
+export interface TailRules {
+  readonly liveTail: AgentConfig["liveTail"];
+  readonly store: Pick<AgentConfig["store"], "endpoints" | "tls">;
+}
+
+/** The loopback addresses are normalized to this name. */
+const LOCALHOST = "localhost";
+const LOOPBACK_HOSTS = ["127.0.0.1", "[::1]"];
+
+/** The URL to post the lines to, or the reason why the agent's config forbids it. */
+export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRules): URL | TailRefusal {
+  if (!liveTail.enabled) return { why: "off", reason: "Live tail is turned off in the agent's own file" };
+  const requested = URL.parse(url);
+  if (requested === null || !["http:", "https:"].includes(requested.protocol))
+    return { why: "address", reason: "The console's address is no URL of http or https" };
+  const allowed = new Set([...store.endpoints, ...liveTail.hosts].flatMap((one) => hostOf(one) ?? []));
+  if (!allowed.has(hostOf(requested.origin) ?? "")) {
+    const reason = `The agent sends lines only to ${[...allowed].join(", ")}, and the console is at ${requested.hostname}`;
+    return { why: "address", reason };
+  }
+  if (requested.protocol === "http:" && store.endpoints.some((one) => /^(?:https|unixs):/.test(one))) {
+    const reason = `The agent speaks TLS to the store, so it sends no lines in plain text to ${requested.origin}`;
+    return { why: "plain", reason };
+  }
+  return new URL(`${requested.origin}${requested.pathname.replace(/\/$/, "")}/agents/${TAIL_DOOR}/${id}`);
+}
+
+function hostOf(address: string): string | undefined {
+  if (/^unixs?:/.test(address)) return LOCALHOST;
+  const host = URL.parse(address.includes("://") ? address : `http://${address}`)?.hostname;
+  return host !== undefined && LOOPBACK_HOSTS.includes(host) ? LOCALHOST : host;
+}
+
+const SECOND_MS = 1_000;
+
+/** Samples lines up to the live tail's rate limit, and counts the rest. A skipped delivery costs one addition. */
+export class LineSampler {
+  #items: TailItem[] = [];
+  #skipped = 0;
+  #isFetched = true;
+  #secondEndsAtMs = Number.NEGATIVE_INFINITY;
+  #linesLeft = 0;
+  #bytesLeft = 0;
+
+  /** Takes the last lines of a delivery that exceeds the limit. `nowMs` is monotonic. */
+  offer({ spans, file, readAtMs }: Pick<Delivery, "spans" | "file" | "readAtMs">, nowMs: number): void {
+    // The per-second budget refills only after a fetch, so a stalled reader cannot make the buffer grow.
+    if (nowMs >= this.#secondEndsAtMs && this.#isFetched) {
+      this.#isFetched = false;
+      this.#secondEndsAtMs = nowMs + SECOND_MS;
+      this.#linesLeft = TAIL_LIMITS.linesPerSecond;
+      this.#bytesLeft = TAIL_LIMITS.bytesPerSecond;
+    }
+    const lines: TailItem[] = [];
+    for (let line = spans.count - 1; line >= 0 && this.#linesLeft > 0 && this.#bytesLeft > 0; line--) {
+      const value = spans.bytes.subarray(spans.starts[line], spans.ends[line]);
+      const shown = shownBytes(value);
+      const moreBytes = value.length - shown;
+      const text = value.toString("utf8", 0, shown);
+      lines.push({ atMs: readAtMs, source: file.path, text, ...(moreBytes > 0 && { moreBytes }) });
+      this.#linesLeft -= 1;
+      this.#bytesLeft -= shown + file.path.length;
+    }
+    this.#skipped += spans.count - lines.length;
+    if (lines.length > 0) this.#items.push(...this.#takeSkipped(), ...lines.reverse());
+  }
+
+  /** Returns the items since the last call, in order. */
+  fetch(): readonly TailItem[] {
+    const items = [...this.#items, ...this.#takeSkipped()];
+    this.#items = [];
+    this.#isFetched = true;
+    return items;
+  }
+
+  #takeSkipped(): TailItem[] {
+    const skipped = this.#skipped;
+    this.#skipped = 0;
+    return skipped === 0 ? [] : [{ skipped }];
+  }
+}
+
+/** Truncates a long line at a UTF-8 character boundary. */
+function shownBytes(value: Buffer): number {
+  const { lineBytes } = TAIL_LIMITS;
+  if (value.length <= lineBytes) return value.length;
+  let end = lineBytes;
+  while (end > lineBytes - 3 && (value.readUInt8(end) & 0xc0) === 0x80) end -= 1;
+  return end;
 }

@@ -1,5 +1,7 @@
 /** Reports which files an entry would match. It reads no file content, and reveals nothing outside `allow`. */
+
 import { closeSync, constants, openSync } from "node:fs";
+import { dirname } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { Slice } from "../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
@@ -18,10 +20,10 @@ import {
 import { type AllowList, compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { type FileStats, fileAt } from "../../inputs/file/disk/file-at.ts";
 import { type FoundFiles, findFiles } from "../../inputs/file/disk/find-files.ts";
+import { type MountRefusal, MountTable } from "../../inputs/file/disk/mount-table.ts";
 import type { OwnFiles } from "../../inputs/file/disk/own-files.ts";
 import { realPathOf } from "../../inputs/file/disk/stat-of.ts";
 import { fileKeyOf } from "../../inputs/file/lanes/sighting.ts";
-import { LEAVES_ALLOW, WalkBoundary } from "./fence.ts";
 
 /** For all entries of a query together. */
 const TIMEOUT_MS = 2_000;
@@ -160,4 +162,40 @@ class Tally {
     const all = [...new Set([...this.#notes, ...notes])];
     return { files: this.#files.size, bytes: this.#bytes, names: this.#names, notes: all };
   }
+}
+
+export const LEAVES_ALLOW = "a link leads out of allow";
+
+/**
+ * Limits the folder walk of a query. It stops at symlinks that leave `allow`, so the response reveals nothing outside.
+ * It also stops at network mounts, even if the config allows them, because a hung mount would block all shipping.
+ */
+export class WalkBoundary extends MountTable {
+  /** The literal prefixes of the `allow` patterns. */
+  readonly #roots: readonly string[];
+
+  constructor(allow: readonly string[], clock: Pick<Clock, "monotonicMs">) {
+    super({ clock, allowsNetwork: false });
+    const globs = allow.flatMap((pattern) => compileGlob(pattern, { dot: true }));
+    this.#roots = globs.map(({ literalPrefix }) => withSlash(literalPrefix));
+  }
+
+  /** The walk calls this before it follows a name. */
+  override refusalBehind(path: string): MountRefusal | undefined {
+    return (
+      super.refusalBehind(path) ??
+      (this.#leaves(path) ? { kind: "outside allow", why: LEAVES_ALLOW } : undefined)
+    );
+  }
+
+  /** A path that does not exist is checked by its nearest existing ancestor. */
+  #leaves(path: string): boolean {
+    const real = realPathOf(path);
+    if (real === undefined) return path !== "/" && this.#leaves(dirname(path));
+    return real !== path && !this.#roots.some((root) => withSlash(real).startsWith(root));
+  }
+}
+
+function withSlash(path: string): string {
+  return path.endsWith("/") ? path : `${path}/`;
 }

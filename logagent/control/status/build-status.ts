@@ -1,11 +1,15 @@
+import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
   type AgentStatus,
+  STATUS_ACCEPTS_BYTES_MAX,
   STATUS_BYTES_MAX,
   STATUS_CONFLICTS_MAX,
   STATUS_LOSSES_MAX,
+  STATUS_VARIABLE_CHARACTERS_MAX,
   STATUS_WARNINGS_MAX,
   STATUS_WORST_TASKS_MAX,
+  type StatusAccepts,
   type StatusLoss,
   type StatusTask,
 } from "../../../conf/diagnostics/agent-status.ts";
@@ -19,7 +23,6 @@ import type { TaskStatus } from "../../runtime/types.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
-import { publishedRules } from "./shown-rules.ts";
 
 /** Longer messages are truncated in the status. The agent's HTTP API and log have the full text. */
 const MESSAGE_CHARACTERS_MAX = 400;
@@ -246,4 +249,23 @@ function topicFlags(name: string, status: TopicStatus): Flag[] {
 
 function truncated(message: string): string {
   return message.length > MESSAGE_CHARACTERS_MAX ? `${message.slice(0, MESSAGE_CHARACTERS_MAX)}…` : message;
+}
+
+/** Anyone who can read the store sees the status. Hiding too much is cheap: the agent still validates such entries. */
+const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
+
+/** The rules as published in the status. Undefined if too large, because a subset would reject valid lists. */
+export function publishedRules(rules: ListRules): StatusAccepts | undefined {
+  const { allow, variables, sink = "kafka", positionsTopic } = rules;
+  const shown = [...variables].map(([name, value]) => [
+    name,
+    value.length > STATUS_VARIABLE_CHARACTERS_MAX || SECRET_NAME.test(name) ? null : value,
+  ]);
+  const accepts = {
+    allow: [...allow],
+    variables: Object.fromEntries(shown),
+    ...(sink !== "kafka" && { sink }),
+    ...(positionsTopic !== undefined && { positionsTopic }),
+  };
+  return Buffer.byteLength(JSON.stringify(accepts)) > STATUS_ACCEPTS_BYTES_MAX ? undefined : accepts;
 }

@@ -1,11 +1,13 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { hostPortText, splitHostPort } from "../../../base/net/address.ts";
 import { listenOn } from "../../../base/net/listen.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
-import type { AgentView } from "./agent-view.ts";
+import type { AgentView, Condition } from "./agent-view.ts";
 import { detailsOf, entryNumbers, flagsOf, problemsOf } from "./build-status.ts";
 import type { AgentMetrics } from "./metrics.ts";
 import { readinessNotes, unreadyReasons } from "./readiness.ts";
@@ -122,4 +124,59 @@ function send(
 ): void {
   response.writeHead(code, { "content-type": contentType, "content-length": Buffer.byteLength(body) });
   response.end(request.method === "HEAD" ? undefined : body);
+}
+
+/** Delay between attempts to listen. */
+const RETRY_MS = 5_000;
+
+type Options = Parameters<typeof startStatusServer>[0] & { readonly clock: Clock };
+
+/** Starts the HTTP server as soon as its address is free. It is only for monitoring, so shipping does not wait. */
+export class RetryingStatusServer {
+  readonly #options: Options;
+  #server: StatusServer | undefined;
+  #failure: string | undefined;
+
+  private constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Makes the first attempt. */
+  static async open(options: Options): Promise<RetryingStatusServer> {
+    const server = new RetryingStatusServer(options);
+    await server.#listen();
+    return server;
+  }
+
+  get conditions(): readonly Condition[] {
+    return this.#failure === undefined ? [] : [problem("http-not-served", { reason: this.#failure })];
+  }
+
+  /** Resolves once the server is listening, or when the signal is aborted. */
+  async retry(signal: AbortSignal): Promise<void> {
+    while (this.#server === undefined) {
+      await sleepUnlessAborted(this.#options.clock, RETRY_MS, { signal });
+      if (signal.aborted) return;
+      await this.#listen();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#server?.close();
+  }
+
+  async #listen(): Promise<void> {
+    const { log } = this.#options;
+    try {
+      this.#server = await startStatusServer(this.#options);
+      this.#failure = undefined;
+      log.info({ address: this.#server.address }, "http is served");
+    } catch (error) {
+      if (errorCode(error) !== "ELISTEN") throw error;
+      const reason = errorMessage(error);
+      if (reason !== this.#failure)
+        log.warn({ reason }, "http is not served, trying again; lines are shipped");
+      this.#failure = reason;
+    }
+  }
 }

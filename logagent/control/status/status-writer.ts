@@ -4,20 +4,14 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
 import { untilBeatMs } from "../../../store/client/align.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import { encodeStatus } from "./build-status.ts";
-import { KeyHolder } from "./key-holder.ts";
-import { LineRate } from "./line-rate.ts";
-import { notableStats } from "./notable-figures.ts";
 import type { PreviousLease } from "./previous-lease.ts";
-import { RivalKey } from "./rival-key.ts";
-import { claimStatusKey } from "./status-key.ts";
-import { RequestedSchedule } from "./wished-turns.ts";
-import { TokenBucket } from "./write-budget.ts";
+import { claimStatusKey, KeyHolder, RivalKey } from "./status-key.ts";
 
 export interface StatusWriterDeps {
   readonly client: Pick<StoreClient, "txn" | "leaseRevoke" | "leaseTimeToLive">;
@@ -264,5 +258,116 @@ export class StatusWriter {
     this.#isFailing = true;
     // The write may have succeeded anyway, so a return to the previous config must be written too.
     this.#written = undefined;
+  }
+}
+
+/** Even an agent that keeps up has this much in flight. */
+const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;
+
+/** Serializes the stats that an operator or a gate acts on. The result is constant while the agent ships normally. */
+export function notableStats({ totals, worst, losses }: AgentStatus): string {
+  const { tasks, bytesLost, lossesUnknown, sinkErrors } = totals;
+  const lag = isBehind(totals) && [totals.bytesBehind, totals.oldestUnackedAgeMs];
+  const unhealthy = worst.filter(
+    (task) => task.problems.length > 0 || task.state === "waiting for file" || isBehind(task),
+  );
+  return JSON.stringify([tasks, bytesLost, lossesUnknown, sinkErrors, lag, unhealthy, losses]);
+}
+
+function isBehind({
+  bytesBehind,
+  oldestUnackedAgeMs = 0,
+}: Pick<StatusTask, keyof typeof NORMAL_LAG>): boolean {
+  return bytesBehind > NORMAL_LAG.bytesBehind || oldestUnackedAgeMs > NORMAL_LAG.oldestUnackedAgeMs;
+}
+
+/** The rate covers the last one to two of these windows. */
+const SPAN_MS = 10_000;
+/** A shorter window gives no meaningful rate. */
+const SPAN_MS_MIN = 500;
+
+interface Sample {
+  readonly lines: number;
+  readonly atMs: number;
+}
+
+/** Derives a recent rate from occasional samples of a line count. */
+export class LineRate {
+  #count: number | undefined;
+  /** Monotonic, unlike the sampled count, which drops when a task ends. */
+  #lines = 0;
+  #older: Sample | undefined;
+  #newer: Sample | undefined;
+
+  /** Returns lines per second to three significant digits, or undefined if it is too early. */
+  sample(count: number, atMs: number): number | undefined {
+    this.#lines += Math.max(0, count - (this.#count ?? count));
+    this.#count = count;
+    const now = { lines: this.#lines, atMs };
+    if (this.#newer === undefined || atMs - this.#newer.atMs >= SPAN_MS)
+      [this.#older, this.#newer] = [this.#newer, now];
+    const from = this.#older ?? this.#newer;
+    if (atMs - from.atMs < SPAN_MS_MIN) return undefined;
+    return Number((((now.lines - from.lines) * 1000) / (atMs - from.atMs)).toPrecision(3));
+  }
+}
+
+/**
+ * Schedules the status writes that a console requests. Each agent picks a random phase once and keeps it, so the fleet
+ * stays spread out even after a change made all agents write at once.
+ */
+export class RequestedSchedule {
+  readonly #random: Random;
+  #everyMs: number | undefined;
+  #dueAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  /** Monotonic. Infinity if there is no request. */
+  get dueAtMs(): number {
+    return this.#dueAtMs;
+  }
+
+  /** Undefined cancels the request. */
+  setInterval(everyMs: number | undefined, nowMs: number): void {
+    if (everyMs === this.#everyMs) return;
+    this.#everyMs = everyMs;
+    this.#dueAtMs = everyMs === undefined ? Number.POSITIVE_INFINITY : nowMs + everyMs * this.#random.next();
+  }
+
+  /** Returns true once per interval. Missed intervals are skipped. */
+  take(nowMs: number): boolean {
+    if (this.#everyMs === undefined || nowMs < this.#dueAtMs) return false;
+    this.#dueAtMs += this.#everyMs * (1 + Math.floor((nowMs - this.#dueAtMs) / this.#everyMs));
+    return true;
+  }
+}
+
+/** Holds up to `burst` tokens, and gains one every `refillMs`. Times are monotonic milliseconds. */
+export class TokenBucket {
+  readonly #burst: number;
+  readonly #refillMs: number;
+  /** May be fractional. */
+  #tokens: number;
+  #countedAtMs = 0;
+
+  constructor(options: { readonly burst: number; readonly refillMs: number }) {
+    this.#burst = options.burst;
+    this.#refillMs = options.refillMs;
+    this.#tokens = options.burst;
+  }
+
+  tryTake(nowMs: number): boolean {
+    this.#tokens = Math.min(this.#burst, this.#tokens + (nowMs - this.#countedAtMs) / this.#refillMs);
+    this.#countedAtMs = nowMs;
+    if (this.#tokens < 1) return false;
+    this.#tokens -= 1;
+    return true;
+  }
+
+  fill(): void {
+    this.#tokens = this.#burst;
   }
 }

@@ -1,8 +1,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
-import { printUsage } from "../answer-usage.ts";
-import { abortOnStop } from "../cli.ts";
+import { abortOnStop, printUsage } from "../cli.ts";
 import { lockWorkFolder } from "../work-folder.ts";
 import { type FleetOptions, readFleetOptions, USAGE } from "./fleet-options.ts";
 import { hostsOf } from "./hosts.ts";

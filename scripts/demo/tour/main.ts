@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
-import { printUsage } from "../answer-usage.ts";
-import { abortOnStop } from "../cli.ts";
+import { abortOnStop, printUsage } from "../cli.ts";
 import { heading, say } from "../output.ts";
 import { lockWorkFolder } from "../work-folder.ts";
 import { type Destination, fileDestination } from "./destination.ts";

@@ -4,7 +4,7 @@ import { after, before, suite, test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
 import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import { readLists } from "../../../logagent/control/config/entry-checks.ts";
-import { publishedRules } from "../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../logagent/control/status/build-status.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import {
   AGENT_IP,

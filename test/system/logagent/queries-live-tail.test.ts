@@ -10,9 +10,12 @@ import { pino } from "pino";
 import { type Clock, systemClock } from "../../../base/async/clock.ts";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { readTailRow, TAIL_LIMITS, type TailItem } from "../../../conf/fleet/tail-query.ts";
-import { LineSampler } from "../../../logagent/control/queries/line-sampler.ts";
-import { handleTailQuery, TAILS_MAX } from "../../../logagent/control/queries/live-tail.ts";
-import { tailTarget } from "../../../logagent/control/queries/tail-target.ts";
+import {
+  handleTailQuery,
+  LineSampler,
+  TAILS_MAX,
+  tailTarget,
+} from "../../../logagent/control/queries/live-tail.ts";
 import { Taps } from "../../../logagent/control/queries/taps.ts";
 import type { Delivery, Sink } from "../../../logagent/outputs/port.ts";
 import { PATIENT } from "../../e2e/console/harness/harness.ts";

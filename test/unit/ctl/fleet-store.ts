@@ -3,7 +3,7 @@ import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { hostLists } from "../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import { readFleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
-import { appliedConfig } from "../../../logagent/control/config/applied-config.ts";
+import { appliedConfig } from "../../../logagent/control/config/remote-config.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { statusOf } from "./fleet-keys.ts";
 

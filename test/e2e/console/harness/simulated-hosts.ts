@@ -4,7 +4,7 @@ import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../../../conf/fleet/host-lists.ts";
 import { assignedLists } from "../../../../ctl/fleet/hosts.ts";
 import { LiveKeys } from "../../../../ctl/fleet/live-keys.ts";
-import { appliedConfig } from "../../../../logagent/control/config/applied-config.ts";
+import { appliedConfig } from "../../../../logagent/control/config/remote-config.ts";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import { statusOf } from "../../../unit/ctl/fleet-keys.ts";
 

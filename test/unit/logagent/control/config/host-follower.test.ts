@@ -5,7 +5,7 @@ import { seededRandom } from "../../../../../base/random.ts";
 import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
 import { placeOf } from "../../../../../conf/fleet/staging.ts";
 import { HostFollower, type HostRead } from "../../../../../logagent/control/config/host-follower.ts";
-import { LastGoodWriter } from "../../../../../logagent/control/config/last-good-writer.ts";
+import { LastGoodWriter } from "../../../../../logagent/control/config/last-good.ts";
 import type {
   KeyValue,
   TxnResult,

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
 import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../../../conf/fleet/stats-request.ts";
-import { LineRate } from "../../../../../logagent/control/status/line-rate.ts";
-import { RequestedSchedule } from "../../../../../logagent/control/status/wished-turns.ts";
+import { LineRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
 
 test("LineRate.look() tells the recent rate, forgets a burst, and is not misled by a task that ends", () => {
   const rate = new LineRate();

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { agentStatusSchema, STATUS_BYTES_MAX } from "../../../../../conf/diagnostics/agent-status.ts";
-import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
-import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import {
+  buildStatus,
+  encodeStatus,
+  publishedRules,
+} from "../../../../../logagent/control/status/build-status.ts";
 import { APPLIED, agentView } from "./task-status.ts";
 
 suite("shownRules()", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { problem } from "../../../../../conf/diagnostics/problems.ts";
-import { statusLine } from "../../../../../logagent/control/status/status-line.ts";
+import { statusLine } from "../../../../../logagent/control/status/readiness.ts";
 import { waitingTopic } from "../../../../support/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 

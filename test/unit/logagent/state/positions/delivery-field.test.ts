@@ -6,7 +6,7 @@ import { checkConfig, checkKnownFields } from "../../../../../ctl/fleet/lists/ch
 import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topics.ts";
 import { checkTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
-import { publishedRules } from "../../../../../logagent/control/status/shown-rules.ts";
+import { publishedRules } from "../../../../../logagent/control/status/build-status.ts";
 import { explained } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 
 const listOf = (entry: object) =>
