@@ -42,8 +42,8 @@ export async function launch({ command, folder, linuxOnly = [] }) {
  */
 function wrongSystem(command, linuxOnly) {
   const [subcommand = "", ...args] = process.argv.slice(2);
-  const onlyAsks = args.some((arg) => ["--help", "-h", "--version", "-V"].includes(arg));
-  if (process.platform === "linux" || !linuxOnly.includes(subcommand) || onlyAsks) return undefined;
+  const isHelpOrVersion = args.some((arg) => ["--help", "-h", "--version", "-V"].includes(arg));
+  if (process.platform === "linux" || !linuxOnly.includes(subcommand) || isHelpOrVersion) return undefined;
   const system = SYSTEM_NAMES[process.platform] ?? process.platform;
   return `${command} ${subcommand} needs Linux, and this is ${system}: run it in a Linux container or virtual machine.`;
 }

@@ -12,7 +12,7 @@ const PARENT_POLL_MS = 250;
  */
 export function onStopRequest(listener: (request: StopRequest) => void): () => void {
   const parent = process.ppid;
-  const watch = isCommandOfNpm(process.env) ? setInterval(lookForParent, PARENT_POLL_MS).unref() : undefined;
+  const watch = isCommandOfNpm(process.env) ? setInterval(pollParent, PARENT_POLL_MS).unref() : undefined;
   for (const name of SIGNALS) process.on(name, onSignal);
 
   /** Ctrl-C also kills the shell, which must not count as a second request. */
@@ -20,7 +20,7 @@ export function onStopRequest(listener: (request: StopRequest) => void): () => v
     clearInterval(watch);
     listener(signal as (typeof SIGNALS)[number]);
   }
-  function lookForParent(): void {
+  function pollParent(): void {
     if (process.ppid === parent) return;
     clearInterval(watch);
     listener("npm has ended");

@@ -4,7 +4,10 @@ const REPAIR_BLOCK_BYTES = 64 * 1024;
 const NEWLINE = 10;
 
 /** Truncates the file after the last newline within `syncedBytes` (default: all of it). Returns the new length. */
-export async function cutTornLine(file: DiskFile, syncedBytes = Number.POSITIVE_INFINITY): Promise<number> {
+export async function truncateTornLine(
+  file: DiskFile,
+  syncedBytes = Number.POSITIVE_INFINITY,
+): Promise<number> {
   const total = await file.size();
   const size = Math.min(total, syncedBytes);
   const block = Buffer.allocUnsafe(REPAIR_BLOCK_BYTES);

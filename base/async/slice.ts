@@ -3,7 +3,7 @@ import type { Clock } from "./clock.ts";
 import { SLICE_MS } from "./steps.ts";
 
 /** Cooperative time slicing for long async work: check `isOver` between steps, then await `yieldTurn()`. */
-export class Slice {
+export class TimeSlice {
   readonly #clock: Pick<Clock, "monotonicMs">;
   #endMs: number;
 
@@ -17,7 +17,7 @@ export class Slice {
   }
 
   /** Yields to the event loop and starts the next slice. Rejects with the signal's reason. */
-  async giveTurn(options?: { readonly signal: AbortSignal }): Promise<void> {
+  async yieldTurn(options?: { readonly signal: AbortSignal }): Promise<void> {
     await nextTurn();
     options?.signal.throwIfAborted();
     this.#endMs = this.#clock.monotonicMs() + SLICE_MS;

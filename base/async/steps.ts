@@ -45,7 +45,7 @@ export function runAtOnce<Result>(steps: Generator<undefined, Result>): Result {
 }
 
 /** Elements sorted or merged between two yields, which takes a few milliseconds. */
-const ELEMENTS_A_STEP = 4096;
+const ELEMENTS_PER_STEP = 4096;
 
 /** Like `Array.prototype.toSorted`, but yields periodically. A stable bottom-up merge sort. */
 export function* sortInSteps<T>(
@@ -53,9 +53,9 @@ export function* sortInSteps<T>(
   compare: (a: T, b: T) => number,
 ): Generator<undefined, T[]> {
   let runs: T[][] = [];
-  for (let from = 0; from < elements.length; from += ELEMENTS_A_STEP) {
+  for (let from = 0; from < elements.length; from += ELEMENTS_PER_STEP) {
     if (from > 0) yield;
-    runs.push(elements.slice(from, from + ELEMENTS_A_STEP).sort(compare));
+    runs.push(elements.slice(from, from + ELEMENTS_PER_STEP).sort(compare));
   }
   while (runs.length > 1) {
     const merged: T[][] = [];
@@ -79,7 +79,7 @@ function* merge<T>(
   while (l < left.length && r < right.length) {
     const takesLeft = compare(left[l] as T, right[r] as T) <= 0;
     merged.push((takesLeft ? left[l++] : right[r++]) as T);
-    if (merged.length % ELEMENTS_A_STEP === 0) yield;
+    if (merged.length % ELEMENTS_PER_STEP === 0) yield;
   }
   return merged.concat(left.slice(l), right.slice(r));
 }

@@ -22,11 +22,11 @@ export async function tryFlock(fd: number, mode: "exclusive" | "shared"): Promis
       env: { PATH: [SYSTEM_PATH, process.env.PATH ?? []].flat().join(":") },
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
-    const [[code], said] = await Promise.all([once(child, "exit"), child.stderr ? text(child.stderr) : ""]);
+    const [[code], stderr] = await Promise.all([once(child, "exit"), child.stderr ? text(child.stderr) : ""]);
     if (code === 0) return { kind: "locked" };
     // BusyBox exits with 1 on any failure, but prints nothing if the lock is taken.
-    if (code === 1 && said === "") return { kind: "taken" };
-    return { kind: "unavailable", reason: said.trim() || `flock ended with ${code}` };
+    if (code === 1 && stderr === "") return { kind: "taken" };
+    return { kind: "unavailable", reason: stderr.trim() || `flock ended with ${code}` };
   } catch (error) {
     return { kind: "unavailable", reason: errorMessage(error) };
   }

@@ -17,7 +17,7 @@ export interface FolderLock extends AsyncDisposable {
 
 const OWNER_FILE = "owner.json";
 /** {@link isFolderLocked} takes the lock briefly, so a failed attempt is retried once after this delay. */
-const SECOND_TRY_MS = 250;
+const RETRY_DELAY_MS = 250;
 
 interface Owner {
   readonly pid: number;
@@ -42,7 +42,7 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
 
   const fd = guards.adopt(openSync(folder, "r"), closeSync);
   let lock = await tryFlock(fd, "exclusive");
-  if (lock.kind === "taken") lock = await sleep(SECOND_TRY_MS).then(() => tryFlock(fd, "exclusive"));
+  if (lock.kind === "taken") lock = await sleep(RETRY_DELAY_MS).then(() => tryFlock(fd, "exclusive"));
   if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
 
   await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
@@ -64,7 +64,7 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
 
 /** Throws if the folder cannot be stat'ed. */
 export async function isFolderLocked(folder: string): Promise<boolean> {
-  if (await answers(socketName(await stat(folder, { bigint: true })))) return true;
+  if (await isListening(socketName(await stat(folder, { bigint: true })))) return true;
   const owner = await readOwner(join(folder, OWNER_FILE));
   if (owner !== undefined && isAlive(owner)) return true;
   const fd = openSync(folder, "r");
@@ -137,7 +137,7 @@ function bindAbstract(name: string): Promise<Server | undefined> {
   });
 }
 
-function answers(name: string): Promise<boolean> {
+function isListening(name: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect({ path: `\0${name}` });
     connection.once("connect", () => {

@@ -68,12 +68,12 @@ export async function writeAll(
   while (rest.length > 0) {
     const { bytesWritten } = await handle.writev(rest, at);
     at += bytesWritten;
-    rest = without(rest, bytesWritten);
+    rest = skipBytes(rest, bytesWritten);
   }
 }
 
 /** The buffers without their first `bytes` bytes. */
-function without(buffers: readonly Uint8Array[], bytes: number): Uint8Array[] {
+function skipBytes(buffers: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let left = bytes;
   let whole = 0;
   for (const buffer of buffers) {

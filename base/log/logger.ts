@@ -1,7 +1,7 @@
 import { writeSync } from "node:fs";
 import { type Logger, pino } from "pino";
 import { LogOutput } from "./log-output.ts";
-import { readableLine } from "./pretty-print.ts";
+import { prettyLine } from "./pretty-print.ts";
 
 export type { Logger } from "pino";
 
@@ -33,5 +33,5 @@ export function createLogger(options: { readonly name: string; readonly level: L
 /** Colours follow Node's rules for NO_COLOR, FORCE_COLOR and TERM. */
 function terminalLines(stderr: pino.DestinationStream): pino.DestinationStream {
   const hasColors = process.stderr.hasColors();
-  return { write: (line) => stderr.write(readableLine(line, { hasColors })) };
+  return { write: (line) => stderr.write(prettyLine(line, { hasColors })) };
 }

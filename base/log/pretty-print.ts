@@ -29,7 +29,7 @@ interface Entry {
  * Formats a JSON log line for a terminal, in local time: `13:04:05.678 INFO  logstore stopping signal=SIGTERM`. A stack
  * trace follows on separate lines. Control characters are escaped, because values may be untrusted.
  */
-export function readableLine(json: string, options: { readonly hasColors: boolean }): string {
+export function prettyLine(json: string, options: { readonly hasColors: boolean }): string {
   const { level, time, daemon, msg = "", stack, ...fields } = JSON.parse(json) as Entry;
   const paint = (style: Style, text: string) =>
     options.hasColors ? styleText(style, text, { validateStream: false }) : text;

@@ -6,7 +6,7 @@ interface Line {
 }
 
 /** Allows each log message once per interval. Messages must be constants, because they are the map's keys. */
-export class LogLimits {
+export class LogRateLimiter {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   readonly #lines = new Map<string, Line>();

@@ -4,7 +4,7 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 const CHAIN_MAX = 8;
 
 /** The peer's certificate, followed by its issuers. */
-export function chainOf(socket: TLSSocket): readonly X509Certificate[] {
+export function peerCertificateChain(socket: TLSSocket): readonly X509Certificate[] {
   const chain = new Set<DetailedPeerCertificate>();
   // A root certificate is its own issuer.
   for (
@@ -17,7 +17,7 @@ export function chainOf(socket: TLSSocket): readonly X509Certificate[] {
 }
 
 /** The certificate's name and validity period. */
-export function lifeOf(certificate: X509Certificate) {
+export function certificateValidity(certificate: X509Certificate) {
   return {
     name: certificate.subject?.split("\n").at(-1) ?? "without a subject",
     fromMs: certificate.validFromDate.getTime(),

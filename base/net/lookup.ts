@@ -17,7 +17,7 @@ const STALE_AFTER_MS = 500;
 const STALE_AGE_MAX_MS = 3_600_000;
 const NAMES_MAX = 1024;
 
-interface Answer {
+interface CacheEntry {
   readonly addresses: readonly string[];
   readonly atMs: number;
   /** Addresses whose last connection failed, the most recent failure last. */
@@ -28,7 +28,7 @@ interface Lookup extends PromiseWithResolvers<readonly string[]> {
   waiters: number;
 }
 
-const answers = new Map<string, Answer>();
+const cache = new Map<string, CacheEntry>();
 const running = new Map<string, Lookup>();
 const queued = new Map<string, Lookup>();
 
@@ -69,15 +69,15 @@ export async function lookupHost(host: string, { signal }: Abortable): Promise<r
 
 /** Alternates between the address families (RFC 8305 §4), and puts failed addresses last. */
 export function inDialOrder(host: string, addresses: readonly string[]): readonly string[] {
-  const failed = answers.get(host)?.failed ?? [];
+  const failed = cache.get(host)?.failed ?? [];
   const rank = (address: string) => addresses.filter((one) => isIP(one) === isIP(address)).indexOf(address);
   return addresses.toSorted((a, b) => failed.indexOf(a) - failed.indexOf(b) || rank(a) - rank(b));
 }
 
 /** Moves an address to the end of its host's list, so that one bad server behind a name doesn't fail every retry. */
 export function demoteAddress(host: string, address: string): void {
-  const answer = answers.get(host);
-  if (answer !== undefined) answer.failed = [...answer.failed.filter((one) => one !== address), address];
+  const entry = cache.get(host);
+  if (entry !== undefined) entry.failed = [...entry.failed.filter((one) => one !== address), address];
 }
 
 function enqueue(host: string): Lookup {
@@ -106,21 +106,21 @@ async function getAddresses(host: string): Promise<readonly string[]> {
     // No AI_ADDRCONFIG: on an IPv6-only host it hides 127.0.0.1 from `localhost`.
     const found = await dns.promises.lookup(host, { all: true });
     const addresses = [...new Set(found.map(({ address }) => address))];
-    const failed = answers.get(host)?.failed.filter((one) => addresses.includes(one)) ?? [];
-    answers.delete(host);
-    answers.set(host, { addresses, failed, atMs: performance.now() });
-    for (const oldest of answers.keys().take(Math.max(0, answers.size - NAMES_MAX))) answers.delete(oldest);
+    const failed = cache.get(host)?.failed.filter((one) => addresses.includes(one)) ?? [];
+    cache.delete(host);
+    cache.set(host, { addresses, failed, atMs: performance.now() });
+    for (const oldest of cache.keys().take(Math.max(0, cache.size - NAMES_MAX))) cache.delete(oldest);
     return addresses;
   } catch (error) {
     // The name is gone, so its addresses may belong to another host by now.
-    if (errorCode(error) === "ENOTFOUND") answers.delete(host);
+    if (errorCode(error) === "ENOTFOUND") cache.delete(host);
     throw error;
   }
 }
 
 function staleAddresses(host: string): readonly string[] | undefined {
-  const answer = answers.get(host);
-  return answer !== undefined && performance.now() - answer.atMs < STALE_AGE_MAX_MS
-    ? answer.addresses
+  const entry = cache.get(host);
+  return entry !== undefined && performance.now() - entry.atMs < STALE_AGE_MAX_MS
+    ? entry.addresses
     : undefined;
 }

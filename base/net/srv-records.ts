@@ -45,15 +45,15 @@ export function srvName(
  * `_etcd-client` record. Rejects only if both lookups fail.
  */
 export async function clientEndpointsBySrv({ resolve, ...where }: SrvQuery): Promise<string[]> {
-  const answers = await Promise.allSettled(
+  const results = await Promise.allSettled(
     (["https", "http"] as const).map(async (scheme) => {
       const servers = await resolve(srvName("etcd-client", { ...where, scheme }));
       return servers.map((server) => `${scheme}://${hostPortText(server)}`);
     }),
   );
-  const reasons = answers.flatMap((answer) =>
-    answer.status === "rejected" ? [errorMessage(answer.reason)] : [],
+  const reasons = results.flatMap((result) =>
+    result.status === "rejected" ? [errorMessage(result.reason)] : [],
   );
-  if (reasons.length === answers.length) throw new Error(`dns lookup errors: ${reasons.join(" and ")}`);
-  return answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+  if (reasons.length === results.length) throw new Error(`dns lookup errors: ${reasons.join(" and ")}`);
+  return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
 }

@@ -36,11 +36,11 @@ export async function readTlsFiles(
   problem: (problem: TlsFileProblem) => Error,
 ): Promise<TlsFiles & { readonly ca: Buffer }> {
   const files = await readNamedTlsFiles(paths, problem);
-  return { ...files, ca: files.ca ?? defaultAuthorities() };
+  return { ...files, ca: files.ca ?? defaultCaBundle() };
 }
 
 /** Defaults `ca` to gRPC's environment variable, which grpc-js ignores once it is given a `ca`. */
-export function withGrpcAuthorities(paths: TlsPaths): TlsPaths {
+export function withGrpcDefaultCa(paths: TlsPaths): TlsPaths {
   return { ...paths, ca: paths.ca ?? (process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH || undefined) };
 }
 
@@ -70,16 +70,16 @@ export async function readNamedTlsFiles(
 }
 
 /** Cached: Node reads its CA stores only once per process. */
-let authorities: Buffer | undefined;
+let caBundle: Buffer | undefined;
 
-function defaultAuthorities(): Buffer {
-  if (authorities !== undefined) return authorities;
+function defaultCaBundle(): Buffer {
+  if (caBundle !== undefined) return caBundle;
   // Passing `ca` replaces Node's defaults: its bundled CAs and NODE_EXTRA_CA_CERTS.
   const all = [...getCACertificates("default"), ...getCACertificates("system")];
   // Most CAs appear several times with different line lengths, and each connection would parse every copy.
   const distinct = new Map(all.map((pem) => [pem.replaceAll("\n", ""), pem]));
-  authorities = Buffer.from([...distinct.values()].join("\n"));
-  return authorities;
+  caBundle = Buffer.from([...distinct.values()].join("\n"));
+  return caBundle;
 }
 
 /** Throws an Error whose message describes the file. */

@@ -18,8 +18,8 @@ export interface TlsSettings {
   /** The client certificate for outgoing connections. */
   readonly dialing: KeyPairPaths | undefined;
   /** Undefined: the system's CAs. */
-  readonly authorities: NamedPath | undefined;
-  readonly revoked: NamedPath | undefined;
+  readonly ca: NamedPath | undefined;
+  readonly crl: NamedPath | undefined;
   /** Incoming connections must present a certificate signed by a trusted CA. */
   readonly requiresCertificate: boolean;
   /** Allowed common names. Empty: any. */

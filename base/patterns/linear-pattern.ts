@@ -6,13 +6,13 @@ export const PATTERN_CHARACTERS_MAX = 1024;
 /** Limits the size of the compiled program, and so the cost per input byte. */
 export const PATTERN_STEPS_MAX = 500;
 /** The size of the cache of compiled patterns and compile errors. Config entries often share patterns. */
-const KNOWN_MAX = 256;
+const CACHE_SIZE_MAX = 256;
 
 /** Errors in longer patterns quote an excerpt along with the position. */
 const COUNTED_CHARACTERS_MAX = 40;
 const EXCERPT_CHARACTERS = 20;
 
-const known = new Map<string, LinearPattern | PatternError>();
+const cache = new Map<string, LinearPattern | PatternError>();
 
 export class PatternError extends CodedError<"EBADPATTERN"> {
   readonly problem: string;
@@ -70,18 +70,18 @@ export function compilePattern(text: string): LinearPattern {
   if (text.length > PATTERN_CHARACTERS_MAX) {
     throw new PatternError(`it has ${text.length} characters, expected ${PATTERN_CHARACTERS_MAX} or less`);
   }
-  const pattern = known.get(text) ?? compile(text);
-  if (!known.has(text)) keep(text, pattern);
+  const pattern = cache.get(text) ?? compile(text);
+  if (!cache.has(text)) addToCache(text, pattern);
   if (pattern instanceof PatternError) throw pattern;
   return pattern;
 }
 
-function keep(text: string, pattern: LinearPattern | PatternError): void {
-  for (const oldest of known.keys()) {
-    if (known.size < KNOWN_MAX) break;
-    known.delete(oldest);
+function addToCache(text: string, pattern: LinearPattern | PatternError): void {
+  for (const oldest of cache.keys()) {
+    if (cache.size < CACHE_SIZE_MAX) break;
+    cache.delete(oldest);
   }
-  known.set(text, pattern);
+  cache.set(text, pattern);
 }
 
 function compile(text: string): LinearPattern | PatternError {

@@ -57,7 +57,7 @@ export function uncompressedPath(path: string): string {
  * Every way to read `path` as a rotated file, longest original name first. `a.log` is a candidate for `a.log.1`,
  * `a.log-20261121`, `a-1.log`, `a2.log`, `a.2026-11-21.log`, `20261121-a.log` and their compressed forms.
  */
-export function namesBefore(path: string): readonly GenerationName[] {
+export function parseRotatedName(path: string): readonly GenerationName[] {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
   const [, taiMark] = TAI_NAME.exec(name) ?? [];
   if (taiMark !== undefined)
@@ -79,7 +79,7 @@ export function namesBefore(path: string): readonly GenerationName[] {
 }
 
 /** Candidates for a name without a mark: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
-export function unmarkedNamesBefore(path: string): readonly GenerationName[] {
+export function parseUnmarkedName(path: string): readonly GenerationName[] {
   const name = uncompressedPath(path.slice(path.lastIndexOf("/") + 1));
   const unmarked = (before: string, isAppended: boolean) => ({
     before,
@@ -107,18 +107,18 @@ export function gapsOfLiveName(name: string): readonly string[] {
  * The names that a file certainly had before rotation: `app.log` for `app.log.1`, `app.log.2.gz` and
  * `app-20261121.log`, but not for `app-2.log`, which a second program may be writing.
  */
-export function clearNamesBefore(name: string): readonly string[] {
+export function unambiguousLiveNames(name: string): readonly string[] {
   if (!MAY_HAVE_MARKS.test(name) && !isCompressedName(name)) return [];
-  const before = namesBefore(name)
+  const before = parseRotatedName(name)
     .filter(({ isAppended, mark }) => isAppended || mark === "old" || isDate(mark))
     .map((one) => one.before);
   return isCompressedName(name) ? [uncompressedPath(name), ...before] : before;
 }
 
 /** Like {@link unambiguousLiveNames}, as paths in the folder of `path`. */
-export function clearPathsBefore(path: string): readonly string[] {
+export function unambiguousLivePaths(path: string): readonly string[] {
   const nameAt = path.lastIndexOf("/") + 1;
-  return clearNamesBefore(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
+  return unambiguousLiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
 /** The lookup keys for the generations of the log at `path`. They match a generation's `before` or `gap`. */
@@ -131,7 +131,7 @@ export function keysOfLog(path: string): readonly string[] {
 export function isNamedAfter(path: string, { log }: { readonly log: string }): boolean {
   const keys = keysOfLog(log);
   if (uncompressedPath(path) === log) return path !== log;
-  return namesBefore(path).some(({ before, gap }) => keys.includes(before) || keys.includes(gap));
+  return parseRotatedName(path).some(({ before, gap }) => keys.includes(before) || keys.includes(gap));
 }
 
 /** Whether a mark begins with a year and a month. */

@@ -6,7 +6,7 @@ import type { Logger } from "../log/logger.ts";
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 15_000;
 /** Watchdog pings per `WatchdogSec=`, so that three can be late. */
-const SIGNS_PER_LIMIT = 4;
+const PINGS_PER_TIMEOUT = 4;
 /** systemd drops a message of more than 4,096 bytes. */
 const STATUS_CHARS_MAX = 512;
 
@@ -34,7 +34,7 @@ export class SystemdNotifier implements Notifier {
   readonly #closed = new AbortController();
   #phase: { readonly line: "READY=1" | "STOPPING=1"; readonly status: () => string } | undefined;
   /** The state that was last sent successfully. */
-  #told: readonly string[] = [];
+  #sent: readonly string[] = [];
   #isFailing = false;
 
   constructor(options: NotifierOptions) {
@@ -60,7 +60,7 @@ export class SystemdNotifier implements Notifier {
   async #keepReporting(): Promise<void> {
     const { clock, watchdogMs, proveAlive } = this.#options;
     const { signal } = this.#closed;
-    const longestMs = Math.min(PAUSE_MS_MAX, (watchdogMs ?? Number.POSITIVE_INFINITY) / SIGNS_PER_LIMIT);
+    const longestMs = Math.min(PAUSE_MS_MAX, (watchdogMs ?? Number.POSITIVE_INFINITY) / PINGS_PER_TIMEOUT);
     for (let pauseMs = PAUSE_MS_MIN; !signal.aborted; pauseMs *= 2) {
       pauseMs = Math.min(pauseMs, longestMs);
       await sleepUnlessAborted(clock, pauseMs, { signal });
@@ -69,14 +69,14 @@ export class SystemdNotifier implements Notifier {
     }
   }
 
-  #report(signs: readonly string[]): void {
+  #report(pings: readonly string[]): void {
     if (this.#phase === undefined || this.#closed.signal.aborted) return;
     const state = [this.#phase.line, `STATUS=${oneLine(this.#phase.status())}`];
-    const news = [...state.filter((line) => !this.#told.includes(line)), ...signs];
-    if (news.length === 0) return;
+    const unsent = [...state.filter((line) => !this.#sent.includes(line)), ...pings];
+    if (unsent.length === 0) return;
     try {
-      this.#options.send(news.join("\n"));
-      this.#told = state;
+      this.#options.send(unsent.join("\n"));
+      this.#sent = state;
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing)

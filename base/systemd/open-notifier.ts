@@ -4,7 +4,7 @@ import { errorMessage } from "../errors.ts";
 import type { Logger } from "../log/logger.ts";
 import type { Notifier } from "./notifier.ts";
 
-const NOBODY: Notifier = {
+const NOOP_NOTIFIER: Notifier = {
   ready: () => undefined,
   stopping: () => undefined,
   [Symbol.dispose]: () => undefined,
@@ -18,15 +18,15 @@ export async function openNotifier(env: NodeJS.ProcessEnv, logger: Logger): Prom
   const socket = env.NOTIFY_SOCKET;
   const watchdogMs = watchdogMsOf(env, process.pid);
   for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
-  if (socket === undefined || socket === "") return NOBODY;
+  if (socket === undefined || socket === "") return NOOP_NOTIFIER;
   try {
     const { openNotifySocket } = await import("./notify-socket.ts");
     const { SystemdNotifier } = await import("./notifier.ts");
     const send = await openNotifySocket(socket);
-    return new SystemdNotifier({ send, watchdogMs, proveAlive: passThreadPool, clock, logger });
+    return new SystemdNotifier({ send, watchdogMs, proveAlive: probeThreadPool, clock, logger });
   } catch (error) {
     logger.error({ socket, reason: errorMessage(error) }, "failed to notify systemd");
-    return NOBODY;
+    return NOOP_NOTIFIER;
   }
 }
 
@@ -39,6 +39,6 @@ export function watchdogMsOf(env: Readonly<NodeJS.ProcessEnv>, pid: number): num
 }
 
 /** Timers still fire when every libuv thread is stuck, so the liveness check goes through the thread pool. */
-function passThreadPool(): Promise<unknown> {
+function probeThreadPool(): Promise<unknown> {
   return new Promise((resolve) => access("/", resolve));
 }

@@ -6,7 +6,7 @@
  */
 
 import { z } from "zod";
-import { jsonOf } from "../../base/text/json.ts";
+import { tryParseJson } from "../../base/text/json.ts";
 import { untrustedValue } from "./untrusted-json.ts";
 
 export const QUESTION_ENTRIES_MAX = 50;
@@ -52,5 +52,5 @@ export function readAnswer(value: Uint8Array): Answer | undefined {
 
 /** The value is untrusted, so its size is checked before parsing. */
 export function boundedJson(value: Uint8Array): unknown {
-  return value.length > QUESTION_BYTES_MAX ? undefined : jsonOf(value);
+  return value.length > QUESTION_BYTES_MAX ? undefined : tryParseJson(value);
 }

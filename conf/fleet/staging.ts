@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { jsonOf } from "../../base/text/json.ts";
+import { tryParseJson } from "../../base/text/json.ts";
 
 /** The value of the switch. Readers ignore other fields. */
 const switchSchema = z.object({
@@ -30,12 +30,12 @@ export type Staged = Readonly<z.output<typeof stagedSchema>>;
 
 /** Undefined if missing or invalid, in which case the plain keys apply. */
 export function readSwitch(value: Uint8Array | undefined): Switch | undefined {
-  return value && switchSchema.safeParse(jsonOf(value)).data;
+  return value && switchSchema.safeParse(tryParseJson(value)).data;
 }
 
 /** Undefined if missing or invalid. */
 export function readStaged(value: Uint8Array | undefined): Staged | undefined {
-  return stagedSchema.safeParse(jsonOf(value)).data;
+  return stagedSchema.safeParse(tryParseJson(value)).data;
 }
 
 /** A host's position in a rollout, in [0, 100). Each rollout has a different order. */

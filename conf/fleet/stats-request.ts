@@ -1,7 +1,7 @@
 /** While the console is open, it holds a leased key that asks all agents to write their status more often. */
 
 import { z } from "zod";
-import { jsonOf } from "../../base/text/json.ts";
+import { tryParseJson } from "../../base/text/json.ts";
 
 /** Agents enforce this minimum, whatever the key says. */
 const EVERY_MS_MIN = 10_000;
@@ -24,6 +24,6 @@ export function encodeWish(everyMs: number): string {
 export function wishedEveryMs(
   kv: { readonly value: Uint8Array; readonly lease: bigint } | undefined,
 ): number | undefined {
-  const wish = kv?.lease ? wishSchema.safeParse(jsonOf(kv.value)).data : undefined;
+  const wish = kv?.lease ? wishSchema.safeParse(tryParseJson(kv.value)).data : undefined;
   return wish && Math.max(EVERY_MS_MIN, wish.everyMs);
 }

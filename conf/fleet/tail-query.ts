@@ -5,7 +5,7 @@
  */
 
 import { z } from "zod";
-import { jsonOf } from "../../base/text/json.ts";
+import { tryParseJson } from "../../base/text/json.ts";
 import { boundedJson } from "./query.ts";
 import { UNTRUSTED_ITEMS_MAX, untrustedValue } from "./untrusted-json.ts";
 
@@ -76,5 +76,5 @@ export function readTailAnswer(value: Uint8Array): TailAnswer | undefined {
 
 /** Parses one row of the agent's newline-delimited JSON request body. Undefined if it is invalid. */
 export function readTailRow(row: Uint8Array): readonly TailItem[] | undefined {
-  return rowSchema.safeParse(jsonOf(row)).data;
+  return rowSchema.safeParse(tryParseJson(row)).data;
 }

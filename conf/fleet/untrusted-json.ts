@@ -1,7 +1,7 @@
 /** Reads JSON that an agent's login can write. The limits hold for every field, so a new field needs none of its own. */
 
 import type { z } from "zod";
-import { jsonOf } from "../../base/text/json.ts";
+import { tryParseJson } from "../../base/text/json.ts";
 import { fieldName } from "../schema/field-issues.ts";
 import { NESTING_MAX, TOO_DEEP } from "../schema/nesting.ts";
 
@@ -18,7 +18,7 @@ export function readUntrusted<Value extends object>(
 ): { readonly value: Value } | { readonly problem: string } {
   if (bytes.length > UNTRUSTED_BYTES_MAX)
     return { problem: `it has ${bytes.length} bytes, expected at most ${UNTRUSTED_BYTES_MAX}` };
-  const json = jsonOf(bytes);
+  const json = tryParseJson(bytes);
   if (json === undefined) return { problem: "it is not JSON" };
   const parsed = schema.safeParse(json);
   const issue = parsed.success ? applyLimits(parsed.data, 1) : parsed.error.issues[0];

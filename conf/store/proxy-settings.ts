@@ -48,8 +48,8 @@ export interface GrpcProxySettings extends MemberSearch {
 const NO_FILES: TlsSettings = {
   own: undefined,
   dialing: undefined,
-  authorities: undefined,
-  revoked: undefined,
+  ca: undefined,
+  crl: undefined,
   requiresCertificate: false,
   allowedNames: [],
   allowedHosts: [],
@@ -69,7 +69,7 @@ export function gatewaySettings(flags: GatewayFlags): GatewaySettings {
     ...memberSearch(flags),
     address: listenAddress(flags["listen-addr"], false),
     retryDelayMs: flags["retry-delay"],
-    memberTls: authorities && { ...NO_FILES, authorities },
+    memberTls: authorities && { ...NO_FILES, ca: authorities },
   };
 }
 
@@ -90,7 +90,7 @@ export function grpcProxySettings(flags: GrpcProxyFlags): GrpcProxySettings {
     address,
     metricsAddress: metricsAddress(flags["metrics-addr"], clientTls !== undefined),
     clientTls,
-    memberTls: { ...NO_FILES, dialing, authorities },
+    memberTls: { ...NO_FILES, dialing, ca: authorities },
     prefersTls: dialing !== undefined || authorities !== undefined || flags["insecure-skip-tls-verify"],
   };
 }

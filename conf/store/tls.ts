@@ -52,8 +52,8 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   return {
     own,
     dialing: (side === "peer" && pairOf(flags, ["peer-client-cert-file", "peer-client-key-file"])) || own,
-    authorities,
-    revoked: pathOf(flags, named.revoked),
+    ca: authorities,
+    crl: pathOf(flags, named.revoked),
     ...admission(side, flags),
     checksAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
     namesUser: side === "client" && flags["client-cert-auth"],

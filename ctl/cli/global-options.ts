@@ -215,7 +215,9 @@ export async function tlsOptions(
   }
   const read = async () => {
     // Imported lazily: node:tls is slow to load, and most stores don't use it.
-    const { readTlsFiles, withGrpcAuthorities } = await import("../../base/net/tls-files.ts");
+    const { readTlsFiles, withGrpcDefaultCa: withGrpcAuthorities } = await import(
+      "../../base/net/tls-files.ts"
+    );
     const paths = { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
     const files = await readTlsFiles(
       withGrpcAuthorities(paths),

@@ -1,5 +1,5 @@
 import { CodedError, errorMessage } from "../../base/errors.ts";
-import { readTlsFiles, type TlsFileProblem, withGrpcAuthorities } from "../../base/net/tls-files.ts";
+import { readTlsFiles, type TlsFileProblem, withGrpcDefaultCa } from "../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
@@ -17,7 +17,7 @@ export function openStoreClient(
 ): StoreClient {
   return StoreClient.create({
     endpoints: store.endpoints,
-    tls: () => readTlsFiles(withGrpcAuthorities(store.tls), unusable),
+    tls: () => readTlsFiles(withGrpcDefaultCa(store.tls), unusable),
     ...(store.username !== "" && { credentials: { user: store.username, password: store.password } }),
     limits: { keepAliveTimeMs: PING_MS },
     onConnectionState,

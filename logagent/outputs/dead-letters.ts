@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../base/fs/disk.ts";
-import { cutTornLine } from "../../base/torn-line.ts";
+import { truncateTornLine } from "../../base/torn-line.ts";
 import { DeliveryError } from "./destination.ts";
 import type { ShippedFile } from "./port.ts";
 import { topicFileName } from "./topic-file-name.ts";
@@ -71,7 +71,7 @@ export class DeadLetters {
     const file = await this.#open(path);
     const lines: Buffer[] = [];
     try {
-      const size = await cutTornLine(file);
+      const size = await truncateTornLine(file);
       let end = size;
       for (const letter of letters) {
         const line = Buffer.from(`${JSON.stringify(fieldsOf(letter))}\n`);

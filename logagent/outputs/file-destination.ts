@@ -3,7 +3,7 @@ import { SharedPromise } from "../../base/async/shared-promise.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { SharedDisk, SharedFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import { cutTornLine } from "../../base/torn-line.ts";
+import { truncateTornLine } from "../../base/torn-line.ts";
 import {
   type Batch,
   DeliveryError,
@@ -67,7 +67,8 @@ export class FileDestination implements Destination {
       open.syncedBytes = endBytes;
     } catch (error) {
       // The batch may be abandoned before its retry, so remove the partial write. If that fails, the next open does it.
-      if (errorCode(error) !== CHANGED) await cutTornLine(open.file, open.syncedBytes).catch(() => undefined);
+      if (errorCode(error) !== CHANGED)
+        await truncateTornLine(open.file, open.syncedBytes).catch(() => undefined);
       // After a failed fsync the page cache can't be trusted. Reopen the file, and let the retry rewrite the batch at
       // the same offset.
       await this.#letGo(target.topic, open);
@@ -128,7 +129,7 @@ export class FileDestination implements Destination {
             "ELOCKED",
             "another agent writes this file, and the two would overwrite each other",
           );
-        const syncedBytes = await cutTornLine(file, this.#syncedBytes.get(topic));
+        const syncedBytes = await truncateTornLine(file, this.#syncedBytes.get(topic));
         await this.#disk.syncFolder(this.#folder);
         if (this.#isClosed) await file.close();
         return { file, syncedBytes };

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/async/clock.ts";
-import { Slice } from "../../base/async/slice.ts";
+import { TimeSlice } from "../../base/async/slice.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { FolderHints } from "../inputs/file/disk/folder-hints.ts";
 
@@ -89,13 +89,13 @@ export class Scheduler {
   /** Ticks are mostly synchronous and thousands may be due at once, so this yields to the event loop regularly. */
   async #tickDueTasks(): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const slice = new Slice(this.#clock);
+    const slice = new TimeSlice(this.#clock);
     for (const [task, state] of this.#tasks) {
       if (state.dueMs > nowMs) continue;
       state.dueMs = nowMs + SLOW_TICK_MS;
       if (state.isTicking) task.onSlowTick?.();
       else void this.#tick(task, state);
-      if (slice.isOver) await slice.giveTurn();
+      if (slice.isOver) await slice.yieldTurn();
     }
   }
 

@@ -47,7 +47,7 @@ async function byDns(
   { config, peerTls }: DiscoveryOptions,
   ports: DiscoveryPorts,
 ): Promise<BootstrapConfig> {
-  const staysInDomain = peerTls?.authorities === undefined && peerTls?.selfSigned === undefined;
+  const staysInDomain = peerTls?.ca === undefined && peerTls?.selfSigned === undefined;
   const query = { ...discovery, staysInDomain, resolve: systemResolveSrv };
   const { urls, own } = await untilReached(() => membersBySrv(query, config, ports), ports);
   return {

@@ -1,7 +1,7 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Message } from "../raft/message.ts";
 import { dialPeer } from "./dial.ts";
@@ -38,7 +38,7 @@ export class PeerConnection {
   readonly #counters: PeerCounters;
   readonly #shared: SharedState;
   readonly #stopping = new AbortController();
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   #urls: readonly string[];
   #urlTurn = 0;
   /** Consecutive failed dials. */
@@ -61,7 +61,7 @@ export class PeerConnection {
     this.#counters = shared.counters;
     this.#shared = shared;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.errorLogMs });
+    this.#logLimits = new LogRateLimiter({ clock, intervalMs: limits.errorLogMs });
   }
 
   /** Starts dialling. Idempotent. */

@@ -1,6 +1,6 @@
 import type { Server, Socket } from "node:net";
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { TlsAcceptor } from "../tls/types.ts";
 import { FrameChannel } from "./frame-channel.ts";
@@ -25,14 +25,14 @@ export class PeerListener {
   readonly #acceptors: TlsAcceptor[] = [];
   /** Connections that haven't sent a hello yet, or were refused. */
   readonly #handshaking = new Set<FrameChannel>();
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   #isClosed = false;
 
   constructor(context: PeerContext, handler: ConnectionHandler) {
     this.#context = context;
     this.#handler = handler;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.rejectLogMs });
+    this.#logLimits = new LogRateLimiter({ clock, intervalMs: limits.rejectLogMs });
   }
 
   /** Resolves with the bound port. Rejects with Node's error (EADDRINUSE, EACCES, …). */

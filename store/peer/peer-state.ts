@@ -1,5 +1,5 @@
 import { errorMessage } from "../../base/errors.ts";
-import { LogLimits } from "../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import { idText } from "../raft/id-text.ts";
 import type { SnapshotMessage } from "../raft/message.ts";
 import { dialAny, dialPeer } from "./dial.ts";
@@ -29,7 +29,7 @@ export class PeerState {
   readonly dialBack: DialBack;
   readonly #context: PeerContext;
   readonly #onDialledBack: OnDialledBack;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   readonly #closing = new AbortController();
   /** Inbound connections, at most one per kind. */
   readonly #incoming = new Map<ConnectionKind, FrameChannel>();
@@ -47,7 +47,7 @@ export class PeerState {
     this.#isRemote = peer.isRemote;
     this.#context = context;
     const { clock, limits } = context;
-    this.#logLimits = new LogLimits({ clock, intervalMs: limits.errorLogMs });
+    this.#logLimits = new LogRateLimiter({ clock, intervalMs: limits.errorLogMs });
     this.#onDialledBack = onDialledBack;
     this.dialBack = new DialBack(peer.id, context);
     this.connection = new PeerConnection(peer, context, {

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Clock } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { LogLimits } from "../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
 import { tlsFailureText } from "./handshake-errors.ts";
 import { addressRefusalOf, otherSideOf, refusalOf } from "./remote-certificate.ts";
@@ -33,7 +33,7 @@ interface Handshake {
 /** Terminates TLS for one listener. */
 export class NodeTlsAcceptor implements TlsAcceptor {
   readonly #options: Options;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   /** Keyed by {@link keyOf}, because Node doesn't expose the TCP socket behind a TLS socket. */
   readonly #handshakes = new Map<string, Handshake>();
   #localSockets = 0;
@@ -41,7 +41,7 @@ export class NodeTlsAcceptor implements TlsAcceptor {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: REFUSAL_LOG_MS });
+    this.#logLimits = new LogRateLimiter({ clock: options.clock, intervalMs: REFUSAL_LOG_MS });
   }
 
   accept(socket: Socket, onSecure: OnConnection): void {

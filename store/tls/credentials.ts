@@ -81,7 +81,7 @@ export class CredentialFiles {
 }
 
 /** stat() follows symlinks, so this also changes when Kubernetes swaps a secret's symlink. */
-function stampOf({ own, dialing, authorities, revoked }: TlsSettings): string {
+function stampOf({ own, dialing, ca: authorities, crl: revoked }: TlsSettings): string {
   const files = new Set([own?.cert, own?.key, dialing?.cert, dialing?.key, authorities, revoked]);
   return [...files]
     .map((file) => file && unlessSystemError(() => statSync(file.path, { throwIfNoEntry: false })))
@@ -90,7 +90,7 @@ function stampOf({ own, dialing, authorities, revoked }: TlsSettings): string {
 }
 
 async function readCredentials(settings: TlsSettings): Promise<Credentials> {
-  const { own, dialing, authorities, revoked, minVersion, maxVersion, ciphers } = settings;
+  const { own, dialing, ca: authorities, crl: revoked, minVersion, maxVersion, ciphers } = settings;
   const needsAuthorities = settings.requiresCertificate || settings.selfSigned === undefined;
   const readAuthorities = needsAuthorities ? readTlsFiles : readNamedTlsFiles;
   const common = {

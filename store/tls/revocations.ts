@@ -24,7 +24,7 @@ export class Revocations {
 
   /** Watches until the socket closes. Does nothing if no CRL is configured. */
   watch(socket: Socket, watched: Watched): void {
-    if (this.#files.settings.revoked === undefined || socket.destroyed) return;
+    if (this.#files.settings.crl === undefined || socket.destroyed) return;
     this.#watched.add(watched);
     socket.once("close", () => this.#forget(watched));
     // The CRL may have changed during the handshake.

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import type { Clock } from "../../../base/async/clock.ts";
-import { chainOf, lifeOf } from "../../../base/net/certificate-chain.ts";
+import { certificateValidity, peerCertificateChain } from "../../../base/net/certificate-chain.ts";
 import { dial } from "../../../base/net/dial.ts";
 import { serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
@@ -33,7 +33,7 @@ export class CertificateCache {
     for (const [url, { chain }] of this.#byUrl) {
       for (const one of chain) {
         const others = facts.get(one.fingerprint256)?.urls ?? [];
-        facts.set(one.fingerprint256, { ...lifeOf(one), urls: [...others, url] });
+        facts.set(one.fingerprint256, { ...certificateValidity(one), urls: [...others, url] });
       }
     }
     return [...facts.values()];
@@ -59,7 +59,7 @@ async function chainAt(url: string, signal: AbortSignal): Promise<readonly X509C
   };
   const socket = await dial(serverOf(new URL(url)), { tls, signal });
   try {
-    return chainOf(socket);
+    return peerCertificateChain(socket);
   } finally {
     socket.destroy();
   }

@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { CodedError } from "../../../base/errors.ts";
-import { namesBefore, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
+import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
@@ -67,7 +67,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
 /** The entry that matches a path, and the entries whose logs may have been rotated to it. */
 function entriesNear(path: string, { entries, deps }: AgentOnDisk): readonly FileEntry[] {
   const folders = [dirname(path), dirname(dirname(path))];
-  const logs = folders.flatMap((folder) => namesBefore(path).map(({ before }) => join(folder, before)));
+  const logs = folders.flatMap((folder) => parseRotatedName(path).map(({ before }) => join(folder, before)));
   const near = new Set([path, uncompressedPath(path), ...logs].map((one) => deps.claims.ownerOf(one)));
   for (const record of deps.checkpoints.all())
     if (foldersOf(record).some((folder) => folders.includes(folder))) near.add(record.entry);

@@ -6,7 +6,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import { dial } from "../../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../../base/net/http-request.ts";
 import { clientContext } from "../../../base/net/tls-client.ts";
-import { readTlsFiles, withGrpcAuthorities } from "../../../base/net/tls-files.ts";
+import { readTlsFiles, withGrpcDefaultCa } from "../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import {
   TAIL_BEAT_MS,
@@ -119,7 +119,7 @@ async function post(
     target.protocol === "http:"
       ? undefined
       : await readTlsFiles(
-          withGrpcAuthorities({ ca: store.tls.ca }),
+          withGrpcDefaultCa({ ca: store.tls.ca }),
           ({ path, cause }) => new Error(`cannot read store.tls.ca ${path}: ${errorMessage(cause)}`),
         );
   const tls = files && { secureContext: clientContext(files) };

@@ -3,7 +3,7 @@
 import { closeSync, constants, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { Slice } from "../../../base/async/slice.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
 import { compileGlob, type Glob } from "../../../base/patterns/glob.ts";
 import { type Entry, entrySchema } from "../../../conf/collect/entry.ts";
@@ -86,14 +86,14 @@ async function matchesInTime(requested: AskedEntry, context: MatchContext): Prom
   const { signal, clock, mounts } = context;
   const tally = new Tally();
   try {
-    const slice = new Slice(clock);
-    await slice.giveTurn({ signal });
+    const slice = new TimeSlice(clock);
+    await slice.yieldTurn({ signal });
     const entry = acceptedEntry(requested, context.rules);
     if (entry === undefined) return tally.with([NOTES.refused]);
     const globs = compileGlob(entry.path);
     const found = await findFiles(globs, { ...WALK, signal, mounts, excluded: excludedPaths(entry) });
     for (const path of found.paths) {
-      if (slice.isOver) await slice.giveTurn({ signal });
+      if (slice.isOver) await slice.yieldTurn({ signal });
       tally.add(path, probe(path, globs, context));
     }
     return tally.with(notesOf(found));

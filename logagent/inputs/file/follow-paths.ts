@@ -1,4 +1,4 @@
-import { Slice } from "../../../base/async/slice.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
 import type { TailDeps } from "./context/tail-deps.ts";
@@ -21,7 +21,7 @@ export async function followPaths(
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     for (const record of [...checkpoints.all()]) {
       const entry = claims.heirOf(record);
       const wasLeftOut = record.entry === LEFT_OUT;
@@ -34,7 +34,7 @@ export async function followPaths(
           checkpoints.apply(record, { kind: "gap closed" });
         }
       }
-      if (slice.isOver) await slice.giveTurn();
+      if (slice.isOver) await slice.yieldTurn();
     }
   });
 }

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { untilAborted } from "../../../base/async/abort.ts";
 import { type BackoffLimits, doubledMs } from "../../../base/async/backoff.ts";
-import { Slice } from "../../../base/async/slice.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
@@ -102,7 +102,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   async ship(messages: readonly Input[]): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this;
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     for (const { bytes } of messages) this.totals.bytesRead += bytes.length;
     for (this.#next = 0; this.#next < messages.length; ) {
       signal.throwIfAborted();
@@ -175,7 +175,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   }
 
   /** After an error, returns only when the backoff has elapsed. */
-  async #tryToShip(messages: readonly Input[], slice: Slice): Promise<void> {
+  async #tryToShip(messages: readonly Input[], slice: TimeSlice): Promise<void> {
     const { chunks, clock } = this.#deps;
     const { signal } = this;
     try {
@@ -193,7 +193,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     }
   }
 
-  async #shipIn(chunk: Chunk, messages: readonly Input[], slice: Slice): Promise<void> {
+  async #shipIn(chunk: Chunk, messages: readonly Input[], slice: TimeSlice): Promise<void> {
     const readAtMs = this.#deps.clock.wallMs();
     const readAt = new Date(readAtMs).toISOString();
     let draft: Draft<Mark> = { processed: [], readAtMs };
@@ -218,7 +218,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       }
       draft.processed.push(processed);
       draft.progress = { mark: message.mark, bytes: (draft.progress?.bytes ?? 0) + message.bytes.length };
-      if (!this.#rules.isCostly && slice.isOver) await slice.giveTurn({ signal: this.signal });
+      if (!this.#rules.isCostly && slice.isOver) await slice.yieldTurn({ signal: this.signal });
     }
     await this.#deliver(draft);
   }

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { jsonOf } from "../../../base/text/json.ts";
+import { tryParseJson } from "../../../base/text/json.ts";
 import type { SessionLoss } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 
@@ -58,5 +58,5 @@ export function judge(stored: Uint8Array | undefined, own: OwnHistory): Verdict 
 }
 
 function decodeMark(stored: Uint8Array): Partial<RunMark> | null | undefined {
-  return jsonOf(stored) as Partial<RunMark> | null | undefined;
+  return tryParseJson(stored) as Partial<RunMark> | null | undefined;
 }

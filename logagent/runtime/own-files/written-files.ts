@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { clearPathsBefore } from "../../../base/patterns/rotated-names.ts";
+import { unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { presentPath } from "../../inputs/file/disk/open-file.ts";
@@ -154,5 +154,5 @@ function isSameFolder(...paths: readonly [string, string]): boolean {
 
 /** The path, and the path without logrotate's suffixes. `app-2026-01-01.log` may be another program's log. */
 function withRotated(path: string): readonly string[] {
-  return [path, ...clearPathsBefore(path).filter((before) => path.startsWith(before))];
+  return [path, ...unambiguousLivePaths(path).filter((before) => path.startsWith(before))];
 }

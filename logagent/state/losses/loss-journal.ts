@@ -3,7 +3,7 @@ import { errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { cutTornLine } from "../../../base/torn-line.ts";
+import { truncateTornLine } from "../../../base/torn-line.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
 import { readError } from "../checkpoints/checkpoint-file.ts";
@@ -134,7 +134,7 @@ export class LossJournal {
     const { disk } = this.#options;
     const file = await disk.open(path, { create: true });
     try {
-      const size = await cutTornLine(file);
+      const size = await truncateTornLine(file);
       if (size > 0 && size + bytes.length > bytesMax) return undefined;
       await file.write([bytes], size);
       await file.sync();

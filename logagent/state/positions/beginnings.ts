@@ -2,11 +2,11 @@ import { dirname } from "node:path";
 import { z } from "zod";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { Slice } from "../../../base/async/slice.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { clearPathsBefore, isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { isCompressedName, unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
 import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
@@ -198,7 +198,7 @@ export class Beginning implements EntryBeginning {
     const context = new SourceContext(entry, { ...deps, logger: deps.logger.child({}, { level: "silent" }) });
     await deps.scans.run(async () => {
       const { present } = await new PatternFiles(context).match(options);
-      const slice = new Slice(deps.clock);
+      const slice = new TimeSlice(deps.clock);
       for (const [key, { paths }] of present) {
         stored.keys.push(key);
         const [path] = paths;
@@ -207,7 +207,7 @@ export class Beginning implements EntryBeginning {
             ? undefined
             : peek(path, context.openLimits, (file) => snapshotFile(path, file, context));
         if (snapshot !== undefined) stored.files.push(snapshot);
-        if (slice.isOver) await slice.giveTurn(options);
+        if (slice.isOver) await slice.yieldTurn(options);
       }
     }, options);
     return new Beginning(stored);
@@ -220,7 +220,7 @@ export class Beginning implements EntryBeginning {
       const { path } = fields;
       if (checkpoints.find(fields).length > 0 || claims.ownerOf(path) !== entry.path) continue;
       // The first scan decides whether a file with a rotated name is a log of its own.
-      const isLeftToScan = clearPathsBefore(path).length > 0 && isAtItsPath(fields);
+      const isLeftToScan = unambiguousLivePaths(path).length > 0 && isAtItsPath(fields);
       if (entry.from === "beginning" && (knownPaths.has(path) || isLeftToScan)) continue;
       const topic = topicOfFile(entry, path);
       const checkpoint = checkpoints.create({

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CodedError } from "../../../base/errors.ts";
-import { jsonOf } from "../../../base/text/json.ts";
+import { tryParseJson } from "../../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../../outputs/transactional-port.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import { verifiableEnd } from "../checkpoints/checkpoint-codec.ts";
@@ -91,7 +91,7 @@ export function encodeHead(stamp: Stamp): Buffer {
 /** Throws CodedError "EPOSITION_VERSION" for a newer format. Skipping the value would ship its file again. */
 export function decodePosition(position: Position): Decoded {
   const key = position.key.toString();
-  const json = jsonOf(position.value);
+  const json = tryParseJson(position.value);
   const version = versionSchema.safeParse(json).data?.version ?? POSITION_VERSION;
   if (version > POSITION_VERSION) {
     throw new CodedError(

@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import { errorMessage } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
 import { hostPortText } from "../../../base/net/address.ts";
 import type { GatewaySettings } from "../../../conf/store/proxy-settings.ts";
 import { bind } from "../../server/transport/client-listeners.ts";
@@ -20,7 +20,7 @@ export class Gateway implements AsyncDisposable {
   readonly #world: World;
   readonly #targets: readonly Target[];
   readonly #ports: ClientPorts;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   readonly #failedAtMs = new Map<Target, number>();
   readonly #sockets = new Set<Socket>();
   readonly #closing = new AbortController();
@@ -31,7 +31,7 @@ export class Gateway implements AsyncDisposable {
     this.#world = world;
     this.#targets = targets;
     this.#ports = new ClientPorts((socket) => void this.#serve(socket), world.logger);
-    this.#logLimits = new LogLimits({ clock: world.clock, intervalMs: PROXY_LIMITS.logEveryMs });
+    this.#logLimits = new LogRateLimiter({ clock: world.clock, intervalMs: PROXY_LIMITS.logEveryMs });
     // Every pending dial adds a listener.
     setMaxListeners(0, this.#closing.signal);
   }

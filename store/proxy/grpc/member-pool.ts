@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import type { World } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
@@ -17,7 +17,7 @@ export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit"
 export class Members {
   endpoints: readonly Endpoint[];
   readonly #options: MembersOptions;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   readonly #closing = new AbortController();
   /** Includes retired connections that are finishing their calls. */
   readonly #connections = new Set<MemberConnection>();
@@ -31,7 +31,7 @@ export class Members {
   constructor(options: MembersOptions) {
     this.endpoints = options.endpoints;
     this.#options = options;
-    this.#logLimits = new LogLimits({ clock: options.clock, intervalMs: PROXY_LIMITS.logEveryMs });
+    this.#logLimits = new LogRateLimiter({ clock: options.clock, intervalMs: PROXY_LIMITS.logEveryMs });
     // Start at a random member, so that multiple proxies spread their load.
     this.#turn = Math.floor(options.random.next() * options.endpoints.length);
   }

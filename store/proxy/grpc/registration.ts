@@ -2,8 +2,8 @@ import { z } from "zod";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log/rate-limiter.ts";
-import { jsonOf } from "../../../base/text/json.ts";
+import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
+import { tryParseJson } from "../../../base/text/json.ts";
 import { keyRange } from "../../client/key-range.ts";
 import { Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { CallError, type UnaryHandler } from "../../server/rpc/service.ts";
@@ -31,7 +31,7 @@ const metadataSchema = z.object({ name: z.string() });
 export async function keepRegistered(options: RegistrationOptions, { signal }: Abortable): Promise<void> {
   const { members, prefix, address, hostName, clock, logger } = options;
   const own = { members, login: PROXY_ITSELF, signal } as const;
-  const logLimits = new LogLimits({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
+  const logLimits = new LogRateLimiter({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
   const key = `${prefix}/${address}`;
   const value = JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostName }) });
   let lease: bigint | undefined;
@@ -90,7 +90,7 @@ export function listProxies({ members, prefix, address, hostName }: Registration
 }
 
 function memberOf(value: string): Member | undefined {
-  const record = recordSchema.safeParse(jsonOf(value)).data;
-  const name = metadataSchema.safeParse(jsonOf(String(record?.Metadata))).data?.name ?? "";
+  const record = recordSchema.safeParse(tryParseJson(value)).data;
+  const name = metadataSchema.safeParse(tryParseJson(String(record?.Metadata))).data?.name ?? "";
   return record && Member.fromPartial({ name, clientURLs: [record.Addr] });
 }

@@ -1,7 +1,7 @@
 import type { Abortable } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
-import { LogLimits } from "../../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
 import type { ProxyAddress } from "../../../conf/store/proxy-settings.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
 import type { World } from "../deps.ts";
@@ -22,7 +22,7 @@ export async function syncEndpoints(
   members: Members,
   { everyMs, address, clock, logger, signal }: SyncOptions,
 ): Promise<void> {
-  const logLimits = new LogLimits({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
+  const logLimits = new LogRateLimiter({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
   while (!signal.aborted) {
     await sleepUnlessAborted(clock, everyMs, { signal });
     try {

@@ -26,7 +26,7 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
       "link-file": resolve(settings.dataFolder, "console-link"),
     }),
     endpoints: endpoint.url,
-    cacert: endpoint.isSecure ? tls?.authorities?.path : undefined,
+    cacert: endpoint.isSecure ? tls?.ca?.path : undefined,
     // The other members' self-signed certificates can't be verified.
     "insecure-skip-tls-verify": endpoint.isSecure && tls?.selfSigned !== undefined ? true : undefined,
     cert: shown?.cert.path,

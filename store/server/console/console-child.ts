@@ -5,7 +5,7 @@ import { doubledMs } from "../../../base/async/backoff.ts";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError, unlessSystemError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { jsonOf } from "../../../base/text/json.ts";
+import { tryParseJson } from "../../../base/text/json.ts";
 import type { ConsoleReady } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import { logctlCommand } from "../logctl-command.ts";
@@ -100,7 +100,7 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
     // Make the OOM killer pick the console before the store.
     unlessSystemError(() => writeFileSync(`/proc/${child.pid}/oom_score_adj`, "1000"));
     createInterface(child.stdout).on("line", (line) => {
-      const ready = jsonOf(line) as ConsoleReady | undefined;
+      const ready = tryParseJson(line) as ConsoleReady | undefined;
       if (ready?.event !== "ready") said = line;
       else {
         said = undefined;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { readableLine } from "../../../base/log/pretty-print.ts";
+import { prettyLine } from "../../../base/log/pretty-print.ts";
 
 const entry = { level: 30, time: "2026-03-04T05:06:07.089Z", daemon: "logstore", msg: "stopping" };
-const plain = (fields: object) => readableLine(JSON.stringify(fields), { hasColors: false });
+const plain = (fields: object) => prettyLine(JSON.stringify(fields), { hasColors: false });
 /** What follows the time, which is the machine's own. */
 const behindTime = (fields: object) => plain(fields).slice("05:06:07.089 ".length);
 
@@ -36,7 +36,7 @@ suite("readableLine()", () => {
   });
 
   test("colours only when told to", () => {
-    const colored = readableLine(JSON.stringify(entry), { hasColors: true });
+    const colored = prettyLine(JSON.stringify(entry), { hasColors: true });
     assert.ok(colored.includes("\u001b[32mINFO"), colored);
     assert.equal(stripVTControlCharacters(colored), plain(entry));
   });

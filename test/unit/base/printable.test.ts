@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readableLine } from "../../../base/log/pretty-print.ts";
+import { prettyLine } from "../../../base/log/pretty-print.ts";
 import { printable, printableLines } from "../../../base/text/printable.ts";
 
 const C1 = Array.from({ length: 32 }, (_, index) => String.fromCharCode(0x80 + index));
@@ -21,8 +21,5 @@ test("printableLines() keeps only line feeds and tabs", () => {
 
 test("a log line on a terminal stays one line, in its order", () => {
   const entry = { level: 30, time: "2026-01-01T00:00:00Z", msg: "a\nb", path: "\u202egol.a" };
-  assert.match(
-    readableLine(JSON.stringify(entry), { hasColors: false }),
-    / a\\u000ab path="\\u202egol.a"\n$/,
-  );
+  assert.match(prettyLine(JSON.stringify(entry), { hasColors: false }), / a\\u000ab path="\\u202egol.a"\n$/);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { compareMarks, gapsOfLiveName, namesBefore } from "../../../base/patterns/rotated-names.ts";
+import { compareMarks, gapsOfLiveName, parseRotatedName } from "../../../base/patterns/rotated-names.ts";
 
 suite("namesBefore()", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -26,7 +26,7 @@ suite("namesBefore()", () => {
   for (const [name, expected] of cases) {
     test(`${name}: ${expected.join(", ") || "none"}`, () => {
       assert.deepEqual(
-        namesBefore(`/var/log/${name}`).map(({ before }) => before),
+        parseRotatedName(`/var/log/${name}`).map(({ before }) => before),
         expected,
       );
     });
@@ -52,7 +52,7 @@ suite("namesBefore() finds the name at which a program writes, as its generation
     ["svlogd", "current", "@400000006a44c8fa1d2b3c4d.s"],
   ] as const) {
     test(`${program}: ${generation}`, () => {
-      assert.ok(namesBefore(generation).some(({ before }) => before === live));
+      assert.ok(parseRotatedName(generation).some(({ before }) => before === live));
     });
   }
 
@@ -63,7 +63,7 @@ suite("namesBefore() finds the name at which a program writes, as its generation
   ] as const) {
     test(`${program}, whose file has a mark as well: ${generation}`, () => {
       const gaps = gapsOfLiveName(live);
-      assert.ok(namesBefore(generation).some(({ gap }) => gaps.includes(gap)));
+      assert.ok(parseRotatedName(generation).some(({ gap }) => gaps.includes(gap)));
     });
   }
 });

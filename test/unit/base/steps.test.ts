@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Slice } from "../../../base/async/slice.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import { runAtOnce, runInSlices } from "../../../base/async/steps.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
@@ -60,7 +60,7 @@ test("runAtOnce() gives the result of all steps", () => {
 
 test("Slice is over after 10 ms, and the next begins when others have had their turn", async () => {
   const clock = new ManualClock();
-  const slice = new Slice(clock);
+  const slice = new TimeSlice(clock);
   clock.advance(9);
   assert.equal(slice.isOver, false);
   clock.advance(1);
@@ -70,7 +70,7 @@ test("Slice is over after 10 ms, and the next begins when others have had their 
     hadTurn = true;
     clock.advance(100);
   });
-  await slice.giveTurn();
+  await slice.yieldTurn();
   assert.equal(hadTurn, true);
   assert.equal(slice.isOver, false);
   clock.advance(10);
@@ -79,7 +79,7 @@ test("Slice is over after 10 ms, and the next begins when others have had their 
 
 test("Slice.giveTurn() rejects with the reason of a signal that is aborted meanwhile", async () => {
   const stop = new AbortController();
-  const turn = new Slice(new ManualClock()).giveTurn(stop);
+  const turn = new TimeSlice(new ManualClock()).yieldTurn(stop);
   stop.abort(new Error("the task stops"));
   await assert.rejects(turn, /the task stops/);
 });

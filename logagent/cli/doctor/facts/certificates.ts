@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { type HostPort, hostPortText } from "../../../../base/net/address.ts";
-import { chainOf, lifeOf } from "../../../../base/net/certificate-chain.ts";
+import { certificateValidity, peerCertificateChain } from "../../../../base/net/certificate-chain.ts";
 import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import type { TlsFiles } from "../../../../base/net/tls-files.ts";
@@ -13,7 +13,7 @@ export function certificateFacts(
   certificate: X509Certificate,
   place: Pick<CertificateFacts, "where" | "shownBy">,
 ): CertificateFacts {
-  return { ...place, ...lifeOf(certificate) };
+  return { ...place, ...certificateValidity(certificate) };
 }
 
 /** Fetches a server's certificate chain. Rejects if the connection fails. */
@@ -29,7 +29,7 @@ export async function serverCertificates(
   const tls = { secureContext: clientContext(files), ...(serverName !== undefined && { host: serverName }) };
   const socket = await dial(address, { tls, signal });
   try {
-    return chainOf(socket).map((certificate) =>
+    return peerCertificateChain(socket).map((certificate) =>
       certificateFacts(certificate, { where, shownBy: showing(address) }),
     );
   } finally {

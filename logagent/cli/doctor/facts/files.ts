@@ -2,7 +2,7 @@ import { closeSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { compileGlob, type Glob } from "../../../../base/patterns/glob.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
@@ -39,11 +39,11 @@ export async function collectFileFacts(entry: Pattern, probe: FileProbe): Promis
   ];
   const denied: string[] = [];
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
-  const slice = new Slice(systemClock);
+  const slice = new TimeSlice(systemClock);
   let readable = 0;
   let compressed = 0;
   for (const path of found.paths) {
-    if (slice.isOver) await slice.giveTurn(probe);
+    if (slice.isOver) await slice.yieldTurn(probe);
     const tried = tryFile(path, globs, limits);
     if (tried === undefined) continue;
     if ("problem" in tried) {
@@ -107,9 +107,9 @@ async function denialsOf(
   options: Abortable,
 ): Promise<readonly Denial[]> {
   const denials = new Map<string, Denial & { paths: string[] }>();
-  const slice = new Slice(systemClock);
+  const slice = new TimeSlice(systemClock);
   for (const path of paths) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     const obstacle = await obstacleAt(path, options);
     const key = `${obstacle.group} ${kind === "folder" ? obstacle.wanted : dirname(obstacle.wanted)}`;
     const denial = denials.get(key) ?? { obstacle, kind, paths: [] };

@@ -3,7 +3,7 @@
 import { pino } from "pino";
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorMessage } from "../../../../base/errors.ts";
-import { jsonOf } from "../../../../base/text/json.ts";
+import { tryParseJson } from "../../../../base/text/json.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { CollectConfigError } from "../../../../conf/collect/parse-config.ts";
@@ -159,7 +159,7 @@ export async function fetchClaimants(
     leases.read(statusKey),
   ]);
   return [...holder.kvs, ...rivals.kvs].map(({ value, lease }) => ({
-    status: agentStatusSchema.safeParse(jsonOf(value)).data,
+    status: agentStatusSchema.safeParse(tryParseJson(value)).data,
     hasOurLease: leases.wasOurs(lease),
   }));
 }

@@ -2,7 +2,7 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { systemClock as clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import { splitHostPort } from "../../../../base/net/address.ts";
-import { readTlsFiles, withGrpcAuthorities } from "../../../../base/net/tls-files.ts";
+import { readTlsFiles, withGrpcDefaultCa } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { groupsFolder, seenKey } from "../../../../conf/fleet/keys.ts";
 import { StoreClient } from "../../../../store/client/client.ts";
@@ -190,7 +190,7 @@ function addressOf(endpoint: string): EndpointFacts["address"] {
 
 function tlsFilesOf({ tls }: StoreConfig) {
   return readTlsFiles(
-    withGrpcAuthorities(tls),
+    withGrpcDefaultCa(tls),
     ({ path, cause }) => new Error(`Cannot read ${path}: ${errorMessage(cause)}`),
   );
 }

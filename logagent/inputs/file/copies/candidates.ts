@@ -1,4 +1,4 @@
-import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { hasTimeOf } from "../compressed/packed-times.ts";
@@ -45,7 +45,7 @@ export class Candidates {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
     const isOfLane = ({ path }: Checkpoint) =>
-      [lane, ...clearPathsBefore(lane)].some((log) => path === log || isNamedAfter(path, { log }));
+      [lane, ...unambiguousLivePaths(lane)].some((log) => path === log || isNamedAfter(path, { log }));
     const age = (record: Checkpoint) => ageOf({ record, place: { kind: "gone" } });
     // An open file may have grown from nothing, or may have been rewritten, since its last look.
     const near = [alike, this.at(lane), this.#byHash.get(NO_BYTES.hash) ?? []].flat();

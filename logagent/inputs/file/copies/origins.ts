@@ -1,6 +1,10 @@
 import { closeSync, fstatSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  parseRotatedName,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { hasSeenPastHeader, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -263,7 +267,10 @@ function isStillThere({ path, stats }: NamedFile): boolean {
 function isOtherGeneration(place: Whereabouts, packedPath: string): boolean {
   const path =
     place.kind === "open" ? presentPath(place.fd) : place.kind === "moved" ? place.path : undefined;
-  const [plain, packed] = [namesBefore(path ?? "").at(-1), namesBefore(uncompressedPath(packedPath)).at(-1)];
+  const [plain, packed] = [
+    parseRotatedName(path ?? "").at(-1),
+    parseRotatedName(uncompressedPath(packedPath)).at(-1),
+  ];
   return (
     plain !== undefined &&
     plain.form === packed?.form &&

@@ -1,13 +1,13 @@
 import { basename, dirname, join } from "node:path";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import type { GenerationName } from "../../../../base/patterns/rotated-names.ts";
 import {
   changingPartOf,
   isCompressedName,
   isDate,
   keysOfLog,
-  namesBefore,
-  unmarkedNamesBefore,
+  parseRotatedName,
+  parseUnmarkedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
@@ -98,7 +98,7 @@ export class FolderView {
         records.length === 0
           ? path === this.#context.entry.path
           : records.some(({ ino }) => ino !== live?.place.stats.ino);
-      const names = mayBeSwitched ? namesBefore(target) : [];
+      const names = mayBeSwitched ? parseRotatedName(target) : [];
       const switched = (names.find(({ mark }) => isDate(mark)) ?? names[0])?.gap ?? [];
       found.push(...(await this.#namedAfter(target, [basename(target), switched].flat(), records)));
     }
@@ -118,7 +118,8 @@ export class FolderView {
 
   async names(folder: string): Promise<Names> {
     const listing = await this.list(folder);
-    const names = indexes.get(listing) ?? (await indexNames(listing, new Slice(this.#context.deps.clock)));
+    const names =
+      indexes.get(listing) ?? (await indexNames(listing, new TimeSlice(this.#context.deps.clock)));
     indexes.set(listing, names);
     return names;
   }
@@ -166,7 +167,7 @@ function isOfSibling(
   { path, name }: Namesake,
   { log, all }: { readonly log: string; readonly all: ReadonlySet<string> },
 ): boolean {
-  return namesBefore(path).some(
+  return parseRotatedName(path).some(
     ({ before }) =>
       before.length > name.before.length &&
       before !== basename(log) &&
@@ -175,17 +176,17 @@ function isOfSibling(
   );
 }
 
-async function indexNames({ files, vanished = [] }: FolderInodes, slice: Slice): Promise<Names> {
+async function indexNames({ files, vanished = [] }: FolderInodes, slice: TimeSlice): Promise<Names> {
   const all = new Set<string>();
   const byLog = new Map<string, Namesake[]>();
   const compressed: Omit<Namesake, "name">[] = [];
   for (const [ino, { path: first, otherPaths = [], dev, birthtimeNs }] of files) {
-    if (slice.isOver) await slice.giveTurn();
+    if (slice.isOver) await slice.yieldTurn();
     const identity = { dev, ino, birthtimeNs };
     if (isCompressedName(first)) compressed.push({ path: first, identity });
     for (const path of [first, ...otherPaths]) {
       all.add(basename(path));
-      for (const name of [...namesBefore(path), ...unmarkedNamesBefore(path)]) {
+      for (const name of [...parseRotatedName(path), ...parseUnmarkedName(path)]) {
         const namesake = { path, identity, name };
         for (const key of new Set([name.before, name.gap])) {
           const namesakes = byLog.get(key);
@@ -196,7 +197,7 @@ async function indexNames({ files, vanished = [] }: FolderInodes, slice: Slice):
     }
   }
   const logsOfVanished = new Set(
-    vanished.flatMap((path) => namesBefore(path)).flatMap(({ before, gap }) => [before, gap]),
+    vanished.flatMap((path) => parseRotatedName(path)).flatMap(({ before, gap }) => [before, gap]),
   );
   return { all, byLog, compressed, logsOfVanished };
 }

@@ -1,4 +1,4 @@
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import { isDetached, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
@@ -34,7 +34,7 @@ export async function locateRecords(
 ): Promise<ReadonlyMap<Checkpoint, Whereabouts>> {
   const { context } = held;
   const { checkpoints, claims, clock } = context.deps;
-  const slice = new Slice(clock);
+  const slice = new TimeSlice(clock);
   const places = new Map<Checkpoint, Whereabouts>();
   const matched = new Map<string, Place>();
   for (const { place } of findings.sightings.values())
@@ -46,7 +46,7 @@ export async function locateRecords(
     if (replacement?.lostBy !== undefined) writtenOff.add(record);
   }
   for (const record of [...checkpoints.ofEntry(context.entry.path)]) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     if (places.has(record) || writtenOff.has(record) || context.settling.isRetired(record)) continue;
     const isTaken = claims.isContentHeldByOther(record, context);
     const hasPlainFile = !isTaken && record.isPacked !== true && !isDetached(record);

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { clearPathsBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { unambiguousLivePaths, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs } from "../../../state/checkpoints/folder-inodes.ts";
 import { msOf } from "../disk/kernel-tick.ts";
 import { statOf } from "../disk/stat-of.ts";
@@ -82,7 +82,7 @@ async function findCompressedIn(
 
 /** Is the path named after a file that is there, and that misses no generation? */
 function isOfOtherLog(path: string, { origins }: Relatives): boolean {
-  return clearPathsBefore(path).some(
+  return unambiguousLivePaths(path).some(
     (log) => origins.orphansAt(log).length === 0 && statOf(log) !== undefined,
   );
 }

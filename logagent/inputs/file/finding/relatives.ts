@@ -1,5 +1,9 @@
 import { dirname, join } from "node:path";
-import { isCompressedName, namesBefore, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  parseRotatedName,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import {
   hasEndedInPlace,
@@ -230,7 +234,7 @@ export class Relatives {
   }
 
   isGenerationName(path: string): boolean {
-    const logs = namesBefore(path).map(({ before }) => join(dirname(path), before));
+    const logs = parseRotatedName(path).map(({ before }) => join(dirname(path), before));
     return logs.some((log) => this.parts.paths.has(log) && !this.#hasMovedOn(log));
   }
 

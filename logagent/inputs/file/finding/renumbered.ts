@@ -1,5 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
@@ -40,9 +40,9 @@ export async function renewIdentities(
     held.files.size === 0 &&
     present.values().every(({ paths }) => newPaths.has(paths[0] ?? ""));
   const copied = areAllNew ? await renewCopies(records, { view, context }, options) : new Set();
-  const slice = new Slice(context.deps.clock);
+  const slice = new TimeSlice(context.deps.clock);
   for (const record of records.filter((one) => !copied.has(one))) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     const renamed = record.isResting === true ? [] : await pathsWithItsNumber(record, { view, context });
     const paths =
       record.leftAtMs === undefined && newPaths.has(record.path) ? [...renamed, record.path] : renamed;
@@ -69,7 +69,7 @@ async function renewCopies(
   options: Abortable,
 ): Promise<ReadonlySet<Checkpoint>> {
   const { deps, openLimits } = parts.context;
-  const slice = new Slice(deps.clock);
+  const slice = new TimeSlice(deps.clock);
   const bySize = Map.groupBy(
     records.filter(({ seen }) => seen > 0),
     ({ seen }) => seen,
@@ -78,7 +78,7 @@ async function renewCopies(
   const renewed = new Set<Checkpoint>();
   for (const folder of new Set(records.flatMap(foldersOf))) {
     for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
-      if (slice.isOver) await slice.giveTurn(options);
+      if (slice.isOver) await slice.yieldTurn(options);
       const size = deps.checkpoints.find({ ...file, ino }).length === 0 ? Number(statOf(path)?.size ?? 0) : 0;
       const head = bySize.has(size) ? peek(path, openLimits, ({ fd }) => hashHead(fd).hash) : undefined;
       const alike = byContent.get(`${size} ${head}`)?.filter((record) => !renewed.has(record)) ?? [];

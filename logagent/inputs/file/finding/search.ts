@@ -1,5 +1,5 @@
-import { Slice } from "../../../../base/async/slice.ts";
-import { isCompressedName, keysOfLog, namesBefore } from "../../../../base/patterns/rotated-names.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { isCompressedName, keysOfLog, parseRotatedName } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isUnreadCompressed } from "../../../state/checkpoints/checkpoint.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -31,10 +31,10 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   const paths = pathsOf(findings, places.keys());
   const relatives = new Relatives({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
-  const slice = new Slice(context.deps.clock);
+  const slice = new TimeSlice(context.deps.clock);
   const wanted: { readonly facts: PathFacts; readonly isInGap: ReturnType<GapRule> }[] = [];
   for (const facts of paths.values()) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     if (context.isForeign(facts.path)) continue;
     const isInGap = options.gapOf(facts);
     const missesFile = facts.records.some(
@@ -47,7 +47,7 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   // The shorter name has the first pick. `app.0.log` may be a log by itself, but `app.1.log` is rather a generation of `app.log`.
   wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
   for (const { facts, isInGap = () => false } of wanted) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     await relatives.findNamedAfter(facts, isInGap);
   }
   const searched = wanted.map(({ facts }) => facts.path);
@@ -55,7 +55,7 @@ export async function search(findings: Findings, held: HeldFiles, options: Searc
   const alikeNames = new AlikeNames(relatives, options.searchedAtMs);
   const datedTargets = new DatedTargets(relatives, options);
   for (const { facts, isInGap } of wanted) {
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
     if (isInGap === undefined) continue;
     await alikeNames.find(facts, isInGap);
     await datedTargets.find(facts, isInGap);
@@ -77,5 +77,7 @@ function pathsOf({ sightings }: Findings, records: Iterable<Checkpoint>): Readon
 /** The names of the logs that a new file of the pattern may be a generation of. */
 function logsOfNewFiles(paths: ReadonlyMap<string, PathFacts>): ReadonlySet<string> {
   const news = paths.values().filter(({ live }) => live !== undefined && live.record === undefined);
-  return new Set(news.flatMap(({ path }) => namesBefore(path).flatMap(({ before, gap }) => [before, gap])));
+  return new Set(
+    news.flatMap(({ path }) => parseRotatedName(path).flatMap(({ before, gap }) => [before, gap])),
+  );
 }

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { FINAL_FLUSH, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
@@ -34,7 +34,7 @@ export class Following {
   readonly #shipping: Shipping;
   /** The task stops. */
   readonly #signal: AbortSignal;
-  readonly #seriesSlice: Slice;
+  readonly #seriesSlice: TimeSlice;
   /** The last shipment did not use this controller. A new one costs more than reading a few lines. */
   #spareAbort: AbortController | undefined;
   readonly #running = new Set<Promise<void>>();
@@ -45,7 +45,7 @@ export class Following {
     this.#held = held;
     this.#shipping = shipping;
     this.#signal = signal;
-    this.#seriesSlice = new Slice(held.context.deps.clock);
+    this.#seriesSlice = new TimeSlice(held.context.deps.clock);
   }
 
   get isScanning(): boolean {
@@ -68,7 +68,7 @@ export class Following {
   async look(): Promise<void> {
     const { clock, openFiles } = this.#context.deps;
     const { looks } = this.#held;
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     let nowMs = clock.monotonicMs();
     this.lookedAtMs = nowMs;
     if (this.#signal.aborted) return;
@@ -82,7 +82,7 @@ export class Following {
       // A shipment that has begun goes on first, so that its chunk is free for the next file.
       if (file.shipment !== undefined) await untilAllWait();
       if (!slice.isOver) continue;
-      await slice.giveTurn();
+      await slice.yieldTurn();
       nowMs = clock.monotonicMs();
     }
     if (grown >= CROWD_FILES_MIN) this.crowdedUntilMs = nowMs + 2 * LOOK_MS;
@@ -258,7 +258,7 @@ export class Following {
     if (next === undefined) return;
     // With one file for each turn of the event loop, the looks at those that wait would take nearly all the time.
     if (!this.#held.isWide) await nextTurn();
-    else if (this.#seriesSlice.isOver) await this.#seriesSlice.giveTurn();
+    else if (this.#seriesSlice.isOver) await this.#seriesSlice.yieldTurn();
     const isHeld = this.#held.files.get(next.generation) === next;
     if (isHeld && !this.#signal.aborted) this.#follow(next, this.#context.deps.clock.monotonicMs());
   }

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { nextLookMs } from "./look-times.ts";
 import type { TailedFile } from "./tailed-file.ts";
 
@@ -88,7 +88,7 @@ export class QuietFiles {
 
   async #sweep(lastMs: number | undefined): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    const slice = new Slice(this.#clock);
+    const slice = new TimeSlice(this.#clock);
     const changed: TailedFile[] = [];
     let isAll = true;
     this.#sweptAtMs = nowMs;
@@ -100,7 +100,7 @@ export class QuietFiles {
         continue;
       }
       if (file.hasChanged()) changed.push(file);
-      if (slice.isOver) await slice.giveTurn();
+      if (slice.isOver) await slice.yieldTurn();
     }
     if (changed.length > 0 && (await this.#staysSilent())) {
       this.#distrustedUntilMs = nowMs + DISTRUST_MS;

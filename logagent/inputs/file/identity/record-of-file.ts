@@ -1,6 +1,6 @@
 import type { BigIntStats } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { clearPathsBefore, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { topicOfFile } from "../../../pipeline/rules/file-texts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { hasEndedInPlace, isDistinct, isDone } from "../../../state/checkpoints/checkpoint.ts";
@@ -77,7 +77,7 @@ function byContent(
 ): Checkpoint | undefined {
   const { glance, stats } = file;
   const plain = known.filter(({ isPacked }) => isPacked !== true);
-  const isRotated = () => file.path !== file.lane || clearPathsBefore(file.path).length > 0;
+  const isRotated = () => file.path !== file.lane || unambiguousLivePaths(file.path).length > 0;
   const mayBeLines = isText(glance) || !(isCompressed(glance) || (isRotated() && isNoise(glance)));
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&

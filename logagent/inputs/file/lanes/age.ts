@@ -2,7 +2,7 @@ import {
   compareMarks,
   isCompressedName,
   isDate,
-  namesBefore,
+  parseRotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import { endedNs, keepsMtime } from "../compressed/packed-times.ts";
 import { msOf } from "../disk/kernel-tick.ts";
@@ -103,7 +103,7 @@ function markOfAge(age: Age): string {
 }
 
 function markOf(path: string): string {
-  return namesBefore(path).at(-1)?.mark ?? "";
+  return parseRotatedName(path).at(-1)?.mark ?? "";
 }
 
 /** For sorting rotated files that have no record. */
@@ -122,7 +122,7 @@ export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): 
     !isCompressedName(plain.path) &&
     plain.stats.size > 0n &&
     !mayBePort(markOf(plain.path)) &&
-    namesBefore(plain.path).at(-1)?.form === namesBefore(path).at(-1)?.form &&
+    parseRotatedName(plain.path).at(-1)?.form === parseRotatedName(path).at(-1)?.form &&
     compareMarks(markOf(plain.path), markOf(path)) < 0 &&
     plain.stats.mtimeNs <= stats.mtimeNs &&
     plain.stats.ctimeNs <= stats.ctimeNs

@@ -5,7 +5,7 @@ import {
   isDate,
   isNumberAndDate,
   isOnlyDate,
-  namesBefore,
+  parseRotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { FileStamp } from "../disk/file-stamp.ts";
 
@@ -77,7 +77,7 @@ export function judgeSuspects(suspects: readonly Suspect[], facts: LogFacts): re
 
 /** Does the name alone make a file a generation of the log at `lane`? */
 export function isClearlyOf(path: string, { lane }: { readonly lane: string }): boolean {
-  return namesBefore(path).some(
+  return parseRotatedName(path).some(
     ({ before, mark, isAppended }) =>
       lane.endsWith(`/${before}`) && (isDate(mark) || (isAppended && !mayBePort(mark))),
   );

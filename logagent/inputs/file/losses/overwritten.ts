@@ -1,5 +1,5 @@
 import { fstatSync } from "node:fs";
-import { clearPathsBefore, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { hasEndedInPlace } from "../../../state/checkpoints/checkpoint.ts";
 import { presentPath } from "../disk/open-file.ts";
 import { IDLE_MS, ROTATE_QUIET_MS } from "../held/rotation-times.ts";
@@ -24,7 +24,7 @@ export function isOverwritten(file: TailedFile): boolean {
 export function isShredded(file: TailedFile): boolean {
   if (!isNoise(file.fd)) return false;
   const path = presentPath(file.fd);
-  return path === undefined || isRotated(file) || clearPathsBefore(path).length > 0;
+  return path === undefined || isRotated(file) || unambiguousLivePaths(path).length > 0;
 }
 
 /** Did the last look see all that the file had before it changed? */

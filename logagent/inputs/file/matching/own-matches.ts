@@ -1,5 +1,5 @@
 import { basename, dirname, join } from "node:path";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -27,11 +27,11 @@ export class OwnMatches {
     if (own.version !== this.#version) this.#readable.clear();
     this.#version = own.version;
     const problems = new Map<string, Problem>();
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     const realOf = options.isListed ? byRealFolders() : realPathOf;
     for (const [key, { paths, stats }] of present) {
       if (this.#readable.has(key)) continue;
-      if (slice.isOver) await slice.giveTurn(options);
+      if (slice.isOver) await slice.yieldTurn(options);
       const [problem] = paths.flatMap(
         (path) => ownFileProblem({ path, stats, real: realOf(path) ?? path }, own) ?? [],
       );

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
@@ -94,9 +94,9 @@ export class PatternFiles {
     const present = new Map<string, Present>();
     const strange = new Map<string, Problem>();
     const overlaps = new Overlaps();
-    const slice = new Slice(deps.clock);
+    const slice = new TimeSlice(deps.clock);
     for (const path of paths) {
-      if (slice.isOver) await slice.giveTurn(options);
+      if (slice.isOver) await slice.yieldTurn(options);
       const owner = deps.claims.ownerOf(path);
       if (owner !== undefined && owner !== entry.path) {
         if (owner !== LEFT_OUT) overlaps.add(path, owner);

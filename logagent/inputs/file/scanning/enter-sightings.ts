@@ -1,4 +1,4 @@
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { statOf } from "../disk/stat-of.ts";
 import type { Findings } from "../finding/findings.ts";
 import type { HeldFiles } from "../held/held-files.ts";
@@ -24,13 +24,13 @@ export async function enterSightings(
   const { lanes } = held;
   const { entry, deps, timing } = held.context;
   const nowMs = deps.clock.monotonicMs();
-  const slice = new Slice(deps.clock);
+  const slice = new TimeSlice(deps.clock);
   const startsAtEnd = entry.from === "end" && !deps.checkpoints.wasApplied(entry.path);
   const moment = { ...options, nowMs };
   // Known generations come first, so that new ones find their places among fresh ages.
   for (const generation of [...lanes.generations]) {
     update(generation, sightings.get(generation.key), held, moment);
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
   }
   const unopened = new Set<Lane>();
   const taken = new Set<string>();
@@ -45,7 +45,7 @@ export async function enterSightings(
       startsAtEnd && sighting.isMatched && deps.beginning?.keys.has(sighting.key) !== false;
     unopened.add(lanes.of(generation));
     if (sighting.place.kind === "taken") taken.add(sighting.lane);
-    if (slice.isOver) await slice.giveTurn(options);
+    if (slice.isOver) await slice.yieldTurn(options);
   }
   if (options.hasSearched) lanes.awaitHandovers(taken, nowMs);
   if (taken.size > 0) timing.nextSearchMs = 0;

@@ -1,5 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -61,9 +61,9 @@ export class Scanner {
    */
   async openMore({ signal }: Abortable): Promise<void> {
     const { deps, timing } = this.#context;
-    const slice = new Slice(deps.clock);
+    const slice = new TimeSlice(deps.clock);
     for (const step of this.#turnedAway) {
-      if (slice.isOver) await slice.giveTurn();
+      if (slice.isOver) await slice.yieldTurn();
       if (signal.aborted) return;
       if (!this.#askForTurn(step.generation, false)) continue;
       this.#turnedAway.delete(step);
@@ -108,10 +108,10 @@ export class Scanner {
 
   async #act({ steps, findings: { unsureLanes } }: ScanPlan, options: Abortable): Promise<void> {
     const { clock, openFiles } = this.#context.deps;
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     this.#visitsLeft = VISITS_MAX;
     for (const step of steps) {
-      if (slice.isOver) await slice.giveTurn(options);
+      if (slice.isOver) await slice.yieldTurn(options);
       const { generation } = step;
       const isUnsure = unsureLanes.has(generation.lane);
       const isPutOff = isUnsure && (this.#unsureScans.get(generation.lane) ?? 0) < UNSURE_SCANS_MAX;

@@ -1,4 +1,4 @@
-import { Slice } from "../../../../base/async/slice.ts";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { SCAN_MS, SEARCH_MS } from "../context/scan-timing.ts";
 import type { SourceContext } from "../context/source-context.ts";
@@ -78,10 +78,10 @@ export class Survey {
       return nothingNew;
     }
     await renewIdentities(present, held, options);
-    const slice = new Slice(clock);
+    const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
       findings.sightings.set(key, sightMatch(key, file, held));
-      if (slice.isOver) await slice.giveTurn(options);
+      if (slice.isOver) await slice.yieldTurn(options);
     }
     const hasSearched = this.#isSearchDue || this.#differsFromLanes(findings);
     if (hasSearched)

@@ -1,5 +1,5 @@
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
-import { clearPathsBefore } from "../../../../base/patterns/rotated-names.ts";
+import { unambiguousLivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
@@ -124,7 +124,7 @@ export class FileClaims {
     }
     if (!isLeftOut) return undefined;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
-    return clearPathsBefore(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
+    return unambiguousLivePaths(path).some((one) => this.#isShipped(one)) ? undefined : LEFT_OUT;
   }
 
   #isShipped(path: string): boolean {

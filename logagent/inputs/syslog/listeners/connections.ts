@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { invariant } from "../../../../base/invariant.ts";
-import { LogLimits } from "../../../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../../../base/log/rate-limiter.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
 import { type Intake, peerOf } from "./intake.ts";
@@ -28,7 +28,7 @@ interface Connection {
 /** The open connections of one port. Reading pauses when the intake is short of headroom, and resumes in FIFO order. */
 export class Connections {
   readonly #intake: Intake;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   /** In LRU order: the longest idle comes first. */
   readonly #all = new Set<Connection>();
   /** Paused connections, in the order in which they resume. */
@@ -39,7 +39,7 @@ export class Connections {
 
   constructor(intake: Intake) {
     this.#intake = intake;
-    this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: TLS_LOG_MS });
+    this.#logLimits = new LogRateLimiter({ clock: intake.clock, intervalMs: TLS_LOG_MS });
   }
 
   add(socket: Socket): void {

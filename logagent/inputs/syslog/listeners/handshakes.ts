@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
-import { LogLimits } from "../../../../base/log/rate-limiter.ts";
+import { LogRateLimiter } from "../../../../base/log/rate-limiter.ts";
 import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
@@ -24,7 +24,7 @@ export class Handshakes {
   readonly #files: SyslogTls;
   readonly #intake: Intake;
   readonly #onSecure: (socket: TLSSocket) => void;
-  readonly #logLimits: LogLimits;
+  readonly #logLimits: LogRateLimiter;
   readonly #waiting = new Set<Socket>();
   /** Keyed by {@link keyOf}, because Node doesn't expose the TCP socket under a TLS socket. */
   readonly #inProgress = new Map<string, Socket>();
@@ -34,7 +34,7 @@ export class Handshakes {
     this.#files = files;
     this.#intake = intake;
     this.#onSecure = onSecure;
-    this.#logLimits = new LogLimits({ clock: intake.clock, intervalMs: REFUSAL_LOG_MS });
+    this.#logLimits = new LogRateLimiter({ clock: intake.clock, intervalMs: REFUSAL_LOG_MS });
   }
 
   /** Reloads the TLS files if they changed. Throws ListenError if they are invalid and none were loaded before. */

@@ -8,7 +8,7 @@ import { dial } from "../../../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../../../base/net/http-request.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
-import { jsonOf } from "../../../../base/text/json.ts";
+import { tryParseJson } from "../../../../base/text/json.ts";
 import { DeliveryError } from "../../destination.ts";
 import { rootCause, tlsFileError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
@@ -84,7 +84,7 @@ export class OauthTokens {
         socket,
         signal: AbortSignal.any([signal, timeout]),
       });
-      const body = jsonOf(await textOf(response));
+      const body = tryParseJson(await textOf(response));
       const grant = grantSchema.safeParse(body).data;
       if (grant === undefined)
         throw new Error(

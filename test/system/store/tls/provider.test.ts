@@ -24,8 +24,8 @@ async function sideOf(authority: Authority, holder: string, more: Partial<TlsSet
   const settings: TlsSettings = {
     own,
     dialing: own,
-    authorities: named(authority.ca),
-    revoked: undefined,
+    ca: named(authority.ca),
+    crl: undefined,
     requiresCertificate: true,
     allowedNames: [],
     allowedHosts: [],
@@ -104,7 +104,7 @@ test("TlsAcceptor.accept() logs the address of a client whose certificate is not
   const [authority, foreign] = await Promise.all([Authority.make(), Authority.make()]);
   const serving = await sideOf(authority, "members/m1");
   using port = await serve(serving);
-  await assert.rejects(port.dial(await sideOf(foreign, "root", { authorities: named(authority.ca) })));
+  await assert.rejects(port.dial(await sideOf(foreign, "root", { ca: named(authority.ca) })));
   await eventually(() => assert.equal(serving.logs.length, 1));
   assert.partialDeepStrictEqual(serving.logs[0], {
     remote: HOST,

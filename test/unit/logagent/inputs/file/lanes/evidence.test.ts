@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { GenerationName } from "../../../../../../base/patterns/rotated-names.ts";
-import { namesBefore, unmarkedNamesBefore } from "../../../../../../base/patterns/rotated-names.ts";
+import { parseRotatedName, parseUnmarkedName } from "../../../../../../base/patterns/rotated-names.ts";
 import type { Verdict } from "../../../../../../logagent/inputs/file/lanes/evidence.ts";
 import { judgeSuspects } from "../../../../../../logagent/inputs/file/lanes/evidence.ts";
 
@@ -114,7 +114,7 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Verdict["k
 ];
 
 function nameOf(path: string): GenerationName {
-  const name = [...namesBefore(path), ...unmarkedNamesBefore(path)].find(
+  const name = [...parseRotatedName(path), ...parseUnmarkedName(path)].find(
     ({ before }) => before === "app.log",
   );
   assert.ok(name !== undefined, `${path} is named after app.log`);
