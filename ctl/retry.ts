@@ -1,6 +1,6 @@
-import { type Clock, systemClock } from "../base/clock.ts";
+import { type Clock, systemClock } from "../base/async/clock.ts";
 import { ClientError } from "../store/client/client-error.ts";
-import type { CallOptions } from "../store/client/operations.ts";
+import type { CallOptions } from "../store/client/types.ts";
 
 /** Delay between attempts. Each attempt has its own timeout. */
 const RETRY_DELAY_MS = 500;

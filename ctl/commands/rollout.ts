@@ -91,7 +91,7 @@ async function status({ session, context }: Run, { owner }: Flags): Promise<void
   if (owner !== undefined && (await rolloutOf(context, owner)) === undefined) {
     const { moments: items } = await readTimeline(context, owner);
     const last = items.findLast((item) => item.outcome !== "by hand");
-    const own = { state: undefined, steerer: undefined, observed: undefined, last };
+    const own = { state: undefined, driver: undefined, observed: undefined, last };
     return session.io.out(
       session.formatName === "json" ? statusJson(own) : statusText(own, ownerName(owner)),
     );

@@ -98,7 +98,7 @@ export function identityReports(
     else if (folder.duplicateKeys.length < DUPLICATES_MAX) folder.duplicateKeys.push(kv);
   }
   const missingList = fleet.areGroupsHidden ? () => undefined : missingListCheck(fleet);
-  const context = { fleet, nowMs, listless: missingList, lists: listsCache(fleet) };
+  const context = { fleet, nowMs, missingList, lists: listsCache(fleet) };
   const reports = new Map<string, readonly AgentReport[]>();
   for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
   return reports;

@@ -35,7 +35,7 @@ export function checkChanges(
   }));
   const bad = lists.flatMap(({ checked, ...list }) => ("problem" in checked ? { ...list, ...checked } : []));
   const listWarnings = lists.flatMap(({ checked, same }) =>
-    "value" in checked && checked.value.length > 0 ? { same, slips: checked.value } : [],
+    "value" in checked && checked.value.length > 0 ? { same, warnings: checked.value } : [],
   );
   const crowded = changes.filter(({ diff }) => "groupsAfter" in diff && diff.groupsAfter.length > GROUPS_MAX);
   return {
@@ -47,7 +47,7 @@ export function checkChanges(
       ...(prune ? [] : missingFields(changes, file)),
     ],
     warnings: firstOf(listWarnings, "slips", (list) =>
-      list.slips.map((warning) => `${ownerOf(list.same)}, ${warning}`),
+      list.warnings.map((warning) => `${ownerOf(list.same)}, ${warning}`),
     ),
     badKeys: new Set([...bad.flatMap(({ same }) => same), ...crowded].map(({ key }) => key)),
   };

@@ -4,7 +4,7 @@ import { actionOf } from "./plan-text.ts";
 import type { QueryResults } from "./query-hosts.ts";
 
 /** The plan for `-w json`. docs/fleet-file.md lists the fields. */
-export function planJson(plan: Plan, responses?: QueryResults): object {
+export function planJson(plan: Plan, results?: QueryResults): object {
   const { fleet, changes, reach, unnamed, warnings, refusals } = plan;
   return {
     revision: fleet.revision,
@@ -17,15 +17,15 @@ export function planJson(plan: Plan, responses?: QueryResults): object {
     unnamed,
     warnings,
     refusals,
-    matches: responses && {
-      entries: responses.entries.map(({ group, entry, hosts, responses }) => ({
+    matches: results && {
+      entries: results.entries.map(({ group, entry, hosts, responses }) => ({
         group,
         ...entry,
         hosts,
         answers: responses,
       })),
-      silent: responses.silent,
-      failure: responses.failure,
+      silent: results.silent,
+      failure: results.failure,
     },
   };
 }

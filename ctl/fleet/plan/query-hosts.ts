@@ -52,7 +52,7 @@ export async function queryHosts({ entries, byHost }: Queries, options: QueryOpt
       return matches === undefined ? [] : [{ ip, ...matches }];
     });
   return {
-    entries: entries.map((queried) => ({ ...queried, answers: responsesFor(queried) })),
+    entries: entries.map((queried) => ({ ...queried, responses: responsesFor(queried) })),
     silent: failure === undefined ? [...byHost.keys()].filter((ip) => !responses.has(ip)).sort(byName) : [],
     failure,
   };

@@ -139,10 +139,10 @@ function findings(
     const why = `${share} ${description}: ${someOf(affected.map(({ ip }) => ip))}. ${first.ip}: ${first.detail}`;
     const failure = { gate: name, why };
     if (affected.length <= allowed(gates[name], reached.length))
-      return { ...failure, excuse: "within the limit" };
+      return { ...failure, toleratedBecause: "within the limit" };
     const alike = others.filter((host) => check(host, gates) !== undefined).length;
     const isCommon = alike > 0 && 2 * (alike / others.length) >= affected.length / reached.length;
-    return isCommon ? { ...failure, excuse: "as on hosts that are not reached" } : failure;
+    return isCommon ? { ...failure, toleratedBecause: "as on hosts that are not reached" } : failure;
   });
 }
 

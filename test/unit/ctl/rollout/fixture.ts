@@ -110,7 +110,7 @@ export class Fixture {
 
   async assertOnlyHistoryIsLeft(): Promise<void> {
     const keys = rolloutKeys(this.prefix);
-    const { state, driver: steerer } = await readRolloutSnapshot(this.ports());
+    const { state, driver } = await readRolloutSnapshot(this.ports());
     const staged = Object.keys(await this.values()).filter((name) => /\.next$|\/rollout$/.test(name));
     const idsIn = async (folder: string) =>
       new Set(
@@ -120,8 +120,8 @@ export class Fixture {
       );
     const orphans = [...(await idsIn(keys.edits)).difference(await idsIn(keys.changes))];
     assert.deepEqual(
-      { state, steerer, staged, orphans },
-      { state: undefined, steerer: undefined, staged: [], orphans: [] },
+      { state, driver, staged, orphans },
+      { state: undefined, driver: undefined, staged: [], orphans: [] },
     );
   }
 }
