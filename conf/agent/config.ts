@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { LOG_LEVELS } from "../../base/log/logger.ts";
-import { asWritten, BUILT_IN_VARIABLES, fillIn, variablesIn } from "../collect/variables.ts";
+import { BUILT_IN_VARIABLES, formatVariables, interpolate, variablesIn } from "../collect/variables.ts";
 import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
 import { readWord } from "../schema/coerce.ts";
 import { transactionsSection } from "./transactions.ts";
@@ -354,8 +354,8 @@ function checkClientId(
   const refuse = (message: string) =>
     context.addIssue({ code: "custom", path: ["sink", "clientId"], message });
   if (variablesIn(clientId).some((name) => !known.includes(name.toLowerCase())))
-    refuse(`only variables that this agent has: ${asWritten(known)}`);
-  else if (fillIn(clientId, own).length > CLIENT_ID_LENGTH_MAX)
+    refuse(`only variables that this agent has: ${formatVariables(known)}`);
+  else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)
     refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters with its variables filled in`);
 }
 

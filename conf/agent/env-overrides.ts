@@ -1,8 +1,8 @@
 import { redactName } from "../../base/text/redact.ts";
-import { readSpelled, splitList } from "../schema/coerce.ts";
+import { coerceValue, splitList } from "../schema/coerce.ts";
 import { isQuoted, variableText, withoutLineEnd } from "../schema/env-values.ts";
 import { isSecretField } from "../schema/field-issues.ts";
-import { folderAsWritten } from "../schema/legacy-data-dir.ts";
+import { legacyDataDir } from "../schema/legacy-data-dir.ts";
 import { type LeafField, leafFields } from "../schema/schema-fields.ts";
 import { agentConfigSchema } from "./config.ts";
 
@@ -45,16 +45,16 @@ export function readOverrides(env: Readonly<Record<string, string | undefined>>)
       continue;
     }
     if (isSecretField(field.path) && isQuoted(text)) quoted.push(variable);
-    overrides.push({ variable, path: field.path, value: meantBy(field, text) });
+    overrides.push({ variable, path: field.path, value: cleanValue(field, text) });
   }
   return { overrides, unknown, quoted };
 }
 
-function meantBy(field: LeafField, text: string): unknown {
+function cleanValue(field: LeafField, text: string): unknown {
   if (isSecretField(field.path)) return withoutLineEnd(text);
   const meant = variableText(text);
-  if (field.path[0] === "dataDir") return folderAsWritten(text, meant);
-  return field.kind === "list" ? listOf(meant) : readSpelled(field, meant);
+  if (field.path[0] === "dataDir") return legacyDataDir(text, meant);
+  return field.kind === "list" ? listOf(meant) : coerceValue(field, meant);
 }
 
 /** Accepts `a,b`, `["a","b"]` and `[a, b]`. */

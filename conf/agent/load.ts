@@ -1,17 +1,17 @@
 import { readFile } from "node:fs/promises";
 import { CodedError, fileProblem } from "../../base/errors.ts";
-import { allowSlips } from "../collect/warnings.ts";
+import { allowWarnings } from "../collect/warnings.ts";
 import { prefixOfTemplate, reservedIdentity } from "../fleet/keys.ts";
-import { readSpelled } from "../schema/coerce.ts";
+import { coerceValue } from "../schema/coerce.ts";
 import { decodeText } from "../schema/decode-text.ts";
 import { type FieldIssue, parseFields } from "../schema/field-issues.ts";
 import { fieldNamesAt, leafFields } from "../schema/schema-fields.ts";
-import { missingBlank } from "../schema/syntax-hints.ts";
+import { missingSpaceHint } from "../schema/syntax-hints.ts";
 import { readYaml, type YamlText } from "../schema/yaml.ts";
 import { controlCharacters, misplacedCredentials, sharedIdentity } from "./checks.ts";
 import { type AgentConfig, agentConfigSchema } from "./config.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
-import { ownPathSlips, withAbsolutePaths } from "./paths.ts";
+import { ownPathWarnings, withAbsolutePaths } from "./paths.ts";
 import { mergedVariables } from "./variables.ts";
 
 /** An additional check on a config that has passed the schema. */
@@ -50,7 +50,7 @@ export function parseAgentConfig(
   const yaml = readYaml(file.text, { keepsSpelling: true });
   if ("problem" in yaml) throw badFile(file.path, [yaml.problem]);
   const { overrides, unknown, quoted } = readOverrides(env);
-  const written = asMeant(toObject(file.path, yaml));
+  const written = coerceOptions(toObject(file.path, yaml));
   const input = withOverrides(written, overrides);
   const parsed = parseFields(agentConfigSchema, input, { hasSecrets: true });
   const badFields = (issues: readonly FieldIssue[]) =>
@@ -63,7 +63,7 @@ export function parseAgentConfig(
   if (misplaced.length > 0) throw badFields(misplaced);
   if (parsed.kind === "invalid") throw badFields(parsed.issues);
   const config = withAbsolutePaths(parsed.value, file.path);
-  const issues = [...controlCharacters(written), ...groupsWithoutPlace(config), ...check(config)];
+  const issues = [...controlCharacters(written), ...groupsUnsupportedByKey(config), ...check(config)];
   if (issues.length > 0) throw badFields(issues);
   const reserved = reservedIdentity(config.ip);
   const variableWarnings = [
@@ -78,13 +78,13 @@ export function parseAgentConfig(
       ...variableWarnings,
       ...sharedIdentity(config),
       ...(reserved === undefined ? [] : [`Choose another ip: ${reserved}`]),
-      ...allowSlips(config),
-      ...ownPathSlips(config),
+      ...allowWarnings(config),
+      ...ownPathWarnings(config),
     ],
   };
 }
 
-function groupsWithoutPlace({ groups, store }: AgentConfig): readonly FieldIssue[] {
+function groupsUnsupportedByKey({ groups, store }: AgentConfig): readonly FieldIssue[] {
   if (groups.length === 0 || prefixOfTemplate(store.key) !== undefined) return [];
   const sentence = `field "groups" needs a store.key with "/%s/" in it, because groups lie beside the folders of the agents`;
   return [{ path: ["groups"], sentence }];
@@ -110,24 +110,27 @@ async function readText(path: string): Promise<string> {
 function toObject(path: string, { value, placeOf: place }: YamlText): Record<string, unknown> {
   const object = value ?? {};
   if (typeof object === "object" && !Array.isArray(object)) return object as Record<string, unknown>;
-  const slip = typeof value === "string" ? missingBlank(value) : undefined;
-  if (slip !== undefined) throw badFile(path, [`${place([])}: ${slip}`]);
+  const hint = typeof value === "string" ? missingSpaceHint(value) : undefined;
+  if (hint !== undefined) throw badFile(path, [`${place([])}: ${hint}`]);
   // Don't echo the value: this may be the wrong file, such as a password file.
   const found = Array.isArray(value) ? "a list" : "a single value";
   throw badFile(path, [`the file holds ${found}, expected fields such as "store:" and "sink:"`]);
 }
 
 /** Coerces each option to its type. A section whose options are all commented out is null in YAML, and gets its defaults. */
-function asMeant(object: Record<string, unknown>, path: readonly string[] = []): Record<string, unknown> {
+function coerceOptions(
+  object: Record<string, unknown>,
+  path: readonly string[] = [],
+): Record<string, unknown> {
   const options = Object.entries(object).map(([name, value]): [string, unknown] => {
     const at = [...path, name];
     if (fieldNamesAt(agentConfigSchema, at).length === 0) {
       const field = OPTIONS.get(at.join("."));
-      return [name, field === undefined ? value : readSpelled(field, value)];
+      return [name, field === undefined ? value : coerceValue(field, value)];
     }
     if (value === null) return [name, {}];
     const isObject = typeof value === "object" && !Array.isArray(value);
-    return [name, isObject ? asMeant(value as Record<string, unknown>, at) : value];
+    return [name, isObject ? coerceOptions(value as Record<string, unknown>, at) : value];
   });
   return Object.fromEntries(options);
 }

@@ -28,11 +28,11 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
 }
 
 /** Warns about folder options with an unexpanded variable, such as `$HOME`. */
-export function ownPathSlips({ dataDir, sink }: AgentConfig): readonly string[] {
+export function ownPathWarnings({ dataDir, sink }: AgentConfig): readonly string[] {
   const folders = { dataDir, ...(sink.type === "file" && { "sink.path": sink.path }) };
   return Object.entries(folders).flatMap(([option, folder]) => {
-    const slip = needlessVariable(folder);
-    return slip === undefined ? [] : [`Option ${option} is ${JSON.stringify(folder)}: ${slip}`];
+    const warning = needlessVariable(folder);
+    return warning === undefined ? [] : [`Option ${option} is ${JSON.stringify(folder)}: ${warning}`];
   });
 }
 

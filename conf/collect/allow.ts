@@ -16,9 +16,9 @@ interface Allowed {
 export function insideAllow(allow: Allowed): EntryCheck<FileEntry> {
   const isInside = coverOf(allow);
   return ({ path }) => {
-    const answer = isInside(path);
-    if (answer instanceof GlobError) return { refusal: `the path cannot be used: ${answer.why}` };
-    if (answer) return {};
+    const result = isInside(path);
+    if (result instanceof GlobError) return { refusal: `the path cannot be used: ${result.why}` };
+    if (result) return {};
     const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
     return {
       refusal: `the path is not inside allow, ${expected}${folderHint(path, allow)}`,
@@ -32,13 +32,13 @@ export function journalInsideAllow(allow: Allowed): EntryCheck<JournalEntry> {
   const isInside = coverOf(allow);
   return ({ journal: { directory = JOURNAL_DIRECTORY_DEFAULT } }) => {
     const files = `${escapeGlob(directory.replace(/\/+$/, ""))}/**`;
-    const answer = isInside(files);
+    const result = isInside(files);
     const subject = `the journal's folder ${shownValue(directory)}`;
-    if (answer instanceof GlobError) return { refusal: `${subject} cannot be used: ${answer.why}` };
-    if (answer) return {};
-    const mend = `add ${JSON.stringify(files)} to allow in the agent's file`;
+    if (result instanceof GlobError) return { refusal: `${subject} cannot be used: ${result.why}` };
+    if (result) return {};
+    const fix = `add ${JSON.stringify(files)} to allow in the agent's file`;
     return {
-      refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${mend}`,
+      refusal: `${subject} is not inside allow, which is ${allow.patterns.join(" and ")}: ${fix}`,
       isOutsideAllow: true,
     };
   };

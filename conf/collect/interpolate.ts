@@ -7,11 +7,11 @@ import { type Entry, isFileEntry, type MessageEntry } from "./entry.ts";
 import { journalField, journalPath } from "./inputs/journal.ts";
 import { syslogField, syslogPath } from "./inputs/syslog.ts";
 import type { EntryFinding } from "./parse-config.ts";
-import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodStandIns } from "./pod-variables.ts";
+import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodPlaceholders } from "./pod-variables.ts";
 import {
-  asWritten,
   BUILT_IN_VARIABLES,
-  fillIn,
+  formatVariables,
+  interpolate,
   TEXT_KEY,
   type Variables,
   variablesIn,
@@ -23,7 +23,7 @@ const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
 const POD_HINT = ` (the names of a pod are known in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
 
 /** The interpolated entry, or the original one if there is a refusal. */
-export interface FilledEntry extends EntryFinding {
+export interface InterpolatedEntry extends EntryFinding {
   readonly entry: Entry;
 }
 
@@ -35,25 +35,29 @@ export interface FilledEntry extends EntryFinding {
  * `pathPattern`. With `isLastGood`, unknown variables in the path are only a warning, because the entry may have run on
  * a version without variables.
  */
-export function fillEntry(entry: Entry, variables: Variables, { isLastGood = false } = {}): FilledEntry {
-  const ofAgent = withoutPodStandIns(variables);
-  if (!isFileEntry(entry)) return fillMessageEntry(entry, ofAgent);
+export function interpolateEntry(
+  entry: Entry,
+  variables: Variables,
+  { isLastGood = false } = {},
+): InterpolatedEntry {
+  const ofAgent = withoutPodPlaceholders(variables);
+  if (!isFileEntry(entry)) return interpolateMessageEntry(entry, ofAgent);
   const names = entry.pathPattern === undefined ? podVariablesIn(entry, ofAgent) : [];
-  const pathPattern = names.length === 0 ? undefined : podPattern(fillIn(entry.path, ofAgent), names);
-  if (pathPattern === undefined) return fillTexts(entry, ofAgent, isLastGood);
+  const pathPattern = names.length === 0 ? undefined : podPattern(interpolate(entry.path, ofAgent), names);
+  if (pathPattern === undefined) return interpolateFields(entry, ofAgent, isLastGood);
   if (!names.every((name) => variables.has(name))) {
-    const refusal = `the agent is too old to find ${asWritten(names)} in the path of a pod's log: update it, or write a "pathPattern"`;
+    const refusal = `the agent is too old to find ${formatVariables(names)} in the path of a pod's log: update it, or write a "pathPattern"`;
     return { entry, refusal };
   }
-  const filled = fillTexts({ ...entry, pathPattern }, ofAgent, isLastGood);
+  const filled = interpolateFields({ ...entry, pathPattern }, ofAgent, isLastGood);
   return filled.refusal === undefined ? filled : { ...filled, entry };
 }
 
 /** Its path is not a glob. It is derived again from the interpolated `journal` or `syslog` field. */
-function fillMessageEntry(entry: MessageEntry, variables: Variables): FilledEntry {
-  const source = fillSource(entry, variables);
+function interpolateMessageEntry(entry: MessageEntry, variables: Variables): InterpolatedEntry {
+  const source = interpolateSource(entry, variables);
   if ("refusal" in source) return { entry, ...source };
-  const filled = fillTexts({ ...source.entry, path: "" }, variables, false);
+  const filled = interpolateFields({ ...source.entry, path: "" }, variables, false);
   return {
     ...filled,
     entry: filled.refusal === undefined ? { ...filled.entry, path: source.entry.path } : entry,
@@ -67,7 +71,7 @@ function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): read
   return POD_VARIABLES.filter((name) => used.includes(name) && !ofAgent.has(name));
 }
 
-function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): FilledEntry {
+function interpolateFields(entry: Entry, variables: Variables, isLastGood: boolean): InterpolatedEntry {
   const groups = entry.pathPattern === undefined ? [] : compileGroups(entry.pathPattern).names;
   const ofFile = new Set(groups.map((name) => name.toLowerCase()));
   const known = new Set([...variables.keys(), ...ofFile]);
@@ -76,7 +80,7 @@ function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): Fil
   if (refusal !== undefined) return { entry, refusal };
   // A `pathPattern` group shadows an agent variable with the same name.
   const own = new Map([...variables].filter(([name]) => !ofFile.has(name)));
-  const fill = (text: string) => fillIn(text, own, { isPartial: ofFile.size > 0 });
+  const fill = (text: string) => interpolate(text, own, { isPartial: ofFile.size > 0 });
   const topic = fill(entry.topic);
   const expected = expectedOfTopic(ofFile.size > 0 ? `${withoutVariables(topic)}x` : topic);
   if (expected !== undefined) {
@@ -87,8 +91,8 @@ function fillTexts(entry: Entry, variables: Variables, isLastGood: boolean): Fil
   return {
     entry: {
       ...entry,
-      path: fillIn(entry.path, names),
-      excludePaths: entry.excludePaths.map((path) => fillIn(path, names)),
+      path: interpolate(entry.path, names),
+      excludePaths: entry.excludePaths.map((path) => interpolate(path, names)),
       topic,
       key: isText(entry.key) ? TEXT_KEY + fill(entry.key) : entry.key,
       fields: Object.fromEntries(fields),
@@ -110,7 +114,7 @@ function pathRefusal({ path, excludePaths }: Entry, variables: Variables): strin
     if (unknown !== undefined) return `field "${name}" has ${unknown}`;
     const inClass = [...text.matchAll(CLASS)].flatMap(([part]) => variablesIn(part));
     if (inClass.length === 0) continue;
-    return `field "${name}" has ${asWritten(inClass)} in brackets, which stand for one character; for brackets of a name write "\\[" and "\\]"`;
+    return `field "${name}" has ${formatVariables(inClass)} in brackets, which stand for one character; for brackets of a name write "\\[" and "\\]"`;
   }
   return undefined;
 }
@@ -136,7 +140,7 @@ function likeEnvironment({ path, topic, key }: Entry, variables: Variables): rea
     const own = name.toLowerCase();
     if (name === own || !BUILT_IN_VARIABLES.includes(own) || !variables.has(own)) return [];
     const value = shownValue(variables.get(own));
-    return [`the variable ${asWritten([name])} is ${asWritten([own])}, ${value} here`];
+    return [`the variable ${formatVariables([name])} is ${formatVariables([own])}, ${value} here`];
   });
 }
 
@@ -151,24 +155,24 @@ function unknownIn(text: string, known: ReadonlySet<string>): string | undefined
   if (unknown.length === 0) return undefined;
   const what = unknown.length === 1 ? "the unknown variable" : "the unknown variables";
   const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase())) ? POD_HINT : "";
-  return `${what} ${asWritten(unknown)}, known are ${asWritten(known)}${hint}`;
+  return `${what} ${formatVariables(unknown)}, known are ${formatVariables(known)}${hint}`;
 }
 
 const journalSource = z.object({ journal: journalField });
 const syslogSource = z.object({ syslog: syslogField });
 
-export type FilledSource = { readonly entry: MessageEntry } | { readonly refusal: string };
+export type InterpolatedSource = { readonly entry: MessageEntry } | { readonly refusal: string };
 
 /** Interpolates the `journal` or `syslog` field, validates it again, and derives the new path. */
-export function fillSource(entry: MessageEntry, variables: Variables): FilledSource {
+export function interpolateSource(entry: MessageEntry, variables: Variables): InterpolatedSource {
   const source = entry.journal ?? entry.syslog;
   const used = Object.values(source).flat().map(String).flatMap(variablesIn);
   const unknown = used.filter((name) => !variables.has(name.toLowerCase()));
   if (unknown.length > 0) {
     const field = entry.journal === undefined ? "syslog" : "journal";
-    const known = asWritten(variables.keys());
+    const known = formatVariables(variables.keys());
     return {
-      refusal: `field "${field}" has the unknown variable ${asWritten(unknown.slice(0, 1))}, known are ${known}`,
+      refusal: `field "${field}" has the unknown variable ${formatVariables(unknown.slice(0, 1))}, known are ${known}`,
     };
   }
   if (entry.journal !== undefined) {
@@ -177,7 +181,7 @@ export function fillSource(entry: MessageEntry, variables: Variables): FilledSou
     const { journal } = parsed.value;
     return { entry: { ...entry, journal, path: journalPath(journal) } };
   }
-  const listen = withBrackets(fillIn(entry.syslog.listen, variables));
+  const listen = withBrackets(interpolate(entry.syslog.listen, variables));
   // The schema would accept this, taking it for a value that is not interpolated yet.
   if (variablesIn(listen).length > 0)
     return {
@@ -192,7 +196,7 @@ export function fillSource(entry: MessageEntry, variables: Variables): FilledSou
 function filled(fields: object, variables: Variables): object {
   const fill = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(fill);
-    return typeof value === "string" ? fillIn(value, variables) : value;
+    return typeof value === "string" ? interpolate(value, variables) : value;
   };
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, fill(value)]));
 }
@@ -202,6 +206,6 @@ function withBrackets(listen: string): string {
   return listen.replace(/\/\/([\da-f.]*:[\da-f.:]*)(:\d+)$/i, "//[$1]$2").replace(/\[([\d.]+)\]/, "$1");
 }
 
-function refused({ issues }: Extract<Parsed<unknown>, { kind: "invalid" }>): FilledSource {
+function refused({ issues }: Extract<Parsed<unknown>, { kind: "invalid" }>): InterpolatedSource {
   return { refusal: `with its variables, ${issues.map(({ sentence }) => sentence).join(", and ")}` };
 }

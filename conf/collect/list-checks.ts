@@ -6,7 +6,7 @@ import { type Entry, type FileEntry, isFileEntry } from "./entry.ts";
 import { compileExcluded, excludedPaths } from "./excluded-paths.ts";
 import { deliveryRefusal } from "./inputs/file.ts";
 import { TakenPorts } from "./inputs/syslog.ts";
-import { fillEntry } from "./interpolate.ts";
+import { interpolateEntry } from "./interpolate.ts";
 import type { EntryCheck, EntryFinding } from "./parse-config.ts";
 import type { Variables } from "./variables.ts";
 
@@ -31,7 +31,7 @@ export function listChecks(
 ): readonly EntryCheck[] {
   const findingsOf = checksByKind({ patterns: allow });
   const check: EntryCheck = (entry) => {
-    const { entry: filled, refusal, warnings = [] } = fillEntry(entry, variables, options);
+    const { entry: filled, refusal, warnings = [] } = interpolateEntry(entry, variables, options);
     if (refusal !== undefined) return { refusal };
     const findings: readonly EntryFinding[] = [
       ...findingsOf(filled),

@@ -4,7 +4,7 @@ import {
   type MergedList,
   mergeLists,
   type PlacedEntry,
-  type WrittenList,
+  type RawList,
 } from "../fleet/merge-lists.ts";
 import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
@@ -14,7 +14,13 @@ import { TakenPorts } from "./inputs/syslog.ts";
 import { parseEntry } from "./parse-entry.ts";
 import { isSection, MESSAGE_SOURCES, messageSourceOf } from "./raw-entry.ts";
 import type { Variables } from "./variables.ts";
-import { filterSlips, journalFiles, pathSlips, pathsAmongPatterns, ruleSlips } from "./warnings.ts";
+import {
+  journalFiles,
+  journalFilterWarnings,
+  pathsAmongPatterns,
+  pathWarnings,
+  ruleWarnings,
+} from "./warnings.ts";
 
 /** The maximum number of entries in a collect config. */
 export const ENTRIES_MAX = 10_000;
@@ -39,7 +45,7 @@ export interface EntryFinding {
 export type EntryCheck<Kind = Entry> = (entry: Kind) => EntryFinding;
 
 /** One reason to reject a config. */
-export interface Mistake {
+export interface ConfigIssue {
   readonly message: string;
   /** Identifies the issue without entry numbers, which shift when other entries are added or removed. */
   readonly key: string;
@@ -48,16 +54,16 @@ export interface Mistake {
 
 /** An invalid collect config. The message lists the first ten issues. */
 export class CollectConfigError extends CodedError<"EBADCONFIG"> {
-  readonly mistakes: readonly Mistake[];
+  readonly issues: readonly ConfigIssue[];
 
-  constructor(mistakes: readonly Mistake[]) {
-    const shown = mistakes.slice(0, SHOWN_ISSUES_MAX).map(({ message }) => message);
-    const more = mistakes.length - shown.length;
+  constructor(issues: readonly ConfigIssue[]) {
+    const shown = issues.slice(0, SHOWN_ISSUES_MAX).map(({ message }) => message);
+    const more = issues.length - shown.length;
     super(
       "EBADCONFIG",
       `Cannot use collect config: ${shown.join("; ")}${more > 0 ? `; and ${more} more mistakes` : ""}`,
     );
-    this.mistakes = mistakes;
+    this.issues = issues;
   }
 }
 
@@ -88,12 +94,10 @@ export function parseLists(
   lists: readonly { readonly group: string | undefined; readonly value: Uint8Array }[],
   options: ParseOptions & { readonly variables?: Variables } = {},
 ): MergedConfig {
-  const written = lists.map(
-    ({ group, value }): WrittenList => ({ group, entries: readEntries(value, group) }),
-  );
+  const written = lists.map(({ group, value }): RawList => ({ group, entries: readEntries(value, group) }));
   const merged = mergeLists(written, options.variables);
   const { entries, warnings } = checkList(merged, options);
-  return { entries, warnings: [...warnings, ...offForNothing(merged)], merged };
+  return { entries, warnings: [...warnings, ...unusedOffWarnings(merged)], merged };
 }
 
 function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
@@ -103,21 +107,25 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
   const numbers = new Map(merged.off.map(({ path, number }) => [path, number]));
   const ports = new TakenPorts();
   const read = merged.entries.map((placed) => {
-    const rivalOf = (entry: Entry) => {
+    const conflictWith = (entry: Entry) => {
       const first = numbers.get(entry.path);
-      if (first !== undefined) return pathTwice(entry, first);
+      if (first !== undefined) return duplicatePathMessage(entry, first);
       numbers.set(entry.path, placed.number);
       return entry.syslog && ports.take(entry, nameOf(placed));
     };
-    const allChecks = [controlCharacterInPath, slipsIn, ...checks];
-    const { entry, refusals, warnings } = readEntry(placed.written, { rivalOf, checks: allChecks, isStored });
+    const allChecks = [controlCharacterInPath, entryWarnings, ...checks];
+    const { entry, refusals, warnings } = readEntry(placed.written, {
+      conflictWith,
+      checks: allChecks,
+      isStored,
+    });
     const named = (clause: string) => `${nameOf(placed)}: ${clause}`;
-    const mistakes = refusals.map((one) => ({
+    const issues = refusals.map((one) => ({
       ...one,
       message: named(one.message),
       key: JSON.stringify([placed.group, placed.path, one.key]),
     }));
-    return { entry, refusals: mistakes, warnings: warnings.map(named) };
+    return { entry, refusals: issues, warnings: warnings.map(named) };
   });
   const refusals = read.flatMap((one) => one.refusals);
   if (refusals.length > 0) throw new CollectConfigError(refusals);
@@ -127,19 +135,19 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
   };
 }
 
-function offForNothing(merged: MergedList): readonly string[] {
+function unusedOffWarnings(merged: MergedList): readonly string[] {
   return idleOffEntries(merged).map(
     (entry) => `${nameOf(entry)}: it turns nothing off, because no group of this host has just this path`,
   );
 }
 
-function pathTwice({ journal }: Entry, first: number): string {
+function duplicatePathMessage({ journal }: Entry, first: number): string {
   const hint = journal === undefined ? "" : ': give each its own "journal.name"';
   return `the same path is in entry ${first}, expected each path once${hint}`;
 }
 
 /** Explains why an entry still has `off`. Merging removes it if it is a boolean and the entry has a valid path. */
-function offMistakes({ off, ...fields }: Record<string, unknown>): readonly string[] {
+function offFieldErrors({ off, ...fields }: Record<string, unknown>): readonly string[] {
   const source = messageSourceOf(fields);
   const parsed = parseEntry(fields);
   const ofSource = parsed.kind === "invalid" ? parsed.issues.filter(({ path }) => path[0] === source) : [];
@@ -151,47 +159,51 @@ function offMistakes({ off, ...fields }: Record<string, unknown>): readonly stri
 function readEntry(
   written: unknown,
   {
-    rivalOf,
+    conflictWith,
     checks,
     isStored,
-  }: Required<ParseOptions> & { readonly rivalOf: (entry: Entry) => string | undefined },
+  }: Required<ParseOptions> & { readonly conflictWith: (entry: Entry) => string | undefined },
 ): {
   readonly entry: Entry | undefined;
-  readonly refusals: readonly Mistake[];
+  readonly refusals: readonly ConfigIssue[];
   readonly warnings: readonly string[];
 } {
   if (isSection(written) && "off" in written)
-    return { entry: undefined, refusals: offMistakes(written).map(mistake), warnings: [] };
-  const { entry: raw, warnings } = isStored ? withWordEdges(written) : { entry: written, warnings: [] };
+    return { entry: undefined, refusals: offFieldErrors(written).map(configIssue), warnings: [] };
+  const { entry: raw, warnings } = isStored ? withWordBoundaries(written) : { entry: written, warnings: [] };
   const parsed = parseEntry(raw);
   if (parsed.kind === "invalid") {
-    return { entry: undefined, refusals: parsed.issues.map((issue) => mistake(issue.sentence)), warnings };
+    return {
+      entry: undefined,
+      refusals: parsed.issues.map((issue) => configIssue(issue.sentence)),
+      warnings,
+    };
   }
   const entry = parsed.value;
-  const rival = rivalOf(entry);
-  if (rival !== undefined) return { entry, refusals: [{ message: rival, key: "duplicate" }], warnings };
+  const conflict = conflictWith(entry);
+  if (conflict !== undefined) return { entry, refusals: [{ message: conflict, key: "duplicate" }], warnings };
   const findings = checks.map((check) => check(entry));
   return {
     entry,
     refusals: findings.flatMap(({ refusal, isOutsideAllow }) =>
-      refusal === undefined ? [] : { ...mistake(refusal), isOutsideAllow },
+      refusal === undefined ? [] : { ...configIssue(refusal), isOutsideAllow },
     ),
     warnings: [...warnings, ...findings.flatMap((finding) => finding.warnings ?? [])],
   };
 }
 
-function slipsIn(entry: Entry): EntryFinding {
-  if (!isFileEntry(entry)) return { warnings: [...filterSlips(entry), ...ruleSlips(entry)] };
+function entryWarnings(entry: Entry): EntryFinding {
+  if (!isFileEntry(entry)) return { warnings: [...journalFilterWarnings(entry), ...ruleWarnings(entry)] };
   const excluded = entry.excludePaths.flatMap((pattern, index) =>
-    pathSlips(pattern).map((slip) => `excludePaths[${index}] is ${shownValue(pattern)}: ${slip}`),
+    pathWarnings(pattern).map((warning) => `excludePaths[${index}] is ${shownValue(pattern)}: ${warning}`),
   );
   return {
     warnings: [
-      ...pathSlips(entry.path),
+      ...pathWarnings(entry.path),
       ...excluded,
       ...journalFiles(entry),
       ...pathsAmongPatterns(entry),
-      ...ruleSlips(entry),
+      ...ruleWarnings(entry),
     ],
   };
 }
@@ -234,12 +246,12 @@ function nameOf({ group, number, path }: PlacedEntry): string {
   return path === undefined ? name : `${name} (${shownValue(path)})`;
 }
 
-function mistake(message: string): Mistake {
+function configIssue(message: string): ConfigIssue {
   return { message, key: message };
 }
 
 function badList(message: string): CollectConfigError {
-  return new CollectConfigError([mistake(message)]);
+  return new CollectConfigError([configIssue(message)]);
 }
 
 /** The entry fields that contain regexes, at any depth. */
@@ -249,7 +261,7 @@ const PATTERN_FIELDS = ["include", "exclude", "redact", "multiline"];
  * Converts backspaces in a stored entry's regexes to `\b`. Earlier versions accepted JSON's `"\b"`, which never
  * matched. A word boundary was intended, and rejecting the list now would stop all of its entries.
  */
-export function withWordEdges(entry: unknown): {
+export function withWordBoundaries(entry: unknown): {
   readonly entry: unknown;
   readonly warnings: readonly string[];
 } {
@@ -257,16 +269,16 @@ export function withWordEdges(entry: unknown): {
   if (typeof entry !== "object" || entry === null || Array.isArray(entry)) return { entry, warnings };
   const fields = Object.entries(entry).map(([name, value]) => {
     if (!PATTERN_FIELDS.includes(name)) return [name, value];
-    const mended: unknown = JSON.parse(JSON.stringify(value), (key, part: unknown) => {
+    const fixed: unknown = JSON.parse(JSON.stringify(value), (key, part: unknown) => {
       const isText = typeof part === "string" && key !== "replacement";
       return isText ? part.replaceAll("\b", "\\b") : part;
     });
-    if (JSON.stringify(mended) !== JSON.stringify(value)) {
+    if (JSON.stringify(fixed) !== JSON.stringify(value)) {
       warnings.push(
         `field "${name}" has a backspace in a pattern, read as \\b, the edge of a word: write "\\\\b"`,
       );
     }
-    return [name, mended];
+    return [name, fixed];
   });
   return { entry: warnings.length === 0 ? entry : Object.fromEntries(fields), warnings };
 }

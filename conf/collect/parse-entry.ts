@@ -1,7 +1,7 @@
 /** An entry before validation. */
 
 import { type FieldIssue, type Parsed, parseFields, shownValue } from "../schema/field-issues.ts";
-import { isOneSlipAway, ourNameOf } from "../schema/suggestions.ts";
+import { fieldForAlias, isOneEditAway } from "../schema/suggestions.ts";
 import { UTF_8 } from "./encodings.ts";
 import { type Entry, entrySchema, journalEntrySchema, syslogEntrySchema } from "./entry.ts";
 import { journalField, journalPath, PRIORITIES } from "./inputs/journal.ts";
@@ -15,8 +15,8 @@ const UNUSED = { excludePaths: [], encoding: UTF_8, from: "beginning" as const }
 /** Parses an entry of any kind, applying defaults and deriving its `path`. */
 export function parseEntry(written: unknown): Parsed<Entry> {
   if (!isSection(written)) return parseFields(entrySchema, written);
-  const mistaken = mistakenSource(written);
-  if (mistaken !== undefined) return { kind: "invalid", issues: [mistaken] };
+  const kindIssue = inputKindIssue(written);
+  if (kindIssue !== undefined) return { kind: "invalid", issues: [kindIssue] };
   const parsed = parseKind(written);
   if (parsed.kind === "valid") return parsed;
   return { kind: "invalid", issues: parsed.issues.map((issue) => sourceIssue(issue, written)) };
@@ -43,7 +43,7 @@ function withPath<Fields>(parsed: Parsed<Fields>, pathOf: (fields: Fields) => st
   return { kind: "valid" as const, value: { ...UNUSED, ...parsed.value, path: pathOf(parsed.value) } };
 }
 
-type Written = Readonly<Record<string, unknown>>;
+type RawEntry = Readonly<Record<string, unknown>>;
 
 const SOURCE_FIELDS = { journal: Object.keys(journalField.shape), syslog: Object.keys(syslogField.shape) };
 const EXAMPLES = {
@@ -56,7 +56,7 @@ const LOOSE_ADDRESS = /^(?:([a-z]+):\/*)?(.*?)(?:(?:^|:)(\d+))?\/?$/i;
 const CERTIFICATE_FIELD = /^(?:tls|ssl|cert|key|ca)/i;
 
 /** Checks that an entry names exactly one input kind. Other errors depend on the kind, so this runs first. */
-export function mistakenSource(written: Written): FieldIssue | undefined {
+export function inputKindIssue(written: RawEntry): FieldIssue | undefined {
   const [first, second] = ["path", ...MESSAGE_SOURCES].filter((name) => name in written);
   if (second !== undefined) {
     const sentence = `it has "${first}" and "${second}", expected one of "path", "journal" and "syslog"`;
@@ -72,7 +72,7 @@ export function mistakenSource(written: Written): FieldIssue | undefined {
 }
 
 /** Adds a suggested fix to a schema issue in a journal or syslog entry, where the intent is clear. */
-export function sourceIssue(issue: FieldIssue, written: Written): FieldIssue {
+export function sourceIssue(issue: FieldIssue, written: RawEntry): FieldIssue {
   const source = messageSourceOf(written);
   if (source === undefined) return issue;
   const [outer = "", inner, ...deeper] = issue.path.map(String);
@@ -102,8 +102,8 @@ function misnamedSource([name, value]: readonly [string, unknown]): readonly Fie
 }
 
 function sourceNamed(name: string): MessageSource | undefined {
-  const other = ourNameOf(name, MESSAGE_SOURCES);
-  return MESSAGE_SOURCES.find((source) => source === other || isOneSlipAway(source, name.toLowerCase()));
+  const other = fieldForAlias(name, MESSAGE_SOURCES);
+  return MESSAGE_SOURCES.find((source) => source === other || isOneEditAway(source, name.toLowerCase()));
 }
 
 /** `journald`, `journal:nginx.service`, `udp://0.0.0.0:514` */

@@ -1,5 +1,5 @@
 /** The kubelet encodes these names in a log's path, so they are per-file variables, like `pathPattern` groups. */
-import { asWritten, type Variables } from "./variables.ts";
+import { formatVariables, type Variables } from "./variables.ts";
 
 export const POD_VARIABLES: readonly string[] = ["namespace", "pod", "container"];
 
@@ -22,11 +22,13 @@ export const POD_FOLDERS: readonly string[] = Object.keys(LAYOUTS);
  * Placeholders that expand to themselves until the file is known. They appear among the variables in an agent's status,
  * which tells `logctl` that the agent supports pod variables.
  */
-export const POD_STAND_INS: Variables = new Map(POD_VARIABLES.map((name) => [name, asWritten([name])]));
+export const POD_PLACEHOLDERS: Variables = new Map(
+  POD_VARIABLES.map((name) => [name, formatVariables([name])]),
+);
 
 /** The variables that have a single value for the whole agent. */
-export function withoutPodStandIns(variables: Variables): Variables {
-  return new Map([...variables].filter(([name, value]) => POD_STAND_INS.get(name) !== value));
+export function withoutPodPlaceholders(variables: Variables): Variables {
+  return new Map([...variables].filter(([name, value]) => POD_PLACEHOLDERS.get(name) !== value));
 }
 
 /**

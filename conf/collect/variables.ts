@@ -27,7 +27,7 @@ export function withoutVariables(text: string): string {
  * Substitutes the variables in `text`, and keeps unknown ones. Use `isPartial` if the result will be interpolated
  * again: it keeps `$${`, and escapes `${` in the substituted values.
  */
-export function fillIn(text: string, variables: Variables, { isPartial = false } = {}): string {
+export function interpolate(text: string, variables: Variables, { isPartial = false } = {}): string {
   if (!text.includes("${")) return text;
   return text.replace(MARK, (written: string, name: string | undefined) => {
     if (name === undefined) return isPartial ? written : "${";
@@ -38,6 +38,6 @@ export function fillIn(text: string, variables: Variables, { isPartial = false }
 }
 
 /** Formats names for a message: `${hostname}, ${ip}`. */
-export function asWritten(names: Iterable<string>): string {
+export function formatVariables(names: Iterable<string>): string {
   return [...names].map((name) => `\${${name}}`).join(", ");
 }

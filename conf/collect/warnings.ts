@@ -8,25 +8,25 @@ const WORD_CHARACTERS_MIN = 3;
 const SINGLE = /^[\p{L}\p{N}]$/u;
 
 /** Warnings for a path that is valid, but probably does not match what was intended. */
-export function pathSlips(path: string, notationIn = foreignNotation): readonly string[] {
-  const slips: string[] = [];
+export function pathWarnings(path: string, notationIn = foreignNotation): readonly string[] {
+  const warnings: string[] = [];
   const blank = path.slice(path.trimEnd().length);
   if (blank !== "") {
-    slips.push(`the path ends with ${JSON.stringify(blank)}, so that only files whose names end so match`);
+    warnings.push(`the path ends with ${JSON.stringify(blank)}, so that only files whose names end so match`);
   }
   const foreign = notationIn(path.trimEnd());
-  if (foreign !== undefined) slips.push(foreign);
+  if (foreign !== undefined) warnings.push(foreign);
   const words = [...path.matchAll(CLASS)]
     .filter(([, characters = ""]) => isWord(characters))
     .map(([word]) => word);
   if (words.length > 0) {
     const word = words[0] as string;
-    slips.push(
+    warnings.push(
       `${JSON.stringify(word)} in the path stands for one of these characters; for a name with brackets in it write ` +
         JSON.stringify(escapeBrackets(path)),
     );
   }
-  return slips;
+  return warnings;
 }
 
 /** Warns if a path points at the journal's binary files. */
@@ -38,10 +38,12 @@ export function journalFiles({ path }: Pick<FileEntry, "path">): readonly string
 }
 
 /** Applies {@link pathWarnings} to the agent's `allow` option. */
-export function allowSlips({ allow }: Pick<AgentConfig, "allow">): readonly string[] {
+export function allowWarnings({ allow }: Pick<AgentConfig, "allow">): readonly string[] {
   const notationIn = (pattern: string) => needlessVariable(pattern) ?? foreignNotation(pattern);
   return allow.flatMap((pattern) =>
-    pathSlips(pattern, notationIn).map((slip) => `Option allow has ${JSON.stringify(pattern)}: ${slip}`),
+    pathWarnings(pattern, notationIn).map(
+      (warning) => `Option allow has ${JSON.stringify(pattern)}: ${warning}`,
+    ),
   );
 }
 
@@ -57,7 +59,7 @@ export function pathsAmongPatterns({
   // Log lines are unlikely to contain the first two components of the entry's own path.
   const [root = ""] = /^\/[^/]+\/[^/]+/.exec(path) ?? [];
   const isPath = (pattern: string) => root !== "" && pattern.startsWith(root);
-  const slips = (field: string, instead: string, patterns: readonly string[]) =>
+  const warnings = (field: string, instead: string, patterns: readonly string[]) =>
     patterns
       .filter(isPath)
       .map(
@@ -65,8 +67,8 @@ export function pathsAmongPatterns({
           `field "${field}" is about the text of records, and ${JSON.stringify(pattern)} looks like a file: files are ${instead}`,
       );
   return [
-    ...slips("exclude", 'left out by "excludePaths"', exclude),
-    ...slips("include", 'named by "path"', include),
+    ...warnings("exclude", 'left out by "excludePaths"', exclude),
+    ...warnings("include", 'named by "path"', include),
   ];
 }
 
@@ -134,29 +136,29 @@ const GROUP_REFERENCE = /\$\d|\$\{\w+\}|\\\d/;
 const ODD_FIELD = /^field:(?:[$<["'{.]|.*\$\{)/;
 
 /** Warnings for line rules that are valid, but probably never match. */
-export function ruleSlips({ include, exclude, redact, key }: Entry): readonly string[] {
+export function ruleWarnings({ include, exclude, redact, key }: Entry): readonly string[] {
   const patterns = { include, exclude, redact: redact.map(({ pattern }) => pattern) };
-  const slips = Object.entries(patterns).flatMap(([field, written]) =>
+  const warnings = Object.entries(patterns).flatMap(([field, written]) =>
     written.filter((pattern) => DELIMITED.test(pattern)).map((pattern) => delimited(field, pattern)),
   );
   const referring = redact.find(({ replacement }) => GROUP_REFERENCE.test(replacement));
   if (referring !== undefined) {
     const shown = JSON.stringify(referring.replacement);
-    slips.push(
+    warnings.push(
       `field "redact" has the replacement ${shown}, which is written as it is: it refers to no groups`,
     );
   }
   if (ODD_FIELD.test(key)) {
     const name = JSON.stringify(key.slice("field:".length));
-    slips.push(
+    warnings.push(
       `field "key" looks for a field that is called ${name}, expected a name alone, as in "field:user"`,
     );
   }
-  return slips;
+  return warnings;
 }
 
 /** Warns about several unit names in one string. */
-export function filterSlips({ journal }: Entry): readonly string[] {
+export function journalFilterWarnings({ journal }: Entry): readonly string[] {
   return (journal?.units ?? [])
     .filter((unit) => /[\s,]/.test(unit))
     .map((unit) => {

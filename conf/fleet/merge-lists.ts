@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { escapeGlob } from "../../base/patterns/glob.ts";
 import { isSection, pathOf } from "../collect/raw-entry.ts";
-import { fillIn, type Variables } from "../collect/variables.ts";
+import { interpolate, type Variables } from "../collect/variables.ts";
 
 /** A list whose entries have not been validated. */
-export interface WrittenList {
+export interface RawList {
   /** Undefined for the host's own list. */
   readonly group: string | undefined;
   readonly entries: readonly unknown[];
@@ -43,13 +43,13 @@ export interface MergedList {
  * Merges lists: for each interpolated path, the first list that has it wins. Duplicates within one list are kept, so
  * that validation reports them.
  */
-export function mergeLists(lists: readonly WrittenList[], variables: Variables = new Map()): MergedList {
+export function mergeLists(lists: readonly RawList[], variables: Variables = new Map()): MergedList {
   const values = pathValues(variables);
   const owners = new Map<string, PlacedEntry>();
   const counting: PlacedEntry[] = [];
   const hidden: { entry: PlacedEntry; by: PlacedEntry }[] = [];
   for (const entry of lists.flatMap(placedEntries)) {
-    const path = entry.path === undefined ? undefined : fillIn(entry.path, values);
+    const path = entry.path === undefined ? undefined : interpolate(entry.path, values);
     const by = path === undefined ? undefined : owners.get(path);
     if (by !== undefined && by.group !== entry.group) hidden.push({ entry, by });
     else counting.push(entry);
@@ -87,7 +87,7 @@ function conflictOf({ entry, by }: MergedList["hidden"][number]): readonly Confl
   return isSame ? [] : [{ path: by.path, groups: [by.group, entry.group] }];
 }
 
-function placedEntries({ group, entries }: WrittenList): readonly PlacedEntry[] {
+function placedEntries({ group, entries }: RawList): readonly PlacedEntry[] {
   return entries.map((written, index) => {
     const place = { group, number: index + 1 };
     const path = pathOf(written);

@@ -39,12 +39,12 @@ export function readStaged(value: Uint8Array | undefined): Staged | undefined {
 }
 
 /** A host's position in a rollout, in [0, 100). Each rollout has a different order. */
-export function placeOf(host: { readonly ip: string }, rollout: Pick<Switch, "id">): number {
+export function rolloutPercentile(host: { readonly ip: string }, rollout: Pick<Switch, "id">): number {
   return (hash("sha256", `${rollout.id}\n${host.ip}`, "buffer").readUIntBE(0, 6) / 2 ** 48) * 100;
 }
 
 export function isReached(host: { readonly ip: string }, rollout: Switch): boolean {
-  return placeOf(host, rollout) < rollout.percent;
+  return rolloutPercentile(host, rollout) < rollout.percent;
 }
 
 /** The first 16 hex digits of the SHA-256. */

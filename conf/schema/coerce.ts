@@ -9,7 +9,7 @@ const FALSE: ReadonlySet<string> = new Set(["false", "f", "no", "n", "off", "0"]
  * Coerces a value to an option's type: `yes` to true, `10s` to 10000 for milliseconds, `Kafka` to `kafka`. Invalid or
  * ambiguous values are returned unchanged, for the schema to reject.
  */
-export function readSpelled(field: Pick<LeafField, "path" | "kind" | "words">, value: unknown): unknown {
+export function coerceValue(field: Pick<LeafField, "path" | "kind" | "words">, value: unknown): unknown {
   switch (field.kind) {
     case "string":
       if (field.words === undefined) return asText(value);

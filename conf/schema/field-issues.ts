@@ -2,8 +2,8 @@ import type { z } from "zod";
 import { redactName, redactValue } from "../../base/text/redact.ts";
 import { numberHint, readBoolean, readWord, unitOfField } from "./coerce.ts";
 import { fieldNamesAt } from "./schema-fields.ts";
-import { isOneSlipAway, nearestHint, ourWordFor } from "./suggestions.ts";
-import { missingBlank } from "./syntax-hints.ts";
+import { isOneEditAway, nearestHint, valueForAlias } from "./suggestions.ts";
+import { missingSpaceHint } from "./syntax-hints.ts";
 
 /** A validation error. The message names the field, and the actual and expected values. */
 export interface FieldIssue {
@@ -62,13 +62,13 @@ export function shownKey(
   { value, known }: { readonly value: unknown; readonly known: readonly string[] },
 ): string {
   const [word = ""] = /^[\w.-]*/.exec(key) ?? [];
-  if (value !== null || known.some((name) => isOneSlipAway(name, word))) return redactName(key);
+  if (value !== null || known.some((name) => isOneEditAway(name, word))) return redactName(key);
   return "***";
 }
 
 function keyHint(key: string, known: readonly string[]): string {
-  const slip = missingBlank(key);
-  return slip === undefined ? nearestHint(key, known) : `: ${slip}`;
+  const spaceHint = missingSpaceHint(key);
+  return spaceHint === undefined ? nearestHint(key, known) : `: ${spaceHint}`;
 }
 
 /** Formats a path as `sink.brokers[1]`. */
@@ -101,9 +101,9 @@ function sentenceOf(
   const isTextForObject = typeof actual === "string" && isObjectWanted(issue);
   const object = isTextForObject ? objectAround(issue.path, actual) : undefined;
   if (object !== undefined) return `${subject} is ${shownValue(actual)}, expected an object: write ${object}`;
-  const slip = isTextForObject ? missingBlank(actual) : undefined;
+  const spaceHint = isTextForObject ? missingSpaceHint(actual) : undefined;
   // Don't echo the value, which may be a password.
-  if (slip !== undefined) return `${subject} is one word, expected ${expected(issue)}: ${slip}`;
+  if (spaceHint !== undefined) return `${subject} is one word, expected ${expected(issue)}: ${spaceHint}`;
   // A bare password looks like any other word.
   const mayBeSecret = isTextForObject || (path[0] === "variables" && typeof actual === "string");
   if (hasSecrets && mayBeSecret) return `${subject} is a string, expected ${expected(issue)}`;
@@ -128,7 +128,7 @@ function spellingHint(issue: z.core.$ZodIssue, actual: unknown): string | undefi
   if (typeof actual !== "string") return undefined;
   if (issue.code === "invalid_value") {
     const words = issue.values.map(String);
-    const word = ourWordFor(actual, words) ?? readWord(actual, words);
+    const word = valueForAlias(actual, words) ?? readWord(actual, words);
     return words.includes(word) ? JSON.stringify(word) : undefined;
   }
   if (issue.code !== "invalid_type") return undefined;

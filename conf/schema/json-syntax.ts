@@ -47,7 +47,7 @@ export function findJsonError(text: string): JsonError | undefined {
     TOKEN.lastIndex = at;
     const token = TOKEN.exec(text)?.[0];
     if (token === undefined) {
-      const { offset, reason } = misfitAt(text, at, WANTED_TEXT[wanted]);
+      const { offset, reason } = syntaxIssueAt(text, at, WANTED_TEXT[wanted]);
       return errorAt(text, offset, reason);
     }
     const step = advance(frames, wanted, token);
@@ -132,7 +132,7 @@ function errorAt(text: string, offset: number, reason: string): JsonError {
   };
 }
 
-export interface Misfit {
+export interface SyntaxIssue {
   /** 0-based, in characters. */
   readonly offset: number;
   readonly reason: string;
@@ -142,10 +142,10 @@ const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const TYPOGRAPHIC_QUOTES = /[“”„‟]/;
 
 /** Describes the text at `offset`, where no valid token begins. */
-export function misfitAt(text: string, offset: number, wanted: string): Misfit {
+export function syntaxIssueAt(text: string, offset: number, wanted: string): SyntaxIssue {
   const char = String.fromCodePoint(text.codePointAt(offset) ?? 0);
-  if (char === '"') return stringMisfit(text, offset);
-  const found = (what: string): Misfit => ({ offset, reason: `found ${what}, expected ${wanted}` });
+  if (char === '"') return stringIssue(text, offset);
+  const found = (what: string): SyntaxIssue => ({ offset, reason: `found ${what}, expected ${wanted}` });
   if (/^(?:\/\/|\/\*|#)/.test(text.slice(offset, offset + 2))) return found("a comment, which JSON has not");
   // Name unusual whitespace and zero-width characters, which the user cannot see.
   if (/[\s\p{Cc}\p{Cf}]/u.test(char)) return found(`the invisible character ${codePointName(char)}`);
@@ -153,7 +153,7 @@ export function misfitAt(text: string, offset: number, wanted: string): Misfit {
 }
 
 /** Finds the error in the string that opens at `start`. */
-function stringMisfit(text: string, start: number): Misfit {
+function stringIssue(text: string, start: number): SyntaxIssue {
   for (let at = start + 1; at < text.length; at++) {
     const char = text[at] ?? "";
     if (char === "\n") break;

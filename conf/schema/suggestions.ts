@@ -22,11 +22,11 @@ export function nearestHint(
   known: readonly string[],
   otherwise = `, known are ${known.join(", ")}`,
 ): string {
-  const nearest = ourNameOf(name, known) ?? nearestName(name, known);
+  const nearest = fieldForAlias(name, known) ?? nearestName(name, known);
   return nearest === undefined ? otherwise : `, did you mean "${nearest}"?`;
 }
 
-export function isOneSlipAway(a: string, b: string): boolean {
+export function isOneEditAway(a: string, b: string): boolean {
   return editDistance(a, b) <= 1;
 }
 
@@ -55,7 +55,7 @@ function editDistance(a: string, b: string): number {
  * What other log shippers and Kafka clients call our fields, in lower case and without punctuation. These take
  * precedence over edit distance: `exclude_files` means `excludePaths`, not `exclude`.
  */
-const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
+const FIELD_ALIASES: Readonly<Record<string, readonly string[]>> = {
   path: [
     "paths",
     "file",
@@ -140,7 +140,7 @@ const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Common synonyms for our enum values. */
-const OTHER_WORDS: Readonly<Record<string, readonly string[]>> = {
+const VALUE_ALIASES: Readonly<Record<string, readonly string[]>> = {
   java: ["jvm", "kotlin", "scala", "clojure", "groovy"],
   python: ["py", "python3", "django"],
   go: ["golang"],
@@ -169,13 +169,13 @@ const OTHER_WORDS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The field in `known` that other programs call `name`. */
-export function ourNameOf(name: string, known: readonly string[]): string | undefined {
-  return known.find((field) => OTHER_NAMES[field]?.includes(plain(name)));
+export function fieldForAlias(name: string, known: readonly string[]): string | undefined {
+  return known.find((field) => FIELD_ALIASES[field]?.includes(plain(name)));
 }
 
 /** The value in `words` for which `word` is a synonym. */
-export function ourWordFor(word: string, words: readonly string[]): string | undefined {
-  return words.find((ours) => OTHER_WORDS[ours]?.includes(plain(word)));
+export function valueForAlias(word: string, words: readonly string[]): string | undefined {
+  return words.find((ours) => VALUE_ALIASES[ours]?.includes(plain(word)));
 }
 
 function plain(name: string): string {

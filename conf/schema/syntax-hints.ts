@@ -1,5 +1,5 @@
 /** Detects `type:file`, `type = file` and `-item`, which YAML parses as scalars. Never echoes base64 (`aHVudGVyMg==`). */
-export function missingBlank(line: string): string | undefined {
+export function missingSpaceHint(line: string): string | undefined {
   const [, name, sign] = /^\s*(?:-\s+)*([A-Za-z][\w-]*)(:(?![\s:]|\/\/|$)|\s*=(?!=*$))/.exec(line) ?? [];
   if (name !== undefined) {
     return sign === ":"

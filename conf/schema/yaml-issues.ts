@@ -9,10 +9,10 @@ import {
   type YAMLParseError,
 } from "yaml";
 import { readingsOfGrouped } from "./coerce.ts";
-import { codePointName, missingBlank } from "./syntax-hints.ts";
+import { codePointName, missingSpaceHint } from "./syntax-hints.ts";
 
 /** A YAML error with its character offset and a suggested fix. It never quotes values, which may be passwords. */
-export interface YamlMistake {
+export interface YamlIssue {
   readonly offset: number;
   readonly sentence: string;
 }
@@ -38,7 +38,7 @@ const LAYOUT_ERRORS: readonly YAMLParseError["code"][] = [
 ];
 
 /** Detects `password: !abc`, which YAML parses as an empty string with the tag `!abc`. */
-export function unknownTag(document: Document.Parsed, text: string): YamlMistake | undefined {
+export function unknownTag(document: Document.Parsed, text: string): YamlIssue | undefined {
   const warning = document.warnings.find(
     ({ code, pos: [offset] }) =>
       code === "TAG_RESOLVE_FAILED" && /^!(?!!)/.test(text.slice(offset, offset + 2)),
@@ -48,8 +48,8 @@ export function unknownTag(document: Document.Parsed, text: string): YamlMistake
 }
 
 /** Finds the first duplicate key in any mapping. */
-export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
-  let first: YamlMistake | undefined;
+export function duplicateKey(document: Document.Parsed): YamlIssue | undefined {
+  let first: YamlIssue | undefined;
   visit(document, {
     Map: (_, { items }) => {
       const names = new Set<unknown>();
@@ -68,7 +68,7 @@ export function nameTwice(document: Document.Parsed): YamlMistake | undefined {
 }
 
 /** Detects unresolved aliases, typographic quotes and invisible characters, which the parser accepts. */
-export function valueMistake(node: Node, document: Document): string | undefined {
+export function valueIssue(node: Node, document: Document): string | undefined {
   if (isAlias(node)) {
     if (node.resolve(document) !== undefined) return undefined;
     return ALIAS;
@@ -94,7 +94,7 @@ export function groupedNumber(node: Node): string | undefined {
 }
 
 /** Rewords a parser error as advice on what to write. */
-export function yamlMistake(error: YAMLParseError, text: string, document: Document.Parsed): YamlMistake {
+export function describeYamlError(error: YAMLParseError, text: string, document: Document.Parsed): YamlIssue {
   const directive = document.warnings.find(({ code }) => code === "BAD_DIRECTIVE");
   if (directive !== undefined) {
     const sentence = "% at the beginning of a line is YAML's sign for a directive: put the text in quotes";
@@ -103,7 +103,7 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
   const unseen = unseenIndentation(error, text, document);
   if (unseen !== undefined) return unseen;
   const [offset] = error.pos;
-  const at = (sentence: string): YamlMistake => ({ offset, sentence });
+  const at = (sentence: string): YamlIssue => ({ offset, sentence });
   const char = text[offset] ?? "";
   switch (error.code) {
     case "BAD_SCALAR_START":
@@ -131,7 +131,7 @@ export function yamlMistake(error: YAMLParseError, text: string, document: Docum
     case "MISSING_CHAR":
     case "MULTILINE_IMPLICIT_KEY":
     case "BLOCK_AS_IMPLICIT_KEY":
-      return lineMistake(error, text, document);
+      return lineIssue(error, text, document);
     case "TAG_RESOLVE_FAILED":
       return at(TAG);
     default:
@@ -145,7 +145,7 @@ function unseenIndentation(
   { code, pos: [start, end] }: YAMLParseError,
   text: string,
   document: Document,
-): YamlMistake | undefined {
+): YamlIssue | undefined {
   if (!LAYOUT_ERRORS.includes(code)) return undefined;
   const lineStart = text.slice(0, start).lastIndexOf("\n") + 1;
   const lineEnd = `${text}\n`.indexOf("\n", end);
@@ -171,7 +171,7 @@ function allowsTabAt(document: Document, offset: number): boolean {
 }
 
 /** These parser errors have many causes, so inspect the line to find out which. */
-function lineMistake(error: YAMLParseError, text: string, document: Document): YamlMistake {
+function lineIssue(error: YAMLParseError, text: string, document: Document): YamlIssue {
   const [offset] = error.pos;
   const quote = openQuote(document, text);
   if (quote !== undefined) {
@@ -179,8 +179,8 @@ function lineMistake(error: YAMLParseError, text: string, document: Document): Y
   }
   const lineStart = text.lastIndexOf("\n", offset - 1) + 1;
   const [line = ""] = text.slice(lineStart).split("\n", 1);
-  const slip = missingBlank(line);
-  if (slip !== undefined) return { offset: lineStart + line.search(/\S/), sentence: slip };
+  const spaceHint = missingSpaceHint(line);
+  if (spaceHint !== undefined) return { offset: lineStart + line.search(/\S/), sentence: spaceHint };
   if (error.code !== "BLOCK_AS_IMPLICIT_KEY")
     return { offset, sentence: 'a line here has no colon, expected "name: value"' };
   const sentence = /:\s/.test(text.slice(offset, lineStart + line.length))

@@ -21,12 +21,12 @@ import { errorMessage } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { isTooDeep, NESTING_MAX, TOO_DEEP } from "./nesting.ts";
 import {
+  describeYamlError,
+  duplicateKey,
   groupedNumber,
-  nameTwice,
   unknownTag,
-  valueMistake,
-  type YamlMistake,
-  yamlMistake,
+  valueIssue,
+  type YamlIssue,
 } from "./yaml-issues.ts";
 
 /** A parsed YAML document with source positions. */
@@ -41,7 +41,7 @@ export interface YamlText {
 /** The parser counts a BOM as a column, and then misreads lists. */
 const BYTE_ORDER_MARKS = /^\ufeff+/;
 /** Typographic spaces, which look like indentation but are ordinary characters to YAML. */
-const WIDE_BLANKS = /[\u00a0\u2000-\u200a\u202f\u205f\u3000]/g;
+const TYPOGRAPHIC_SPACES = /[\u00a0\u2000-\u200a\u202f\u205f\u3000]/g;
 /** A line's indentation, list dashes and key up to its value, or its trailing whitespace. */
 const LAYOUT = /^[^\S\n]*(?:-[^\S\n]+)*(?:[\w.-]+:[^\S\n]+)?|(?<![^\S\n])[^\S\n]+$/gm;
 
@@ -58,7 +58,7 @@ export function readYaml(
   // Keep the columns as an editor shows them, so that error positions are right.
   const text = written
     .replace(BYTE_ORDER_MARKS, "")
-    .replace(LAYOUT, (layout) => layout.replace(WIDE_BLANKS, " "));
+    .replace(LAYOUT, (layout) => layout.replace(TYPOGRAPHIC_SPACES, " "));
   const lines = new LineCounter();
   const placed = (offset: number, sentence: string) => {
     const { line, col } = lines.linePos(offset);
@@ -67,18 +67,18 @@ export function readYaml(
   const document = parseYamlDocument(text, lines);
   if ("sentence" in document) return placed(document.offset, document.sentence);
   const [error] = document.errors;
-  const twice = nameTwice(document);
-  if (twice !== undefined && (error === undefined || twice.offset < error.pos[0]))
-    return placed(twice.offset, `not YAML: ${twice.sentence}`);
+  const duplicate = duplicateKey(document);
+  if (duplicate !== undefined && (error === undefined || duplicate.offset < error.pos[0]))
+    return placed(duplicate.offset, `not YAML: ${duplicate.sentence}`);
   if (error !== undefined) {
-    const { offset, sentence } = yamlMistake(error, text, document);
+    const { offset, sentence } = describeYamlError(error, text, document);
     return placed(offset, `not YAML: ${sentence}`);
   }
-  const mistake = unknownTag(document, text) ?? firstValueMistake(document);
-  if (mistake !== undefined) return placed(mistake.offset, mistake.sentence);
+  const issue = unknownTag(document, text) ?? firstValueIssue(document);
+  if (issue !== undefined) return placed(issue.offset, issue.sentence);
   if (keepsSpelling) visit(document, { Scalar: (_, scalar) => keepSpelling(scalar) });
   else {
-    const grouped = firstValueMistake(document, groupedNumber);
+    const grouped = firstValueIssue(document, groupedNumber);
     if (grouped !== undefined) return placed(grouped.offset, grouped.sentence);
   }
   try {
@@ -99,17 +99,17 @@ export function readYaml(
   }
 }
 
-function firstValueMistake(
+function firstValueIssue(
   document: Document.Parsed,
-  mistakeOf: (node: Node, document: Document) => string | undefined = valueMistake,
-): YamlMistake | undefined {
-  let found: YamlMistake | undefined;
+  issueOf: (node: Node, document: Document) => string | undefined = valueIssue,
+): YamlIssue | undefined {
+  let found: YamlIssue | undefined;
   const anchors = new Set<string>();
   visit(document, {
     Node: (_, node) => {
       if (node.anchor !== undefined) anchors.add(node.anchor);
       if (isAlias(node) && anchors.has(node.source)) return undefined;
-      const sentence = mistakeOf(node, document);
+      const sentence = issueOf(node, document);
       if (sentence === undefined) return undefined;
       found = { offset: (node as ParsedNode).range[0], sentence };
       return visit.BREAK;
@@ -163,7 +163,7 @@ const STACK_MAX = NESTING_MAX + 2;
  * The library's `parseDocument()` with a nesting limit, which it lacks. Its parser is iterative and its composer is recursive, so the
  * limit is checked between the two, token by token.
  */
-export function parseYamlDocument(text: string, lines: LineCounter): Document.Parsed | YamlMistake {
+export function parseYamlDocument(text: string, lines: LineCounter): Document.Parsed | YamlIssue {
   const parser = new Parser(lines.addNewLine);
   const tokens: CST.Token[] = [];
   lines.addNewLine(0);
@@ -195,15 +195,15 @@ interface Anchored {
 export function expandedValue(
   contents: ParsedNode | null,
   { valuesMax }: { readonly valuesMax: number },
-): { readonly value: unknown } | YamlMistake {
+): { readonly value: unknown } | YamlIssue {
   const expansion = new Expansion(valuesMax);
   const value = expansion.of(contents);
-  return expansion.mistake ?? { value };
+  return expansion.issue ?? { value };
 }
 
 class Expansion {
   /** The first error. */
-  mistake: YamlMistake | undefined;
+  issue: YamlIssue | undefined;
   readonly #valuesMax: number;
   readonly #anchors = new Map<string, Anchored>();
   #values = 0;
@@ -213,7 +213,7 @@ class Expansion {
   }
 
   of(node: ParsedNode | null): unknown {
-    if (node === null || this.mistake !== undefined) return null;
+    if (node === null || this.issue !== undefined) return null;
     const valuesBefore = this.#values;
     const value = this.#valueOf(node);
     if (node.anchor !== undefined)
@@ -255,6 +255,6 @@ class Expansion {
   }
 
   #fail({ range: [offset] }: ParsedNode, sentence: string): void {
-    this.mistake ??= { offset, sentence };
+    this.issue ??= { offset, sentence };
   }
 }

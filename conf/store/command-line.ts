@@ -2,9 +2,9 @@ import { CodedError } from "../../base/errors.ts";
 import { redactName, redactValue } from "../../base/text/redact.ts";
 import { variableText, withoutLineEnd } from "../schema/env-values.ts";
 import { shownKey } from "../schema/field-issues.ts";
-import { folderAsWritten } from "../schema/legacy-data-dir.ts";
+import { legacyDataDir } from "../schema/legacy-data-dir.ts";
 import { nearestHint } from "../schema/suggestions.ts";
-import { missingBlank } from "../schema/syntax-hints.ts";
+import { missingSpaceHint } from "../schema/syntax-hints.ts";
 import { BOOLEAN_FLAGS, FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import {
   COMMAND_FLAGS,
@@ -80,7 +80,7 @@ export function readFlags(
     value ??= rest.shift();
     if (value === undefined) throw new UsageError(`Cannot read command line: flag --${name} needs a value`);
     if (names.lists?.has(name) && given.has(name)) value = `${given.get(name)?.value},${value}`;
-    given.set(name, { value: meantBy(name, value, withoutLineEnd(value)), origin: `--${name}` });
+    given.set(name, { value: cleanValue(name, value, withoutLineEnd(value)), origin: `--${name}` });
     previous = name;
   }
   return given;
@@ -99,14 +99,14 @@ export function readEnvironment(environment: Readonly<Record<string, string | un
     if (!variable.startsWith("ETCD_") || value === "") continue;
     const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
     if (known.has(name) && name !== "version" && name !== "help")
-      given.set(name, { value: meantBy(name, written, value), origin: variable });
+      given.set(name, { value: cleanValue(name, written, value), origin: variable });
     else unknown.push(redactName(variable));
   }
   return { given, unknown };
 }
 
-function meantBy(name: string, written: string, meant: string): string {
-  return name === "data-dir" ? folderAsWritten(written, meant) : meant;
+function cleanValue(name: string, written: string, meant: string): string {
+  return name === "data-dir" ? legacyDataDir(written, meant) : meant;
 }
 
 /** Reads a parsed config file, whose keys are flag names. Throws UsageError for an unknown key. */
@@ -114,9 +114,9 @@ export function readConfigDocument(document: unknown, path: string): GivenValues
   const given = new Map<string, GivenValue>();
   if (document === null || document === undefined) return given;
   if (typeof document !== "object" || Array.isArray(document)) {
-    const slip = typeof document === "string" ? missingBlank(document) : undefined;
+    const spaceHint = typeof document === "string" ? missingSpaceHint(document) : undefined;
     throw new UsageError(
-      `Cannot use config file ${path}: ${slip ?? "it is not a mapping of keys to values"}`,
+      `Cannot use config file ${path}: ${spaceHint ?? "it is not a mapping of keys to values"}`,
     );
   }
   for (const [key, value] of Object.entries(document)) {

@@ -48,7 +48,7 @@ export interface ConsoleReady {
 }
 
 /** The console's listen addresses. Throws UsageError. */
-export function consolePlaces(
+export function consoleAddresses(
   urls: readonly string[],
   flag: string,
 ): (HostPort & { readonly isSecure: boolean })[] {

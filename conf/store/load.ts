@@ -56,7 +56,7 @@ export function loadStoreConfig(
   warn(warnings, "unknown ETCD_ variables", variables.unknown);
   const idle = [...given].filter(([name]) => without.has(name)).map(([, { origin }]) => origin);
   warn(warnings, "settings of etcd that have no effect here", [...idle, ...idleGates(given)]);
-  for (const [name, { value, origin }] of given) refuseBetrayal(name, value, origin);
+  for (const [name, { value, origin }] of given) rejectRemovedFeature(name, value, origin);
   const effective = [...given].filter(([name]) => name in storeFlagsSchema.shape);
   const settings = storeSettings(new Map(effective));
   warn(
@@ -101,7 +101,7 @@ function readConfigFile(path: string): GivenValues {
 }
 
 /** Rejects a key for a removed feature, unless it is empty or false. */
-function refuseBetrayal(name: string, value: unknown, origin: string): void {
+function rejectRemovedFeature(name: string, value: unknown, origin: string): void {
   const reason = OLD_CONFIG_KEYS[name];
   if (reason === undefined) return;
   const text = typeof value === "object" ? JSON.stringify(value) : String(value);

@@ -24,7 +24,7 @@ type Shape = Readonly<Record<string, z.ZodPrefault>>;
 
 const LISTS: ReadonlySet<string> = new Set(["endpoints", "listen-cipher-suites"]);
 /** Flags that have no effect without the flag in the key. */
-const SERVANTS: Readonly<Record<ProxyKind, Readonly<Record<string, readonly string[]>>>> = {
+const DEPENDENT_FLAGS: Readonly<Record<ProxyKind, Readonly<Record<string, readonly string[]>>>> = {
   gateway: { "discovery-srv": ["discovery-srv-name", "insecure-discovery", "trusted-ca-file"] },
   "grpc-proxy": {
     "discovery-srv": ["discovery-srv-name", "insecure-discovery"],
@@ -79,8 +79,8 @@ function parse<Flags>(schema: z.ZodType<Flags>, given: GivenValues): Flags {
 }
 
 function idleFlags(settings: GatewaySettings | GrpcProxySettings, given: GivenValues): readonly string[] {
-  const idle = Object.entries(SERVANTS[settings.kind]).flatMap(([master, servants]) =>
-    given.has(master) ? [] : servants,
+  const idle = Object.entries(DEPENDENT_FLAGS[settings.kind]).flatMap(([required, dependents]) =>
+    given.has(required) ? [] : dependents,
   );
   if (settings.kind === "grpc-proxy") {
     idle.push(...GRPC_PROXY_FLAGS_WITHOUT_EFFECT);

@@ -63,13 +63,13 @@ const NO_FILES: TlsSettings = {
 
 /** Throws UsageError. */
 export function gatewaySettings(flags: GatewayFlags): GatewaySettings {
-  const authorities = pathOf(flags, "trusted-ca-file");
+  const ca = pathOf(flags, "trusted-ca-file");
   return {
     kind: "gateway",
     ...memberSearch(flags),
     address: listenAddress(flags["listen-addr"], false),
     retryDelayMs: flags["retry-delay"],
-    memberTls: authorities && { ...NO_FILES, ca: authorities },
+    memberTls: ca && { ...NO_FILES, ca },
   };
 }
 
@@ -82,7 +82,7 @@ export function grpcProxySettings(flags: GrpcProxyFlags): GrpcProxySettings {
   checkRegistration(flags);
   const address = listenAddress(flags["listen-addr"], flags["cert-file"] !== "" || flags["auto-tls"]);
   const clientTls = clientTlsOf(flags, address);
-  const [dialing, authorities] = [pairOf(flags, ["cert", "key"]), pathOf(flags, "cacert")];
+  const [dialing, ca] = [pairOf(flags, ["cert", "key"]), pathOf(flags, "cacert")];
   return {
     kind: "grpc-proxy",
     ...memberSearch(flags),
@@ -90,8 +90,8 @@ export function grpcProxySettings(flags: GrpcProxyFlags): GrpcProxySettings {
     address,
     metricsAddress: metricsAddress(flags["metrics-addr"], clientTls !== undefined),
     clientTls,
-    memberTls: { ...NO_FILES, dialing, ca: authorities },
-    prefersTls: dialing !== undefined || authorities !== undefined || flags["insecure-skip-tls-verify"],
+    memberTls: { ...NO_FILES, dialing, ca },
+    prefersTls: dialing !== undefined || ca !== undefined || flags["insecure-skip-tls-verify"],
   };
 }
 
@@ -143,16 +143,16 @@ function hostPortOf(text: string): { readonly host: string; readonly port: numbe
 
 function clientTlsOf(flags: GrpcProxyFlags, address: ProxyAddress): TlsSettings | undefined {
   const given = pairOf(flags, ["cert-file", "key-file"]);
-  const [authorities, revoked] = [pathOf(flags, "trusted-ca-file"), pathOf(flags, "client-crl-file")];
+  const [ca, crl] = [pathOf(flags, "trusted-ca-file"), pathOf(flags, "client-crl-file")];
   const protocol = protocolOf(flags);
-  if (revoked !== undefined && authorities === undefined)
+  if (crl !== undefined && ca === undefined)
     throw new UsageError(
       "Cannot use --client-crl-file: nobody is asked for a certificate, expected --trusted-ca-file too",
     );
-  if (!address.isSecure && authorities !== undefined)
+  if (!address.isSecure && ca !== undefined)
     throw new UsageError("Cannot use --trusted-ca-file: expected --cert-file and --key-file, or --auto-tls");
   if (!address.isSecure) return undefined;
-  const settings = { ...NO_FILES, ...protocol, authorities, revoked, requiresCertificate: !!authorities };
+  const settings = { ...NO_FILES, ...protocol, authorities: ca, revoked: crl, requiresCertificate: !!ca };
   if (given !== undefined) return { ...settings, own: given };
   const years = flags["self-signed-cert-validity"];
   if (years === 0) throw new UsageError('Cannot use --self-signed-cert-validity "0": expected 1 or more');

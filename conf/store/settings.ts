@@ -7,7 +7,12 @@ import { type Discovery, discoverySettings } from "./discovery.ts";
 import { type FeatureGates, parseFeatureGates } from "./feature-gates.ts";
 import { DEFAULT_SNAPSHOT_COUNT, type StoreFlagName, type StoreFlags, storeFlagsSchema } from "./flags.ts";
 import { type InitialCluster, parseInitialCluster } from "./initial-cluster.ts";
-import { advertisedConsoleUrl, consolePlaces, type ListenAddress, listenAddresses } from "./listen-urls.ts";
+import {
+  advertisedConsoleUrl,
+  consoleAddresses,
+  type ListenAddress,
+  listenAddresses,
+} from "./listen-urls.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 import { tlsSettings } from "./tls.ts";
 
@@ -129,7 +134,7 @@ function checkConsole({
   "listen-console-urls": urls,
   "advertise-console-url": advertised,
 }: StoreFlags): void {
-  consolePlaces(urls, "listen-console-urls");
+  consoleAddresses(urls, "listen-console-urls");
   if (advertised === "") return;
   advertisedConsoleUrl(advertised, "advertise-console-url");
   if (urls.length === 0)

@@ -39,9 +39,9 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   const named = FLAGS[side];
   const secureUrls = named.urls.flatMap((flag) => flags[flag]).filter(isSecure);
   const given = pairOf(flags, named.pair);
-  const authorities = pathOf(flags, named.authorities);
+  const ca = pathOf(flags, named.authorities);
   // A member may dial peers over TLS before it serves TLS itself.
-  const mayDial = side === "peer" && (given !== undefined || authorities !== undefined || flags[named.auto]);
+  const mayDial = side === "peer" && (given !== undefined || ca !== undefined || flags[named.auto]);
   if (secureUrls.length === 0 && !mayDial) return undefined;
   const isSelfSigned = given === undefined && flags[named.auto];
   if (given === undefined && !isSelfSigned && secureUrls.length > 0)
@@ -52,7 +52,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   return {
     own,
     dialing: (side === "peer" && pairOf(flags, ["peer-client-cert-file", "peer-client-key-file"])) || own,
-    ca: authorities,
+    ca,
     crl: pathOf(flags, named.revoked),
     ...admission(side, flags),
     checksAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
@@ -69,8 +69,8 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
  * own check, so both are exempt.
  */
 export function urlsWithoutTls(flags: StoreFlags): readonly string[] {
-  return Object.values(FLAGS).flatMap(({ pair, authorities, requires, auto, urls }) => {
-    const isAsked = flags[pair[0]] !== "" || flags[authorities] !== "" || flags[requires] || flags[auto];
+  return Object.values(FLAGS).flatMap(({ pair, authorities: ca, requires, auto, urls }) => {
+    const isAsked = flags[pair[0]] !== "" || flags[ca] !== "" || flags[requires] || flags[auto];
     const plain = urls.flatMap((flag) =>
       flag === "listen-metrics-urls" || flag === "listen-console-urls" ? [] : flags[flag],
     );
@@ -87,13 +87,11 @@ function admission(
   side: Side,
   flags: StoreFlags,
 ): Pick<TlsSettings, "requiresCertificate" | "allowedNames" | "allowedHosts"> {
-  const { requires, authorities, names, hosts, revoked } = FLAGS[side];
-  const requiresCertificate = flags[requires] || flags[authorities] !== "";
-  const rule = [names, hosts, revoked].find((flag) => flags[flag] !== "");
+  const { requires, authorities: ca, names, hosts, revoked: crl } = FLAGS[side];
+  const requiresCertificate = flags[requires] || flags[ca] !== "";
+  const rule = [names, hosts, crl].find((flag) => flags[flag] !== "");
   if (rule !== undefined && !requiresCertificate)
-    throw new UsageError(
-      `Cannot use --${rule}: nobody is asked for a certificate, expected --${authorities} too`,
-    );
+    throw new UsageError(`Cannot use --${rule}: nobody is asked for a certificate, expected --${ca} too`);
   if (flags[names] !== "" && flags[hosts] !== "")
     throw new UsageError(`Cannot use both --${names} and --${hosts}: expected one of them`);
   return { requiresCertificate, allowedNames: listOf(flags[names]), allowedHosts: listOf(flags[hosts]) };

@@ -5,7 +5,7 @@ import { errorMessage } from "../../base/errors.ts";
 import { createLogger, type LogLevel } from "../../base/log/logger.ts";
 import { UsageError as BadFlag } from "../../conf/store/command-line.ts";
 import { listOf } from "../../conf/store/flag-types.ts";
-import { advertisedConsoleUrl, type ConsoleReady, consolePlaces } from "../../conf/store/listen-urls.ts";
+import { advertisedConsoleUrl, type ConsoleReady, consoleAddresses } from "../../conf/store/listen-urls.ts";
 import { tlsOptions } from "../../ctl/cli/global-options.ts";
 import { inputOf, readAll } from "../../ctl/cli/io.ts";
 import type { Session } from "../../ctl/cli/session.ts";
@@ -79,7 +79,7 @@ async function consoleOptions(session: Session, flags: ConsoleFlags): Promise<Co
     prefix,
     ofStore,
   } = flags;
-  const listen = consolePlaces(listOf(flags.listen), "listen");
+  const listen = consoleAddresses(listOf(flags.listen), "listen");
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError("--listen-cert and --listen-key go together");
   const store = await session.clientOptions();

@@ -1,6 +1,6 @@
 import type { Option } from "commander";
 import { variableText, withoutLineEnd } from "../../conf/schema/env-values.ts";
-import { isOneSlipAway } from "../../conf/schema/suggestions.ts";
+import { isOneEditAway } from "../../conf/schema/suggestions.ts";
 import { UsageError } from "../errors.ts";
 import { parseBoolean } from "../format/go-text.ts";
 import type { Io } from "./io.ts";
@@ -39,7 +39,7 @@ export function warnOfMistypedVariables(
   const known = [...options.filter((option) => !option.negate).map(variableOf), ...OTHERS];
   for (const name of Object.keys(env)) {
     if (!name.startsWith(PREFIX) || known.includes(name)) continue;
-    const meant = known.find((one) => isOneSlipAway(one.replaceAll("_", ""), name.replaceAll("_", "")));
+    const meant = known.find((one) => isOneEditAway(one.replaceAll("_", ""), name.replaceAll("_", "")));
     if (meant !== undefined) err(`Warning: nothing reads ${name}, did you mean ${meant}?\n`);
   }
 }

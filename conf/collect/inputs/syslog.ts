@@ -101,8 +101,8 @@ export class TakenPorts {
     const { protocol, host, port } = syslogAddress(syslog.listen);
     const place = `${protocol === "udp" ? "UDP" : "TCP"} port ${port}`;
     const taken: Port = this.#ports.get(place) ?? { owners: new Map() };
-    const rival = rivalOf(host, taken);
-    if (rival !== undefined) return `${place} is taken by ${rival}, expected one entry on a port`;
+    const conflict = conflictWith(host, taken);
+    if (conflict !== undefined) return `${place} is taken by ${conflict}, expected one entry on a port`;
     this.#ports.set(place, taken);
     taken.owners.set(host, name);
     if (isIpv4(host)) taken.firstOnIpv4 ??= name;
@@ -110,7 +110,7 @@ export class TakenPorts {
   }
 }
 
-function rivalOf(host: string, { owners, firstOnIpv4 }: Port): string | undefined {
+function conflictWith(host: string, { owners, firstOnIpv4 }: Port): string | undefined {
   if (host === ANY) return owners.values().next().value;
   const onIpv4 = host === ANY_IPV4 ? firstOnIpv4 : owners.get(ANY_IPV4);
   return owners.get(host) ?? owners.get(ANY) ?? (isIpv4(host) ? onIpv4 : undefined);

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
-import { fillIn } from "../../../conf/collect/variables.ts";
+import { interpolate } from "../../../conf/collect/variables.ts";
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-query.ts";
 import { agentTasks } from "../../../ctl/fleet/agents/agent-tasks.ts";
@@ -45,13 +45,13 @@ export function knownTasks(
   { status }: AgentReport,
   { entries, poll }: { readonly entries: readonly ExplainedEntry[] | undefined; readonly poll: TaskPoll },
 ): KnownTask[] {
-  const polled = poll.kind === "answered" ? poll.response.tasks : [];
+  const polled = poll.kind === "responded" ? poll.response.tasks : [];
   const variables = shownVariables(status);
   const reported = [...(status?.worst ?? []), ...polled].map(({ path }) => path);
   const paths = taskPaths(entries ?? [], { variables, reported });
   const listed = entries?.map(({ path, group, entry }, index) => {
     const { topic, rateLimit } = writtenOf(entry);
-    return { path: paths[index] ?? path, group, topic: fillIn(topic, variables), rateLimit };
+    return { path: paths[index] ?? path, group, topic: interpolate(topic, variables), rateLimit };
   });
   const byPath = new Map(listed?.map((entry) => [entry.path, entry]));
   const statsByPath = new Map<string, ReportedTask>(
@@ -143,7 +143,7 @@ function limitText({
 
 /** By path. There is no rate right after a task or the agent restarts. */
 function linesPerSecond(poll: TaskPoll): ReadonlyMap<string, number> {
-  if (poll.kind !== "answered" || poll.before === undefined) return new Map();
+  if (poll.kind !== "responded" || poll.before === undefined) return new Map();
   const { response, before } = poll;
   const seconds = (response.atMs - before.atMs) / 1000;
   const earlier = new Map(before.tasks.map(({ path, linesAcked }) => [path, linesAcked]));

@@ -1,8 +1,8 @@
 import { isFileEntry } from "../../../conf/collect/entry.ts";
-import { fillSource } from "../../../conf/collect/interpolate.ts";
+import { interpolateSource } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
-import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
+import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { ExplainedEntry } from "../../../ctl/fleet/explain/explanation.ts";
 
@@ -33,11 +33,12 @@ function filledPath({ path, entry }: ExplainedEntry, variables: Variables): stri
   if (!path.includes("${")) return path;
   const hidden = variablesIn(path).map((name) => [name.toLowerCase(), HIDDEN] as const);
   const values = new Map([...hidden, ...variables]);
-  if (!isDerivedPath(path)) return fillIn(path, pathValues(values));
+  if (!isDerivedPath(path)) return interpolate(path, pathValues(values));
   // The agent derives the path again from the filled-in source, which can change more than the variable.
   const parsed = parseEntry(entry);
-  const source = parsed.kind === "valid" && !isFileEntry(parsed.value) && fillSource(parsed.value, variables);
-  return source && "entry" in source ? source.entry.path : fillIn(path, values);
+  const source =
+    parsed.kind === "valid" && !isFileEntry(parsed.value) && interpolateSource(parsed.value, variables);
+  return source && "entry" in source ? source.entry.path : interpolate(path, values);
 }
 
 /** Whether `text` consists of `parts` with arbitrary text between them. */

@@ -6,7 +6,7 @@ import { parseGroupNames } from "../../../conf/fleet/group-names.ts";
 import { digestOfLists, type HostLists, type ListSource } from "../../../conf/fleet/host-lists.ts";
 import { stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
 import type { Conflict, PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
-import { placeOf, readSwitch } from "../../../conf/fleet/staging.ts";
+import { readSwitch, rolloutPercentile } from "../../../conf/fleet/staging.ts";
 import type { AgentReport } from "../agents/report.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
 import {
@@ -135,7 +135,7 @@ function rolloutOf(
     return isOld ? { ...assigned, lists: own, refusal: undefined, digest: digestOfLists(own) } : assigned;
   };
   const atEnd = listsAt(100);
-  const place = isOld ? 100 : placeOf(host, now);
+  const place = isOld ? 100 : rolloutPercentile(host, now);
   const changesHost = listsAt(0).digest !== atEnd.digest;
   return { rollout: { ...now, place, isReached: place < now.percent, changesHost }, atEnd };
 }

@@ -1,5 +1,5 @@
 import { CONFIG_NAME, GROUPS_NAME, groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
-import { isOneSlipAway } from "../../../conf/schema/suggestions.ts";
+import { isOneEditAway } from "../../../conf/schema/suggestions.ts";
 import type { Session } from "../../cli/session.ts";
 
 const FLEET = "logagent";
@@ -128,12 +128,12 @@ export function suggestNearMiss(
 }
 
 function isFleet(name: string): boolean {
-  return isOneSlipAway(plain(name), FLEET);
+  return isOneEditAway(plain(name), FLEET);
 }
 
 /** A name with a digit or punctuation is deliberate: `group1`, `groups.next`. */
 function isGroupsName(name: string): boolean {
-  return /^[a-z]+$/i.test(name) && isOneSlipAway(name.toLowerCase(), GROUPS_NAME);
+  return /^[a-z]+$/i.test(name) && isOneEditAway(name.toLowerCase(), GROUPS_NAME);
 }
 
 function isConfigName(name: string): boolean {
@@ -143,7 +143,7 @@ function isConfigName(name: string): boolean {
 function isOwnConfigName(written: string): boolean {
   const name = written.replace(/\.(?:json|ya?ml|txt)$/, "");
   // A copy such as `collect_config.bak` or `collect_config_old` is deliberate.
-  return !/^collect_config[^a-z]/.test(name) && isOneSlipAway(plain(name), plain(CONFIG_NAME));
+  return !/^collect_config[^a-z]/.test(name) && isOneEditAway(plain(name), plain(CONFIG_NAME));
 }
 
 function plain(name: string): string {

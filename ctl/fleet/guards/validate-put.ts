@@ -6,7 +6,7 @@ import { sourceOf } from "../../../conf/fleet/host-lists.ts";
 import { ALL, keyOfSetting, type Setting, switchKey } from "../../../conf/fleet/keys.ts";
 import { readSwitch } from "../../../conf/fleet/staging.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
-import { isOneSlipAway } from "../../../conf/schema/suggestions.ts";
+import { isOneEditAway } from "../../../conf/schema/suggestions.ts";
 import { namedHosts } from "../../format/text.ts";
 import { conflictProblem, missingListCheck } from "../agents/group-findings.ts";
 import type { KnownKeys } from "../fleet-keys.ts";
@@ -75,7 +75,7 @@ function groupsOfSetting(setting: Setting, ofHost: readonly string[]): readonly 
 
 function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict): readonly string[] {
   return [
-    ...oldRefusals.map((reason) => `no change applies until this is mended: ${reason}`),
+    ...oldRefusals.map((reason) => `no change applies until this is fixed: ${reason}`),
     ...messagesOf(conflicts.map(conflictProblem)),
     ...noLongerOnce.map(
       (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may come twice`,
@@ -101,7 +101,7 @@ function misspelled(setting: Setting, fleet: KnownKeys): string[] {
   if (setting.kind !== "group list" || fleet.keys.has(keyOfSetting(fleet.prefix, setting))) return [];
   const { group } = setting;
   const meant = namesOf(fleet).groups.find(
-    (name) => name !== group && isOneSlipAway(name.toLowerCase(), group.toLowerCase()),
+    (name) => name !== group && isOneEditAway(name.toLowerCase(), group.toLowerCase()),
   );
   return meant === undefined ? [] : [`no host is in group ${group}, did you mean ${meant}?`];
 }

@@ -1,11 +1,11 @@
 /** Predicts how a host would react to a change. Memoized, because thousands of hosts share their lists and rules. */
 
 import { TakenPorts } from "../../../conf/collect/inputs/syslog.ts";
-import { fillSource } from "../../../conf/collect/interpolate.ts";
-import { ENTRIES_MAX, readEntries, withWordEdges } from "../../../conf/collect/parse-config.ts";
+import { interpolateSource } from "../../../conf/collect/interpolate.ts";
+import { ENTRIES_MAX, readEntries, withWordBoundaries } from "../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { decidingTexts, isSection, messageSourceOf } from "../../../conf/collect/raw-entry.ts";
-import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
+import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 import {
@@ -117,7 +117,7 @@ export class HostValidator {
       note(entry.group, reason && `entry ${shownValue(entry.path ?? entry.number)}: ${reason}`);
     const [paths, ports] = [new Set<string>(), new TakenPorts()];
     for (const entry of [...merged.off, ...merged.entries]) {
-      const path = fillIn(entry.path ?? "", rules.variables);
+      const path = interpolate(entry.path ?? "", rules.variables);
       const reason = this.#reasonOf(entry, rules) ?? (paths.has(path) ? PATH_TWICE : undefined);
       noteOf(entry, reason ?? portRefusal(entry, { ports, variables: rules.variables }));
       if (!entry.isOff || entry.group === undefined) paths.add(path);
@@ -209,7 +209,7 @@ function portRefusal(
   if (placed.isOff || messageSourceOf(placed.written) !== "syslog") return undefined;
   const parsed = parseEntry(placed.written);
   if (parsed.kind === "invalid" || parsed.value.syslog === undefined) return undefined;
-  const filled = fillSource(parsed.value, variables);
+  const filled = interpolateSource(parsed.value, variables);
   const name = `${shownValue(placed.path)} of ${placed.group === undefined ? "the own list" : `group ${placed.group}`}`;
   return "entry" in filled ? ports.take(filled.entry, name) : undefined;
 }
@@ -222,7 +222,7 @@ function unknownField(written: unknown, status: FleetHost["status"]): string | u
 
 /** Returns a clause without the entry's number, which shifts when other entries are added or removed. */
 function refusalOf(written: unknown, accepts: StatusAccepts | undefined): string | undefined {
-  const list = Buffer.from(JSON.stringify([withWordEdges(written).entry]));
+  const list = Buffer.from(JSON.stringify([withWordBoundaries(written).entry]));
   const checked = orProblem(() => checkConfig(list, accepts));
   return "problem" in checked
     ? checked.problem.replace(/(^|; )entry 1(?: \(".*?["…]\))?: /g, "$1")

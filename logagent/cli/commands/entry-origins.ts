@@ -1,7 +1,7 @@
 /** The part of `logagent explain` that says which list an entry comes from. */
 import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { fillIn } from "../../../conf/collect/variables.ts";
+import { interpolate } from "../../../conf/collect/variables.ts";
 import { type PlacedEntry, pathValues } from "../../../conf/fleet/merge-lists.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 
@@ -15,7 +15,7 @@ export function originNotes(entry: Entry, { entries, merged }: AgentOnDisk): rea
 /** Returns undefined unless a disabled entry matches the file. */
 export function whyOff(file: string, { merged, variables }: AgentOnDisk): string | undefined {
   const values = pathValues(variables);
-  const off = merged.off.find(({ path = "" }) => matches({ pattern: fillIn(path, values), file }));
+  const off = merged.off.find(({ path = "" }) => matches({ pattern: interpolate(path, values), file }));
   return off && offText(file, off);
 }
 

@@ -4,7 +4,7 @@ import type { JournalEntry, MessageEntry } from "../../../conf/collect/entry.ts"
 import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
 import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.ts";
-import { fillIn } from "../../../conf/collect/variables.ts";
+import { interpolate } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { offText, originNotes } from "./entry-origins.ts";
@@ -23,7 +23,7 @@ export function messageBlocks(typed: string, agent: AgentOnDisk): readonly strin
   const blocks = [
     ...all.filter(({ path }) => isSelected(path)).flatMap((entry) => entryBlocks(entry, agent)),
     ...agent.merged.off.flatMap((off) => {
-      const path = fillIn(off.path ?? "", agent.variables);
+      const path = interpolate(off.path ?? "", agent.variables);
       return isSelected(path) ? offText(path, off) : [];
     }),
   ];
@@ -56,7 +56,7 @@ function journalText({ journal: { directory, units, identifiers, priority } }: J
   const filters = [
     ...(units === undefined ? [] : [`unit ${units.join(" or ")}`]),
     ...(identifiers === undefined ? [] : [`identifier ${identifiers.join(" or ")}`]),
-    ...(priority === undefined ? [] : [`priority ${priority} or a graver one`]),
+    ...(priority === undefined ? [] : [`priority ${priority} or a more severe one`]),
   ];
   const journal = directory === undefined ? "this machine's journal" : `the journal in ${directory}`;
   return filters.length === 0

@@ -4,7 +4,7 @@ import { systemClock as clock, sleepUnlessAborted } from "../../../base/async/cl
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { createLogger } from "../../../base/log/logger.ts";
 import type { FileEntry, JournalEntry } from "../../../conf/collect/entry.ts";
-import { fillEntry } from "../../../conf/collect/interpolate.ts";
+import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
@@ -192,7 +192,7 @@ function previewedEntry(path: string, flags: PreviewFlags, variables: Variables)
     ...(flags.maxLineBytes === undefined ? {} : { maxLineBytes: flags.maxLineBytes }),
   });
   if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
-  const { entry, refusal } = fillEntry(parsed.value, variables);
+  const { entry, refusal } = interpolateEntry(parsed.value, variables);
   if (refusal !== undefined || entry.syslog !== undefined) throw refused(refusal);
   return entry;
 }

@@ -2,10 +2,10 @@ import { hostname } from "node:os";
 import { CodedError } from "../../../base/errors.ts";
 import { interfaces } from "../../../base/net/network-interfaces.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
-import { fillEntry } from "../../../conf/collect/interpolate.ts";
+import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { type ListRules, listChecks } from "../../../conf/collect/list-checks.ts";
 import { type EntryCheck, type MergedConfig, parseLists } from "../../../conf/collect/parse-config.ts";
-import { POD_STAND_INS } from "../../../conf/collect/pod-variables.ts";
+import { POD_PLACEHOLDERS } from "../../../conf/collect/pod-variables.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
 
@@ -32,7 +32,10 @@ export function readLists(
   if (refusal !== undefined) throw new CodedError("EBADCONFIG", refusal);
   const variables = variablesOf(config, options.ip);
   const parsed = parseLists(lists, { checks: entryChecks(config, options), isStored: true, variables });
-  return { ...parsed, entries: parsed.entries.map((entry) => fillEntry(entry, variables, options).entry) };
+  return {
+    ...parsed,
+    entries: parsed.entries.map((entry) => interpolateEntry(entry, variables, options).entry),
+  };
 }
 
 /** The checks that an agent with this config applies beyond the schema. See {@link listChecks}. */
@@ -52,7 +55,7 @@ export function variablesOf(config: Omit<CheckConfig, "allow">, ip?: string): Va
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
   const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
   const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
-  return new Map([...own, ...[...POD_STAND_INS].filter(([name]) => !own.has(name))]);
+  return new Map([...own, ...[...POD_PLACEHOLDERS].filter(([name]) => !own.has(name))]);
 }
 
 /** A placeholder. The address that routes to the store is resolved only when the agent runs. */

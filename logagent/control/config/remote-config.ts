@@ -284,7 +284,7 @@ function revisionsOf({ revision, lists }: HostLists): readonly number[] {
 
 function mistakesDigest(error: unknown): string {
   const keys =
-    error instanceof CollectConfigError ? error.mistakes.map(({ key }) => key) : [errorMessage(error)];
+    error instanceof CollectConfigError ? error.issues.map(({ key }) => key) : [errorMessage(error)];
   return hash("sha256", JSON.stringify(keys.sort())).slice(0, 16);
 }
 

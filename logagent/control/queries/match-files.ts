@@ -8,7 +8,7 @@ import { unlessSystemError } from "../../../base/errors.ts";
 import { compileGlob, type Glob } from "../../../base/patterns/glob.ts";
 import { type Entry, entrySchema } from "../../../conf/collect/entry.ts";
 import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
-import { fillEntry } from "../../../conf/collect/interpolate.ts";
+import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { type ListRules, listChecks } from "../../../conf/collect/list-checks.ts";
 import {
   ANSWER_NAMES_MAX,
@@ -108,7 +108,7 @@ function acceptedEntry(requested: AskedEntry, rules: ListRules): Entry | undefin
   const entry = entrySchema.safeParse({ ...requested, topic: "any" }).data;
   if (entry === undefined || listChecks(rules).some((check) => check(entry).refusal !== undefined))
     return undefined;
-  return fillEntry(entry, rules.variables).entry;
+  return interpolateEntry(entry, rules.variables).entry;
 }
 
 /** Returns a note if the file would not be shipped, and undefined if it does not exist. */

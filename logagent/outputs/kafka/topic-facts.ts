@@ -1,4 +1,4 @@
-import { fillIn } from "../../../conf/collect/variables.ts";
+import { interpolate } from "../../../conf/collect/variables.ts";
 import { DeliveryError } from "../destination.ts";
 import type { SinkDeps, SinkOptions } from "../options.ts";
 import type { TopicWarning } from "../port.ts";
@@ -24,7 +24,7 @@ export const REQUEST_TIMEOUT_MS_DEFAULT = 30_000;
 
 /** Expands the variables in `sink.clientId`. Called for each new connection. */
 export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<SinkDeps, "variables">): string {
-  return fillIn(clientId, variables?.() ?? new Map());
+  return interpolate(clientId, variables?.() ?? new Map());
 }
 
 export function missingTopic(topic: string, brokers: readonly string[]): DeliveryError {

@@ -3,7 +3,7 @@ import { unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
 import { expectedOfTopic } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
-import { fillIn, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
+import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 
 /** The settings of an entry that can contain variables from a file's path. */
@@ -69,10 +69,10 @@ function find(entry: Asked, pattern: GroupPattern, path: string): Found {
 }
 
 function filledWith(entry: Asked, parts: Variables): Found {
-  const topic = fillIn(entry.topic, parts);
+  const topic = interpolate(entry.topic, parts);
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  const fields = Object.entries(entry.fields).map(([name, text]) => [name, fillIn(text, parts)]);
+  const fields = Object.entries(entry.fields).map(([name, text]) => [name, interpolate(text, parts)]);
   return { texts: { topic, fields: Object.fromEntries(fields) } };
 }

@@ -1,7 +1,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { fillIn, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
+import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
 import { partsOfPath } from "./file-texts.ts";
 import { valueAt } from "./json-line.ts";
 import { quoteNumbers } from "./json-scan.ts";
@@ -47,7 +47,7 @@ function textKey(text: string, pathPattern: string | undefined): RecordKeys {
   const pattern = compileGroups(pathPattern);
   return {
     kind: "of all",
-    keyOf: ({ path }) => Buffer.from(fillIn(text, partsOfPath(pattern, path) ?? NO_PARTS)),
+    keyOf: ({ path }) => Buffer.from(interpolate(text, partsOfPath(pattern, path) ?? NO_PARTS)),
   };
 }
 

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { hostPortText, isLoopback, splitSocketAddress } from "../../../base/net/address.ts";
 import type { TlsSettings } from "../../../base/net/tls-settings.ts";
-import { consolePlaces } from "../../../conf/store/listen-urls.ts";
+import { consoleAddresses } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { BoundAddress } from "../transport/client-listeners.ts";
 
@@ -61,7 +61,7 @@ function ownEndpoint({ clientAddresses }: StoreSettings, bound: readonly BoundAd
 
 /** Agents connect only to their store's hosts, so a console on a wildcard address advertises a client URL's host. */
 function advertisedUrl({ flags, advertiseClientUrls }: StoreSettings): string | undefined {
-  const place = consolePlaces(flags["listen-console-urls"], "listen-console-urls").find(
+  const place = consoleAddresses(flags["listen-console-urls"], "listen-console-urls").find(
     ({ host }) => host in LOOPBACK_OF,
   );
   const hosts = advertiseClientUrls.flatMap(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { digestOf, placeOf } from "../../../conf/fleet/staging.ts";
+import { digestOf, rolloutPercentile } from "../../../conf/fleet/staging.ts";
 import { Interrupted } from "../../../ctl/errors.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, STORES } from "../../support/harness.ts";
@@ -204,7 +204,10 @@ for (const [name, start] of Object.entries(STORES)) {
       const replaces = digestOf(JSON.stringify(listOf("one", "two", "three")));
       const value = JSON.stringify(listOf("one"));
       const staged = await fleet.put(`${WEB}.next`, { rollout: "r1", replaces, value });
-      await fleet.put("groups/all/rollout", { id: "r1", percent: placeOf({ ip: "b" }, { id: "r1" }) });
+      await fleet.put("groups/all/rollout", {
+        id: "r1",
+        percent: rolloutPercentile({ ip: "b" }, { id: "r1" }),
+      });
       assert.match(
         await fleet.text("explain", "b"),
         /reaches this host above .*comes to it:\n {2}- \/var\/log\/two/s,

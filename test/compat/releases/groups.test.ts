@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { parse } from "yaml";
 import { groupListKey, hostKeys, seenKey, stagedKey, switchKey } from "../../../conf/fleet/keys.ts";
-import { digestOf, placeOf } from "../../../conf/fleet/staging.ts";
+import { digestOf, rolloutPercentile } from "../../../conf/fleet/staging.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { type HarnessStore, openClient, startLogstore } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
@@ -17,7 +17,7 @@ const { list: OWN, groups: MEMBER } = hostKeys("/logagent", "one");
 const WEB = groupListKey("/logagent", "web");
 const EU = groupListKey("/logagent", "eu");
 const ALL = groupListKey("/logagent", "all");
-const placeIn = (ip: string) => placeOf({ ip }, { id: "r" });
+const placeIn = (ip: string) => rolloutPercentile({ ip }, { id: "r" });
 const UNTOUCHED = { start: 0, replace: 0, stop: 0 };
 
 async function ctl(endpoint: string, command: string): Promise<string> {

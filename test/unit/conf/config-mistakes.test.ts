@@ -8,7 +8,7 @@ function mistakesOf(...entries: readonly object[]) {
   try {
     parseCollectConfig(Buffer.from(JSON.stringify(entries)), { checks });
   } catch (error) {
-    if (error instanceof CollectConfigError) return error.mistakes;
+    if (error instanceof CollectConfigError) return error.issues;
   }
   return assert.fail("the config is not refused");
 }

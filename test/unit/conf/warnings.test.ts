@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { allowSlips, pathSlips, pathsAmongPatterns } from "../../../conf/collect/warnings.ts";
+import { allowWarnings, pathsAmongPatterns, pathWarnings } from "../../../conf/collect/warnings.ts";
 
 test("pathsAmongPatterns() finds files in what is about lines", () => {
   const entry = {
@@ -23,19 +23,19 @@ suite("pathSlips()", () => {
     ["/log/App [1]/*.log"],
   ] as const) {
     test(`finds what is wrong with ${JSON.stringify(path)}`, () => {
-      assert.equal(pathSlips(path).length, 1, slips.join());
+      assert.equal(pathWarnings(path).length, 1, slips.join());
     });
   }
 
   test("says how a name with brackets is written in JSON", () => {
-    assert.deepEqual(pathSlips("/log/[shop][sql server].log"), [
+    assert.deepEqual(pathWarnings("/log/[shop][sql server].log"), [
       '"[shop]" in the path stands for one of these characters; for a name with brackets in it write ' +
         '"/log/\\\\[shop]\\\\[sql server].log"',
     ]);
   });
 
   test("leaves brackets as they are that are written right", () => {
-    assert.match(pathSlips("/\\[a]/[shop].log").join(), /write "\/\\\\\[a\]\/\\\\\[shop\]\.log"$/);
+    assert.match(pathWarnings("/\\[a]/[shop].log").join(), /write "\/\\\\\[a\]\/\\\\\[shop\]\.log"$/);
   });
 
   for (const path of [
@@ -47,13 +47,13 @@ suite("pathSlips()", () => {
     "/log/[!drop].log",
     "/log/\\[shop].log",
   ]) {
-    test(`finds nothing wrong with ${path}`, () => assert.deepEqual(pathSlips(path), []));
+    test(`finds nothing wrong with ${path}`, () => assert.deepEqual(pathWarnings(path), []));
   }
 });
 
 suite("allowSlips()", () => {
   test("says how a folder with brackets in its name is allowed", () => {
-    assert.deepEqual(allowSlips({ allow: ["/var/log/**", "/srv/App [1]/**", "/srv/App \\[2]/**"] }), [
+    assert.deepEqual(allowWarnings({ allow: ["/var/log/**", "/srv/App [1]/**", "/srv/App \\[2]/**"] }), [
       'Option allow has "/srv/App [1]/**": "[1]" in the path stands for one of these characters; ' +
         'for a name with brackets in it write "/srv/App \\\\[1]/**"',
     ]);

@@ -3,7 +3,7 @@ import { readEntries } from "../../../../conf/collect/parse-config.ts";
 import type { HostLists, Snapshot } from "../../../../conf/fleet/host-lists.ts";
 import { switchKey } from "../../../../conf/fleet/keys.ts";
 import { mergeLists } from "../../../../conf/fleet/merge-lists.ts";
-import { digestOf, placeOf } from "../../../../conf/fleet/staging.ts";
+import { digestOf, rolloutPercentile } from "../../../../conf/fleet/staging.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../../hosts.ts";
 import { withEdits } from "../storage/edits.ts";
@@ -61,7 +61,7 @@ export class ChangeImpact {
   #compute(host: FleetHost): Effect {
     const old = listsOf(host, { prefix: this.#prefix, keys: this.#before });
     const wanted = listsOf(host, { prefix: this.#prefix, keys: this.#after });
-    const facts = { place: placeOf(host, { id: this.#id }), wanted };
+    const facts = { place: rolloutPercentile(host, { id: this.#id }), wanted };
     if (old.digest === wanted.digest) return { kind: "none", ...facts };
     if (!followsGroups(host)) return { kind: "at the end", ...facts };
     return { kind: this.#entriesOf(old) === this.#entriesOf(wanted) ? "text" : "entries", ...facts };

@@ -115,7 +115,7 @@ export async function fetchList(
     };
   } catch (error) {
     const isOutsideAllow =
-      error instanceof CollectConfigError && error.mistakes.some((one) => one.isOutsideAllow);
+      error instanceof CollectConfigError && error.issues.some((one) => one.isOutsideAllow);
     return {
       state: {
         kind: "refused",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type HostLists, hostLists } from "../../../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys, stagedKey, switchKey } from "../../../../conf/fleet/keys.ts";
-import { digestOf, placeOf } from "../../../../conf/fleet/staging.ts";
+import { digestOf, rolloutPercentile } from "../../../../conf/fleet/staging.ts";
 
 const KEYS = hostKeys("/p", "a");
 const WEB = groupListKey("/p", "web");
@@ -68,7 +68,7 @@ suite("hostLists() in a rollout", () => {
   const next = { [ALL]: "old", ...staged(ALL, { from: "old", to: "new" }) };
 
   test("takes a staged value only when the switch is beyond the host's place", () => {
-    const place = placeOf({ ip: "a" }, { id: "r" });
+    const place = rolloutPercentile({ ip: "a" }, { id: "r" });
     assert.deepEqual(valuesOf(listsOf(next)), ["old"]);
     assert.deepEqual(valuesOf(listsOf({ ...next, ...switchAt(place) })), ["old"]);
     assert.deepEqual(listsOf({ ...next, ...switchAt(place + 0.001) }).lists, [

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { digestOf, isReached, placeOf, readStaged, readSwitch } from "../../../../conf/fleet/staging.ts";
+import {
+  digestOf,
+  isReached,
+  readStaged,
+  readSwitch,
+  rolloutPercentile,
+} from "../../../../conf/fleet/staging.ts";
 
 const HOSTS = Array.from({ length: 2_000 }, (_, index) => ({ ip: `10.0.${index >> 8}.${index & 255}` }));
 const reached = (id: string, percent: number) =>
@@ -26,7 +32,7 @@ suite("isReached()", () => {
 });
 
 test("placeOf() and digestOf() give what agents of other versions work out", () => {
-  assert.equal(placeOf({ ip: "10.0.0.1" }, { id: "r" }).toFixed(6), "27.021676");
+  assert.equal(rolloutPercentile({ ip: "10.0.0.1" }, { id: "r" }).toFixed(6), "27.021676");
   assert.equal(digestOf("abc"), "ba7816bf8f01cfea");
   assert.equal(digestOf(Buffer.from("abc")), digestOf("abc"));
 });

@@ -3,7 +3,7 @@ import { EventEmitter, on } from "node:events";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
 import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
-import { placeOf } from "../../../../../conf/fleet/staging.ts";
+import { rolloutPercentile } from "../../../../../conf/fleet/staging.ts";
 import { HostFollower, type HostRead } from "../../../../../logagent/control/config/host-follower.ts";
 import { LastGoodWriter } from "../../../../../logagent/control/config/last-good.ts";
 import type {
@@ -19,7 +19,7 @@ import { SettlingClock } from "../../../../support/settling-clock.ts";
 const HOST = { ip: "a", keys: hostKeys("/logagent", "a"), groups: [], hasFleet: true };
 const LIST = groupListKey("/logagent", "all");
 const SWITCH = switchKey("/logagent");
-const PLACE = placeOf(HOST, { id: "r1" });
+const PLACE = rolloutPercentile(HOST, { id: "r1" });
 const SHORT_OF_HOST = JSON.stringify({ id: "r1", percent: PLACE / 2 });
 const ALL_HOSTS = JSON.stringify({ id: "r1", percent: 100 });
 
