@@ -64,7 +64,7 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   run.io.out(planText(plan));
   if (plan.refusals.length > 0 && !flags.force)
     throw new CommandFailed(
-      "nothing is changed, because the plan is refused. Mend the file, or go on with --force",
+      "nothing is changed, because the plan is refused. Fix the file, or go on with --force",
     );
   if (obstacle !== undefined) throw new CommandFailed(printable(`nothing is changed: ${obstacle}`));
   const request = { fleet, changes, message, pace, seenRevision, overwrite };

@@ -20,7 +20,7 @@ export function addCheck(program: Command, session: Session): void {
       )
       .option("--auto-compact", "compact the whole history at the end", false)
       .option("--auto-defrag", "defragment each endpoint at the end", false);
-  verb("perf", "Writes for a minute, and judges throughput and latency").action(async (flags: Flags) => {
+  verb("perf", "Writes for a minute, and evaluates throughput and latency").action(async (flags: Flags) => {
     const load = loadOf(flags.load);
     await (await import("../maintenance/check/perf.ts")).checkPerf(session, load, flags);
   });

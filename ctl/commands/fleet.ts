@@ -30,7 +30,7 @@ export function addFleet(program: Command, session: Session): void {
     .description("Sets up the agents' logins")
     .command("enroll")
     .description(
-      "Makes a user and a role with the least rights of one agent, and prints what goes into its agent.yaml",
+      "Makes a user and a role with the minimal permissions for one agent, and prints what goes into its agent.yaml",
     )
     .requiredOption("--ip <identity>", "the agent's address or name")
     .option("--name <user>", "the user's name, if it is not logagent-<identity>")

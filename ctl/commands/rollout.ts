@@ -38,6 +38,7 @@ import { type Owner, ownerName, timelineFor, timelineOf } from "../fleet/rollout
 import { planUndo, refuseUnusable } from "../fleet/rollout/history/undo.ts";
 import type { RolloutContext } from "../fleet/rollout/storage/context.ts";
 import { editOf, textOf } from "../fleet/rollout/storage/edits.ts";
+import { ROLLED_BACK } from "../fleet/rollout/storage/schema.ts";
 
 /** The union of all subcommands' flags. */
 interface Flags extends WaitFlags, PaceFlags {
@@ -54,7 +55,7 @@ type Verb = (run: Run, flags: Flags) => Promise<void>;
 export function addRollout(program: Command, session: Session): void {
   const rollout = program
     .command("rollout")
-    .description("Steers the running rollout, and shows or undoes earlier changes");
+    .description("Controls the running rollout, and shows or undoes earlier changes");
   const add = (usage: string, description: string, verb: Verb): Command => {
     const command = addPrefixOption(rollout.command(usage).description(description));
     command.option("--host <ip>", "a host's own list and groups, in place of a group");
@@ -68,12 +69,12 @@ export function addRollout(program: Command, session: Session): void {
       );
     });
   };
-  add("status [group]", "Shows where the running rollout stands, and who steers it", status);
+  add("status [group]", "Shows where the running rollout stands, and who drives it", status);
   add("pause [group]", "Lets the running rollout take no further step", pause);
   addWaitOptions(
-    add("resume [group]", "Ends a pause, and steers the rollout to its end if nobody else does", resume),
+    add("resume [group]", "Ends a pause, and drives the rollout to its end if nobody else does", resume),
   );
-  const undoing = add("undo [group]", "Takes back the running rollout; with a group, its last change", undo);
+  const undoing = add("undo [group]", "Rolls back the running rollout; with a group, its last change", undo);
   undoing.option("--to <revision>", "go back to this revision of the group's history", countOption);
   undoing.option("--force", "go back also to a value that no agent can use");
   for (const addOptions of [addMessageOption, addWaitOptions, addPaceOptions]) addOptions(undoing);
@@ -114,8 +115,8 @@ async function resume(run: Run, flags: Flags): Promise<void> {
   const finished = await trackWrites(run, resumeRollout);
   if (finished !== undefined) return waitIfRequested(run, flags, { finished: expectApplied(run, finished) });
   run.result.outcome = "resumed";
-  run.context.report("The pause is over, and the terminal that steers the rollout goes on");
-  if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal steers");
+  run.context.report("The pause is over, and the terminal that drives the rollout goes on");
+  if (flags.wait) throw new CommandFailed("--wait cannot wait for a rollout that another terminal drives");
 }
 
 async function undo(run: Run, flags: Flags): Promise<void> {
@@ -132,7 +133,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   // The user probably means the running rollout, but this would undo the change before it.
   const running = await rolloutOf(context, owner);
   if (running !== undefined) {
-    const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, takes it back`;
+    const next = `logctl rollout undo, without ${"group" in owner ? "a group" : "--host"}, rolls it back`;
     throw new CommandFailed(printable(`nothing is changed: ${runningText(running, owner)}. ${next}`));
   }
   const { fleet, moments: items } = await readTimeline(context, owner);
@@ -155,9 +156,7 @@ async function undoRunning(run: Run, flags: Flags): Promise<void> {
   recordOutcome(run, finished);
   run.context.report(outcomeLine(finished));
   if (finished.outcome === "applied")
-    throw new CommandFailed(
-      "it was too late to take the rollout back. logctl rollout undo GROUP makes a new change",
-    );
+    throw new CommandFailed("it was too late to roll back. logctl rollout undo GROUP makes a new change");
   await waitIfRequested(run, flags, { finished });
 }
 
@@ -186,8 +185,8 @@ async function diff(run: Run, { owner, to }: Flags): Promise<void> {
   };
   await noteActiveRollout(run, owner);
   const { fleet, moments: items } = await readTimeline(context, owner);
-  const tried = items.find(({ outcome, revision }) => outcome === "taken back" && revision === to);
-  if (tried !== undefined) return show(`Revision ${to} was taken back. It would have changed:`, tried.edits);
+  const tried = items.find(({ outcome, revision }) => outcome === ROLLED_BACK && revision === to);
+  if (tried !== undefined) return show(`Revision ${to} was rolled back. It would have changed:`, tried.edits);
   const { goal, changes } = planUndo(items, { owner, to }, fleet);
   const since = changes.map(({ key, before, after }) => ({
     key,

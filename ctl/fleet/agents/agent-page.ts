@@ -36,7 +36,7 @@ function identityLines(agent: AgentReport, configKey: string): string {
   const where = instance === undefined ? "" : `, host ${instance.host}, pid ${instance.pid}`;
   const since = startedAt === undefined ? "" : `, version ${version}, since ${startedAt}`;
   const config = configRevision === undefined ? "none" : `revision ${configText(agent)}`;
-  const stats = ageMs === undefined ? "" : `figures: ${formatSeconds(ageMs)} old\n`;
+  const stats = ageMs === undefined ? "" : `stats: ${formatSeconds(ageMs)} old\n`;
   const groups = agent.groups.length === 0 ? "" : `groups: ${oneLine(agent.groups.join(", "))}\n`;
   const hasMoreKeys =
     groups !== "" || status?.config.sources !== undefined || agent.tasks?.some(({ group }) => group);
@@ -107,6 +107,6 @@ function notShown({ status, tasks = [], list }: AgentReport): string {
     unknown > 0
       ? `Tasks of which nothing is known: ${unknown}. A status names the ${STATUS_WORST_TASKS_MAX} worst.\n`
       : "",
-    "Every figure and problem of every task is on the agent's own HTTP, under /tasks.\n",
+    "The stats and problems of every task are on the agent's own HTTP, under /tasks.\n",
   ].join("");
 }

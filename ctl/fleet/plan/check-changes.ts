@@ -46,7 +46,7 @@ export function checkChanges(
         : [`${namedHosts(crowded.map(nameOf))} would have more than ${GROUPS_MAX} groups`]),
       ...(prune ? [] : missingFields(changes, file)),
     ],
-    warnings: firstOf(listWarnings, "slips", (list) =>
+    warnings: firstOf(listWarnings, "warnings", (list) =>
       list.warnings.map((warning) => `${ownerOf(list.same)}, ${warning}`),
     ),
     badKeys: new Set([...bad.flatMap(({ same }) => same), ...crowded].map(({ key }) => key)),

@@ -33,7 +33,7 @@ export function hostFindings({ affected, total, unknown, unreadable, hostsWithLi
       ...about(total.tooOld, "will not follow groups until the agent is updated, or its login may read them"),
       ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left without any entry"),
       ...shared(validated, ({ oldRefusals }) =>
-        oldRefusals.map((reason) => `cannot take any change until this is mended: ${reason}`),
+        oldRefusals.map((reason) => `cannot take any change until this is fixed: ${reason}`),
       ),
       ...shared(validated, ({ conflicts }) =>
         conflicts.map(

@@ -22,7 +22,7 @@ import { inBatches, type Writes } from "./storage/batches.ts";
 import { isTransient, type RetryingContext, timeNow } from "./storage/context.ts";
 import { digestOrNull } from "./storage/edits.ts";
 import { busyError, LOCK_POLL_MS, type RolloutLock, readRolloutSnapshot } from "./storage/lock.ts";
-import type { ChangeRecord, Edit, Pace, RolloutState } from "./storage/schema.ts";
+import { type ChangeRecord, type Edit, type Pace, ROLLED_BACK, type RolloutState } from "./storage/schema.ts";
 import {
   beginRollback,
   beginSettling,
@@ -122,7 +122,7 @@ async function settle(drive: Drive, { change }: RolloutState): Promise<void> {
 async function sweep(drive: Drive, { change, why }: RolloutState): Promise<void> {
   await end(drive, sweepingWrites(await readFleetKeys(drive.context)), {
     ...change,
-    outcome: "taken back",
+    outcome: ROLLED_BACK,
     why,
   });
 }
@@ -222,7 +222,7 @@ class Stepper {
     }
     const { hosts, interference } = this.#tracker.update(fleet, { reaches: state.reaches, nowMs });
     const why = interference ?? switchInterference(state, fleet);
-    if (why !== undefined) return { action: { kind: "take back", why }, hosts };
+    if (why !== undefined) return { action: { kind: "roll back", why }, hosts };
     return { action: nextAction({ state, pace, hosts, timers: this.#timers, nowMs }), hosts };
   }
 
@@ -248,7 +248,7 @@ class Stepper {
     const { context, lock, pace } = this.#drive;
     const { prefix, report } = context;
     if (action.kind === "wait") return this.#wait(state, { action, hosts });
-    if (action.kind === "take back") return void (await lock.write(beginRollback(prefix, state, action.why)));
+    if (action.kind === "roll back") return void (await lock.write(beginRollback(prefix, state, action.why)));
     const reach = action.kind === "step" && {
       step: action.step,
       percent: action.percent,

@@ -121,7 +121,7 @@ for (const [name, start] of Object.entries(STORES)) {
         assert.equal(running.size, 1);
         assert.match(
           statusText(await readRolloutStatus(fixture.ports())),
-          /Nobody steers it\. The next logctl apply/,
+          /Nobody drives it\. The next logctl apply/,
         );
         const ending = await [finishAbandonedRollout, resumeRollout, () => undoRollout(fixture.ports(), "")][
           dying % 3
@@ -248,7 +248,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a put in the middle of a rollout takes it back, and stays", async () => {
+    test("a put in the middle of a rollout rolls it back, and stays", async () => {
       const { fixture, ending } = await baking();
       const revision = await fixture.put(ALL, list("hand"));
       assert.match(
@@ -279,7 +279,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await fixture.assertOnlyHistoryIsLeft();
     });
 
-    test("a switch that is deleted by hand takes the rollout back", async () => {
+    test("a switch that is deleted by hand causes a rollback", async () => {
       const { fixture, ending } = await baking();
       await fixture.delete("groups/all/rollout");
       assert.match((await ending).why ?? "", /deleted or replaced .*all\/rollout/);
@@ -289,7 +289,7 @@ for (const [name, start] of Object.entries(STORES)) {
     test("a second operator may change other keys, pause, resume and undo", async () => {
       const { fixture, ending } = await baking();
       const bob = fixture.ports({ user: "bob" });
-      const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann steers it/ };
+      const busy = { code: "EBUSY", message: /of ann runs since 20.*group all.*ann drives it/ };
       await assert.rejects(applyChanges(bob, await fixture.request({ [ALL]: list("bob") })), busy);
       await assert.rejects(
         applyChanges(bob, await fixture.request({ [WEB]: list("bob") }, { pace: paceOf([100]) })),
@@ -340,7 +340,7 @@ for (const [name, start] of Object.entries(STORES)) {
       return fixture;
     }
 
-    test("the next terminal sees what went wrong while nobody steered", async () => {
+    test("the next terminal sees what went wrong while nobody was driving", async () => {
       const fixture = await abandoned();
       await fixture.answer("one", { totals: { ...statusOf().totals, bytesLost: 5_000 } });
       assert.match(

@@ -87,7 +87,7 @@ test("while a rollout runs, plan knows that it is in the way, and each verb take
   for (const topic of ["a", "c"])
     await says("plan -f - --ask 0", [1, /Refused: rollout \w+ of ann runs/], file(topic));
   await says("plan -f - --ask 0", [0, /1 key to add/], "groups: {db: {collect: []}}");
-  await says("rollout status web", [0, /ann steers it/]);
+  await says("rollout status web", [0, /ann has been driving it/]);
   await says("rollout status eu", [0, /No rollout of group eu/]);
   await says("rollout pause eu", [1, /no rollout of group eu/]);
   await says("rollout history web", [0, /Note: rollout \w+ of ann is changing group web/]);

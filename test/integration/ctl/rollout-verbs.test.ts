@@ -94,7 +94,7 @@ test("rollout undo takes a group's list and members back, and leaves their other
   assert.match(await ok(`rollout undo web --to ${first}`), /^Nothing to undo/);
 });
 
-test("rollout undo takes back a put by hand, and can return to it", async () => {
+test("rollout undo reverts a put by hand, and can return to it", async () => {
   const { fixture, ok } = newFleet();
   await ok("apply -f -", `hosts: {h1: {collect: ${list("a")}}}`);
   const hand = await fixture.put("h1/collect_config", list("hand"));

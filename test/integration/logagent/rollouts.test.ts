@@ -68,7 +68,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
   );
   assert.equal(code, 1, text);
   const [, tried] =
-    /taken back.*at 0.001%, 1 of 1 reached host refused the config: (\w+)\..*allow/.exec(text) ?? [];
+    /rolled back.*at 0.001%, 1 of 1 reached host refused the config: (\w+)\..*allow/.exec(text) ?? [];
   assert.deepEqual(
     NAMES.filter((name) => servers[name].running().output().includes("config refused")),
     [tried],
@@ -76,7 +76,7 @@ test("a bad pattern is stopped at the first step, and the other hosts never see 
   );
   assert.match(
     await ok("rollout history web"),
-    new RegExp(`taken back +group web +risky\n +at 0.001%.*: ${tried}`),
+    new RegExp(`rolled back +group web +risky\n +at 0.001%.*: ${tried}`),
   );
   await allRun("first");
 });
@@ -111,7 +111,7 @@ test("a terminal is killed in the middle, another goes on, and a host that was a
   await allRun("second");
 });
 
-test("a second operator is told who runs what, and takes it back after a Ctrl-C of the first", async () => {
+test("a second operator is told who runs what, and rolls it back after a Ctrl-C of the first", async () => {
   await using first = startLogctl(
     ["apply", "-f", fileWith("third"), "--steps=0.001%", "--bake=1h", "-m", "mine"],
     endpoint,
@@ -120,13 +120,13 @@ test("a second operator is told who runs what, and takes it back after a Ctrl-C 
   for (const topic of ["other", "second"]) {
     const { code, text } = await run(`apply -f ${fileWith(topic)}`);
     assert.equal(code, 1);
-    assert.match(text, /of \S+@\S+ runs since .*group web: mine.* steers it/);
+    assert.match(text, /of \S+@\S+ runs since .*group web: mine.* drives it/);
   }
   await ok("rollout pause");
   await eventually(() => assert.match(first.output(), /paused by/), PATIENT);
   await first.stop();
   assert.match((await first.ended).stderr, /logctl rollout resume/);
-  assert.match(await ok("rollout status"), /Paused by.*1 host applied.*Nobody steers it/s);
-  assert.match(await ok("rollout undo --wait"), /taken back.*3 of 3 hosts applied/s);
+  assert.match(await ok("rollout status"), /Paused by.*1 host applied.*Nobody drives it/s);
+  assert.match(await ok("rollout undo --wait"), /rolled back.*3 of 3 hosts applied/s);
   await allRun("second");
 });

@@ -55,7 +55,7 @@ suite("logctl agents AGENT", () => {
       [
         "agent a: alive, host web-1, pid 77, version 1.2.3, since 2026-01-02T03:04:05.000Z",
         "config: revision 7 applied (/logagent/a/collect_config)",
-        "figures: 5s old",
+        "stats: 5s old",
         "",
         "to do:",
         "  error: checkpoints-not-written",
@@ -73,7 +73,7 @@ suite("logctl agents AGENT", () => {
         "│     1 │ /a.log │     t │    well │    0 B │                │",
         "└───────┴────────┴───────┴─────────┴────────┴────────────────┘",
         "",
-        "Every figure and problem of every task is on the agent's own HTTP, under /tasks.",
+        "The stats and problems of every task are on the agent's own HTTP, under /tasks.",
         "",
       ].join("\n"),
     );

@@ -12,7 +12,9 @@ import { applyChanges, type ChangeRequest, finishAbandonedRollout } from "../eng
 import { hostsChangedBy } from "../gates/change-impact.ts";
 import { bakeWarning } from "../gates/pace.ts";
 import { type FinishedChange, readEdits } from "../history/history.ts";
+import { outcomeText } from "../history/history-text.ts";
 import { type RolloutClient, type RolloutContext, withTxn } from "../storage/context.ts";
+import { ROLLED_BACK } from "../storage/schema.ts";
 import { WAIT_TIMEOUT_DEFAULT_MS, type WaitFlags } from "./options.ts";
 import type { Run } from "./run.ts";
 import { waitForHosts } from "./wait.ts";
@@ -58,7 +60,7 @@ export async function trackWrites<Value>(
 const INTERRUPTED_HELP = `Stopped before the end. A rollout that has begun stays where it is, and no gate is asked.
   logctl rollout status    shows where it stands, or how it has ended
   logctl rollout resume    goes on
-  logctl rollout undo      takes it back
+  logctl rollout undo      rolls it back
 `;
 
 /** Call this before reading the keys for a change. */
@@ -78,9 +80,9 @@ export async function makeChange(run: Run, request: ChangeRequest): Promise<Fini
 /** Reports the outcome. Throws CommandFailed unless the change was applied. */
 export function expectApplied(run: Run, finished: FinishedChange): FinishedChange {
   recordOutcome(run, finished);
-  if (finished.outcome === "taken back")
+  if (finished.outcome === ROLLED_BACK)
     throw new CommandFailed(
-      printable(`the change is taken back, as revision ${finished.revision}: ${finished.why}`),
+      printable(`the change is rolled back, as revision ${finished.revision}: ${finished.why}`),
     );
   run.context.report(outcomeLine(finished));
   return finished;
@@ -91,7 +93,7 @@ export function recordOutcome({ result }: Run, { outcome, revision, id, why }: F
 }
 
 export function outcomeLine({ outcome, revision, what, why }: FinishedChange): string {
-  return `Revision ${revision} is ${outcome}: ${what}${why === undefined ? "" : `; ${why}`}`;
+  return `Revision ${revision} is ${outcomeText(outcome)}: ${what}${why === undefined ? "" : `; ${why}`}`;
 }
 
 /** Implements `--wait`, for the given hosts or those that the change affects. Sets the exit code. */

@@ -11,7 +11,7 @@ import type { ScreenIo } from "../../../cli/screen.ts";
 import type { Session } from "../../../cli/session.ts";
 import { CommandFailed, printedError, UsageError } from "../../../errors.ts";
 import type { RolloutContext } from "../storage/context.ts";
-import { rolloutKeys } from "../storage/schema.ts";
+import { type ChangeRecord, rolloutKeys } from "../storage/schema.ts";
 import type { WaitResult } from "./wait.ts";
 
 export interface Run {
@@ -26,7 +26,7 @@ export interface Run {
 /** The `-w json` output of a mutating verb. docs/fleet-file.md lists the fields. */
 interface Result {
   /** "unknown" means that the command was interrupted after a write. */
-  outcome: "applied" | "taken back" | "unchanged" | "paused" | "resumed" | "unknown";
+  outcome: ChangeRecord["outcome"] | "unchanged" | "paused" | "resumed" | "unknown";
   revision: number | null;
   id: string | null;
   why: string | null;

@@ -7,6 +7,7 @@ import { readFleetKeys } from "../../fleet-keys.ts";
 import { stepName } from "../driver.ts";
 import { type Observation, Observer, shownHosts } from "../gates/observer.ts";
 import { type FinishedChange, readEdits, readRecords } from "../history/history.ts";
+import { outcomeText } from "../history/history-text.ts";
 import type { RolloutContext } from "../storage/context.ts";
 import { readRolloutSnapshot } from "../storage/lock.ts";
 import type { Driver, RolloutState } from "../storage/schema.ts";
@@ -29,14 +30,14 @@ export const PHASES: Readonly<
   },
   stepping: {
     now: "It has not taken its first step.",
-    next: "Nothing rolls it back if a gate fails. logctl rollout resume goes on, and logctl rollout undo takes it back.",
+    next: "Nothing rolls it back if a gate fails. logctl rollout resume goes on, and logctl rollout undo rolls it back.",
   },
   settling: {
     now: "It counts for all hosts. Its values are being moved into the plain keys.",
     next: "The next logctl apply, or logctl rollout resume, finishes it.",
   },
   sweeping: {
-    now: "It is taken back. Its staged values are being deleted.",
+    now: "It is rolled back. Its staged values are being deleted.",
     next: "The next logctl apply, or logctl rollout undo, finishes that.",
   },
 };
@@ -73,6 +74,7 @@ export function statusJson({ state, driver, observed, last }: RolloutStatus): st
     bakeMs: state.pace?.bakeMs ?? null,
     gates: state.pace?.gates ?? null,
     paused: state.paused ?? null,
+    // The JSON field keeps its released name.
     steerer: driver ?? null,
     hosts: observed?.hosts ?? null,
     failingHosts: observed?.failing ?? [],
@@ -106,7 +108,7 @@ function changeText({ user, at, what, message }: RolloutState["change"]): string
 }
 
 function lastLines(last: FinishedChange): readonly string[] {
-  const line = `The last change is revision ${last.revision}, ${last.outcome}; ${changeText(last)}`;
+  const line = `The last change is revision ${last.revision}, ${outcomeText(last.outcome)}; ${changeText(last)}`;
   return last.why === undefined ? [line] : [line, `    ${last.why}`];
 }
 
@@ -142,6 +144,6 @@ function hostLines(observed: Observation): readonly string[] {
 }
 
 function driverLine({ phase }: RolloutState, driver: Driver | undefined): string {
-  if (driver === undefined) return `Nobody steers it. ${PHASES[phase].next}`;
-  return `${driver.user} steers it since ${driver.since}. ${driver.note}`.trimEnd();
+  if (driver === undefined) return `Nobody drives it. ${PHASES[phase].next}`;
+  return `${driver.user} has been driving it since ${driver.since}. ${driver.note}`.trimEnd();
 }

@@ -25,7 +25,7 @@ export type Action =
   | { readonly kind: "wait"; readonly note: string; readonly timers: Timers; readonly leftMs?: number }
   | { readonly kind: "step"; readonly step: number; readonly percent: number }
   | { readonly kind: "finish" }
-  | { readonly kind: "take back"; readonly why: string };
+  | { readonly kind: "roll back"; readonly why: string };
 
 export interface StepInput {
   readonly state: Pick<RolloutState, "reaches" | "paused">;
@@ -76,7 +76,7 @@ export function reachText(hosts: readonly RolloutHost[], percent: number): strin
 }
 
 const NO_CANARY_NOTE =
-  "waiting for a living host that can try the change; logctl rollout undo takes it back, and apply without --steps needs none";
+  "waiting for a living host that can try the change; logctl rollout undo rolls it back, and apply without --steps needs none";
 
 /** The gate ignores a host that was already refusing its config. If all canaries do, waiting is pointless. */
 function allRefusing(hosts: readonly RolloutHost[]): Action | undefined {
@@ -84,7 +84,7 @@ function allRefusing(hosts: readonly RolloutHost[]): Action | undefined {
   const [first] = online;
   if (first === undefined || online.some(({ outcome }) => outcome !== "refused")) return undefined;
   const why = "no host can try the change, because each refuses its config already";
-  return { kind: "take back", why: `${why}. ${first.ip}: ${first.now?.config.failed?.reason}` };
+  return { kind: "roll back", why: `${why}. ${first.ip}: ${first.now?.config.failed?.reason}` };
 }
 
 /** Rolls back if a gate has failed for long enough, and waits until then. Undefined if all gates pass. */
@@ -102,7 +102,7 @@ function gateAction({ state, pace, hosts, timers, nowMs }: StepInput): Action | 
   const failingSinceMs = timers.failingSinceMs ?? nowMs;
   const leftMs =
     failure.gate === "refused" ? 0 : failingSinceMs + Math.min(CONFIRM_MS_MAX, pace.bakeMs) - nowMs;
-  if (leftMs <= 0) return { kind: "take back", why: `at ${pace.steps[reach.step]}%, ${failure.why}` };
+  if (leftMs <= 0) return { kind: "roll back", why: `at ${pace.steps[reach.step]}%, ${failure.why}` };
   const note = `the gate "${failure.gate}" is about to fail: waiting whether it passes, or hits other hosts too`;
   return { kind: "wait", note, timers: { ...timers, failingSinceMs }, leftMs };
 }

@@ -8,7 +8,7 @@ import { byName } from "../../../format/text.ts";
 import { diffEntries, type FieldDiff } from "../../lists/diff-entries.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { hostOf, namesIn, whatOf } from "../storage/edits.ts";
-import type { Edit } from "../storage/schema.ts";
+import { type Edit, ROLLED_BACK } from "../storage/schema.ts";
 import type { TimelineItem } from "./timeline.ts";
 
 export type Difference = Pick<Edit, "key" | "before" | "after">;
@@ -24,7 +24,7 @@ export function historyText(prefix: string, items: readonly TimelineItem[]): str
       revision ?? "-",
       time?.replace(/\.\d+/, "") ?? "-",
       user ?? "-",
-      outcome,
+      outcomeText(outcome),
       what,
       reason ?? "",
     ];
@@ -40,6 +40,10 @@ export function historyText(prefix: string, items: readonly TimelineItem[]): str
       .trimEnd()}\n`;
   const body = rows.map(({ cells, why }) => line(cells) + (why === null ? "" : `    ${printable(why)}\n`));
   return line(HEADER) + body.join("");
+}
+
+export function outcomeText(outcome: TimelineItem["outcome"]): string {
+  return outcome === ROLLED_BACK ? "rolled back" : outcome;
 }
 
 export function historyJson(prefix: string, items: readonly TimelineItem[]): string {

@@ -9,6 +9,7 @@ import type { FleetKeys } from "../../fleet-keys.ts";
 import { checkConfig } from "../../lists/check-config.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { hostOf, type KeyChange, namesIn, textOf } from "../storage/edits.ts";
+import { ROLLED_BACK } from "../storage/schema.ts";
 import { type ManualEdit, type Owner, ownerName, type TimelineItem } from "./timeline.ts";
 
 export interface UndoPlan {
@@ -29,7 +30,7 @@ export function planUndo(
   { owner, to }: UndoRequest,
   fleet: FleetKeys,
 ): UndoPlan {
-  const done = items.filter(({ outcome }) => outcome !== "taken back");
+  const done = items.filter(({ outcome }) => outcome !== ROLLED_BACK);
   const last = done.at(-1);
   if (last === undefined)
     throw new CodedError("ENOREVISION", `the history has no applied change of ${ownerName(owner)}`);

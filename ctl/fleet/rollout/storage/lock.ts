@@ -165,8 +165,8 @@ export function busyError({ state, driver }: RolloutSnapshot): CodedError<"EBUSY
   const rollout = `rollout ${id} of ${user} runs since ${at} (${what}${message && `: ${message}`})`;
   const next =
     driver === undefined
-      ? "nobody steers it. logctl rollout resume goes on with it, and logctl rollout undo takes it back"
-      : `${driver.user} steers it. Wait for its end, or take it back with logctl rollout undo`;
+      ? "nobody drives it. logctl rollout resume goes on with it, and logctl rollout undo rolls it back"
+      : `${driver.user} drives it. Wait for its end, or roll it back with logctl rollout undo`;
   return new CodedError("EBUSY", `${rollout}, and ${next}`);
 }
 

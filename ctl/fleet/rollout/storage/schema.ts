@@ -48,8 +48,11 @@ const changeSchema = z.object({
   bytes: count,
 });
 
+/** The outcome of a rollback, as it is stored and printed in JSON. */
+export const ROLLED_BACK = "taken back";
+
 const recordSchema = changeSchema.extend({
-  outcome: z.enum(["applied", "taken back"]),
+  outcome: z.enum(["applied", ROLLED_BACK]),
   why: z.string().optional(),
 });
 

@@ -160,7 +160,7 @@ suite("makePlan(): what would be refused", () => {
     assert.deepEqual(made.refusals, []);
     assert.match(
       made.warnings.join(),
-      /^1 host \(a\) cannot take any change until this is mended: group all, entry "\/srv\/a"/,
+      /^1 host \(a\) cannot take any change until this is fixed: group all, entry "\/srv\/a"/,
     );
     assert.match(
       plan(all(outside, { path: "/srv/b", topic: "a" }), keys).refusals.join(),

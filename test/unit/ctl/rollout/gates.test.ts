@@ -266,7 +266,7 @@ test("nextMove() takes another host when the only one cannot tell", () => {
 test("nextMove() takes a rollout back that no host can try, because all refuse already", () => {
   const stuck = host({ outcome: "refused", before: refusing("x"), now: refusing("x") });
   const why = "no host can try the change, because each refuses its config already. a: x";
-  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "take back", why });
+  assert.deepEqual(moveAfter([[0, [stuck]]]), { kind: "roll back", why });
 });
 
 test("nextMove() takes a refusal back at once, also in a pause", () => {
@@ -283,7 +283,7 @@ test("nextMove() takes a refusal back at once, also in a pause", () => {
   );
   assert.equal(
     moveAfter([[0, [host({ outcome: "refused", now: refusing("x") })]]], { state })?.kind,
-    "take back",
+    "roll back",
   );
 });
 
@@ -294,7 +294,7 @@ test("nextMove() gives the other hosts time to tell of the same trouble, and tak
     [BAKE_MS - 1, alone],
     [BAKE_MS + 10_000, alone],
   ] as const;
-  assert.equal(moveAfter([...looks, [BAKE_MS + 20_000, alone]])?.kind, "take back");
+  assert.equal(moveAfter([...looks, [BAKE_MS + 20_000, alone]])?.kind, "roll back");
   assert.equal(
     moveAfter([...looks, [BAKE_MS + 20_000, [host({ now: WAITING }), other({ now: WAITING })]]])?.kind,
     "step",
@@ -315,6 +315,6 @@ test("nextMove() takes no fleet for dead while it may come back to a store that 
       [...looks, [RECONNECT_GRACE_MS, [host(GONE)]], [RECONNECT_GRACE_MS + 20_000, [host(GONE)]]],
       more,
     )?.kind,
-    "take back",
+    "roll back",
   );
 });
