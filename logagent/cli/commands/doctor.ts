@@ -21,7 +21,7 @@ export function doctorCommand(): Command {
   const totalSeconds = totalTimeoutMs(TIMEOUT_SECONDS.default * 1000) / 1000;
   return new Command("doctor")
     .description(
-      "check all that the agent needs, with its rights, and say how to mend what is wrong; changes nothing",
+      "check all that the agent needs, with its rights, and say how to fix what is wrong; changes nothing",
     )
     .addOption(
       new Option(

@@ -146,6 +146,6 @@ function whyLeft({ origin, verdict }: Relative): string {
     return "it is a copy of another file of this log";
   if (origin.kind === "unreadable") return origin.problem.message;
   if (origin.kind === "changing")
-    return "it, or the live file, has just changed; the agent's next search judges it";
+    return "it, or the live file, has just changed; the agent's next search evaluates it";
   return verdict?.why ?? "it was not created while the agent could have missed a file of this log";
 }

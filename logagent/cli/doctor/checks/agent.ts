@@ -75,7 +75,7 @@ function stateOf(target: Target, { maskedUnit }: AgentFacts): readonly Finding[]
   }
   return [
     failed(`${unit.name} does not run: it is ${unit.state}`, {
-      advice: "Mend what else fails here. Its log says why it ended.",
+      advice: "Fix what else fails here. Its log says why it ended.",
       commands: [
         command("journalctl", "--no-pager", "-n", 20, "-u", unit.name),
         command("systemctl", "restart", unit.name),
@@ -135,7 +135,7 @@ function checkStaleConfig(target: Target, { isConfigNewer, isConfigUsable }: Age
   if (!isConfigUsable)
     return [
       warning(text, {
-        advice: "Mend the config before you restart the agent. It would not start with this one.",
+        advice: "Fix the config before you restart the agent. It would not start with this one.",
       }),
     ];
   return [

@@ -48,7 +48,7 @@ export function checkFiles(facts: FileFacts, target: Target): readonly Finding[]
   if (unshown > 0)
     findings.push(
       failed(`${pattern}: ${counted(unshown, "problem")} more`, {
-        advice: "Mend those above, and run the doctor again.",
+        advice: "Fix those above, and run the doctor again.",
       }),
     );
   if (readable > 0 && compressed === readable)

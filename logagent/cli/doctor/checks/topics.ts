@@ -116,7 +116,7 @@ function checkPartitions(
       led.filter(({ leader }) => leader === "unreachable"),
       (which) =>
         failed(`${name}: the leader of ${which} cannot be reached`, {
-          advice: "Mend that broker first: see above.",
+          advice: "Fix that broker first: see above.",
         }),
     ),
     ...about(led.filter(isShort), (which) =>

@@ -36,7 +36,7 @@ function checkTransactionalId(
     return failed(`transactional id ${id}: ${context.principal} has no right on it`, { commands });
   }
   return failed(`transactional id ${id}: ${failure.message}`, {
-    advice: 'Exactly-once entries wait until this is mended. Without "delivery" they ship at least once.',
+    advice: 'Exactly-once entries wait until this is fixed. Without "delivery" they ship at least once.',
   });
 }
 
