@@ -27,10 +27,10 @@ export class KeptLease {
   }
 
   static async grant(deps: Deps, options: CallOptions & { readonly ttlSeconds: number }): Promise<KeptLease> {
-    const askedAtMs = deps.clock.monotonicMs();
+    const sentAtMs = deps.clock.monotonicMs();
     const { id, ttlSeconds } = await deps.client.leaseGrant(options.ttlSeconds, { signal: options.signal });
     const lease = new KeptLease(deps, id);
-    lease.#keep({ ttlMs: ttlSeconds * 1000, askedAtMs }).catch((error) => lease.#lost.abort(error));
+    lease.#keep({ ttlMs: ttlSeconds * 1000, sentAtMs }).catch((error) => lease.#lost.abort(error));
     return lease;
   }
 
@@ -51,14 +51,14 @@ export class KeptLease {
   }
 
   /** Measures the TTL from when a renewal was sent, the earliest time the store could have received it. */
-  async #keep(grant: { readonly ttlMs: number; readonly askedAtMs: number }): Promise<void> {
+  async #keep(grant: { readonly ttlMs: number; readonly sentAtMs: number }): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#released;
-    let askedAtMs: number | undefined = grant.askedAtMs;
-    while (askedAtMs !== undefined) {
-      const endsAtMs: number = askedAtMs + grant.ttlMs;
-      await sleepUnlessAborted(clock, this.#untilMs(askedAtMs + grant.ttlMs / 3), { signal });
-      askedAtMs = await this.#renewBefore(endsAtMs);
+    let sentAtMs: number | undefined = grant.sentAtMs;
+    while (sentAtMs !== undefined) {
+      const endsAtMs: number = sentAtMs + grant.ttlMs;
+      await sleepUnlessAborted(clock, this.#untilMs(sentAtMs + grant.ttlMs / 3), { signal });
+      sentAtMs = await this.#renewBefore(endsAtMs);
     }
     if (!signal.aborted) this.#lost.abort(new Error("the lease is lost"));
   }
@@ -71,10 +71,10 @@ export class KeptLease {
     const timer = sleepUnlessAborted(clock, this.#untilMs(endsAtMs), { signal }).then(() => over.abort());
     try {
       while (!signal.aborted) {
-        const askedAtMs = clock.monotonicMs();
+        const sentAtMs = clock.monotonicMs();
         try {
           const { ttlSeconds } = await client.leaseKeepAlive(this.id, { signal });
-          return ttlSeconds > 0 ? askedAtMs : undefined;
+          return ttlSeconds > 0 ? sentAtMs : undefined;
         } catch (error) {
           if (!(error instanceof ClientError) && !signal.aborted) throw error;
           await sleepUnlessAborted(clock, RETRY_MS, { signal });

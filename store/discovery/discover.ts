@@ -110,9 +110,9 @@ async function isAnyUp(
   peerUrls: readonly string[],
   { fetchMembers, signal }: DiscoveryPorts,
 ): Promise<boolean> {
-  const answers = await Promise.allSettled(
+  const responses = await Promise.allSettled(
     peerUrls.map((url) => fetchMembers(url, { timeoutMs: WITNESS_TIMEOUT_MS, signal })),
   );
   signal.throwIfAborted();
-  return answers.some(({ status }) => status === "fulfilled");
+  return responses.some(({ status }) => status === "fulfilled");
 }

@@ -11,18 +11,18 @@ import type { V2Discovery } from "../../conf/store/discovery.ts";
 import { refusal, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 
-const ANSWER_BYTES_MAX = 1024 * 1024;
+const RESPONSE_BYTES_MAX = 1024 * 1024;
 const REDIRECTS_MAX = 10;
 const REDIRECT_STATUSES: readonly number[] = [301, 302, 307, 308];
 
-export interface HttpAsking extends Abortable {
+export interface RequestOptions extends Abortable {
   /** Form fields for a PUT. Without them, the request is a GET. */
   readonly put?: Readonly<Record<string, string>>;
   /** A long poll, which has no response timeout. */
   readonly isWait?: boolean;
 }
 
-export interface HttpReply {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -48,10 +48,10 @@ export class HttpClient {
   }
 
   /** Follows redirects. Throws CodedError EUNREACHABLE or EDISCOVERY. */
-  async ask(first: URL, asking: HttpAsking): Promise<HttpReply> {
+  async request(first: URL, options: RequestOptions): Promise<HttpResponse> {
     let url = first;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
-      const reply = await this.#askOnce(url, asking);
+      const reply = await this.#requestOnce(url, options);
       const { location } = reply.headers;
       if (!REDIRECT_STATUSES.includes(reply.status) || location === undefined) return reply;
       const next = URL.parse(location, url.href);
@@ -66,9 +66,9 @@ export class HttpClient {
     this.#closing.abort();
   }
 
-  async #askOnce(url: URL, { put, isWait, signal: asked }: HttpAsking): Promise<HttpReply> {
+  async #requestOnce(url: URL, { put, isWait, signal: callerSignal }: RequestOptions): Promise<HttpResponse> {
     const proxy = this.#proxy;
-    let signal = AbortSignal.any([asked, this.#closing.signal]);
+    let signal = AbortSignal.any([callerSignal, this.#closing.signal]);
     let deadline: AbortSignal | undefined;
     let socket: Socket | undefined;
     try {
@@ -130,7 +130,7 @@ async function bodyOf(response: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
     bytes += piece.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error(`its answer has more than ${ANSWER_BYTES_MAX} bytes`);
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error(`its answer has more than ${RESPONSE_BYTES_MAX} bytes`);
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString();

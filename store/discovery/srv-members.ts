@@ -27,17 +27,20 @@ export async function membersBySrv(
   member: Own,
   ports: Ports,
 ): Promise<{ readonly urls: readonly string[]; readonly own: string }> {
-  const answers = await untilAborted(Promise.all([ask(query, "https"), ask(query, "http")]), ports);
-  const found = [...new Set(answers.flatMap(({ urls }) => urls))].sort();
+  const responses = await untilAborted(
+    Promise.all([resolveScheme(query, "https"), resolveScheme(query, "http")]),
+    ports,
+  );
+  const found = [...new Set(responses.flatMap(({ urls }) => urls))].sort();
   const [own, second] = await ownAmong(found, member, ports);
   if (own === undefined) {
-    const said = answers.map(
+    const summaries = responses.map(
       ({ name, urls, failure }) => `${name} gives ${urls.join(",") || failure || "nothing"}`,
     );
     const message =
       `cannot find local etcd member "${member.name}" in SRV records: ` +
-      `--initial-advertise-peer-urls is ${member.advertisePeerUrls.join(",")}, ${said.join(", and ")}`;
-    throw answers.every(({ isFinal }) => isFinal) ? refusal(message) : unreachable(message);
+      `--initial-advertise-peer-urls is ${member.advertisePeerUrls.join(",")}, ${summaries.join(", and ")}`;
+    throw responses.every(({ isFinal }) => isFinal) ? refusal(message) : unreachable(message);
   }
   if (second !== undefined)
     throw refusal(
@@ -53,7 +56,7 @@ export async function membersBySrv(
   return { urls, own };
 }
 
-async function ask(query: SrvQuery, scheme: "http" | "https") {
+async function resolveScheme(query: SrvQuery, scheme: "http" | "https") {
   const name = srvName("etcd-server", { ...query, scheme });
   try {
     // Member IDs are derived from the URLs, and DNS servers may change a name's case.

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { z } from "zod";
 import type { V2Discovery } from "../../conf/store/discovery.ts";
 import { refusal, unreachable } from "./errors.ts";
-import { type HttpAsking, HttpClient } from "./http-client.ts";
+import { HttpClient, type RequestOptions } from "./http-client.ts";
 import type { Registry } from "./types.ts";
 
 /** Error codes of the v2 keys API. */
@@ -15,7 +15,7 @@ const nodeSchema = z.object({
   value: z.string().optional(),
   createdIndex: z.number().default(0),
 });
-const answerSchema = z.union([
+const responseSchema = z.union([
   z.object({ node: nodeSchema.extend({ nodes: z.array(nodeSchema).default([]) }) }),
   z.object({ errorCode: z.number(), message: z.string().default("") }),
 ]);
@@ -27,34 +27,37 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
   const http = await HttpClient.open(discovery);
 
   /** `node` is undefined if the service returns the `tolerated` error code. */
-  async function ask(path: string, { tolerated, ...asking }: HttpAsking & { readonly tolerated: number }) {
+  async function request(
+    path: string,
+    { tolerated, ...options }: RequestOptions & { readonly tolerated: number },
+  ) {
     const url = new URL(folder);
     const [key = "", query = ""] = path.split("?");
     url.pathname = posix.join(folder.pathname, key, ".");
     url.search = query;
-    const { status, headers, body } = await http.ask(url, asking);
+    const { status, headers, body } = await http.request(url, options);
     const position = Number(headers["x-etcd-index"] ?? 0);
     if (status >= 500 || status === 429) throw unreachable(`Cannot use ${place}: status ${status}`);
     // A long poll that times out has an empty body.
-    if (asking.isWait && status === 200 && body === "") return { node: undefined, position };
-    const answer = parseAnswer(body);
-    if (answer === undefined) {
+    if (options.isWait && status === 200 && body === "") return { node: undefined, position };
+    const response = parseResponse(body);
+    if (response === undefined) {
       throw refusal(
         `Cannot use ${place}: discovery: bad discovery endpoint: its answer with status ${status} is not of the v2 keys API. ` +
           "A store serves that only with --enable-v2, under /v2/keys",
       );
     }
-    if ("node" in answer) return { node: answer.node, position };
-    if (answer.errorCode === tolerated) return { node: undefined, position };
-    throw refusal(`Cannot use ${place}: ${answer.message} (error ${answer.errorCode})`);
+    if ("node" in response) return { node: response.node, position };
+    if (response.errorCode === tolerated) return { node: undefined, position };
+    throw refusal(`Cannot use ${place}: ${response.message} (error ${response.errorCode})`);
   }
 
   return {
     place,
     // Use quorum reads, because a lagging member of the service would hide registrations.
     read: async ({ signal }) => {
-      const size = await ask("_config/size?quorum=true", { tolerated: KEY_NOT_FOUND, signal });
-      const { node, position } = await ask("?quorum=true", { tolerated: KEY_NOT_FOUND, signal });
+      const size = await request("_config/size?quorum=true", { tolerated: KEY_NOT_FOUND, signal });
+      const { node, position } = await request("?quorum=true", { tolerated: KEY_NOT_FOUND, signal });
       const registrations = (node?.nodes ?? []).map(({ key, value = "", createdIndex }) => ({
         id: posix.basename(key),
         text: value.trim(),
@@ -63,19 +66,19 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
       return { sizeText: size.node && (size.node.value ?? ""), registrations, position };
     },
     add: async ({ id, text }, { signal }) => {
-      await ask(`${id}?prevExist=false`, { put: { value: text }, tolerated: KEY_EXISTS, signal });
+      await request(`${id}?prevExist=false`, { put: { value: text }, tolerated: KEY_EXISTS, signal });
     },
     changed: async (position, { signal }) => {
       const query = `?wait=true&recursive=true&waitIndex=${position + 1}`;
-      await ask(query, { isWait: true, tolerated: HISTORY_CLEARED, signal });
+      await request(query, { isWait: true, tolerated: HISTORY_CLEARED, signal });
     },
     [Symbol.dispose]: () => http.close(),
   };
 }
 
-function parseAnswer(body: string): z.output<typeof answerSchema> | undefined {
+function parseResponse(body: string): z.output<typeof responseSchema> | undefined {
   try {
-    return answerSchema.safeParse(JSON.parse(body)).data;
+    return responseSchema.safeParse(JSON.parse(body)).data;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return undefined;

@@ -217,7 +217,7 @@ export class Connection implements FrameHandler {
     }
     stream.hasRequestEnded = isLast;
     // A client may finish writing its request before it reads the response.
-    if (stream.hasAnswerEnded) stream.askForMore();
+    if (stream.hasResponseEnded) stream.replenishWindow();
     else stream.listener?.onData(data, isLast);
   }
 
@@ -247,7 +247,7 @@ export class Connection implements FrameHandler {
   #onOther(frame: Frame): void {
     this.#watchdog.wasted();
     if ((frame.flags & FLAG.ack) !== 0) return;
-    if (frame.type === FRAME.ping) this.#sender.answerPing(pingAck(frame));
+    if (frame.type === FRAME.ping) this.#sender.ackPing(pingAck(frame));
     if (frame.type === FRAME.settings) this.#onSettings(readSettings(frame));
   }
 

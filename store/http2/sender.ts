@@ -93,7 +93,7 @@ export class Sender implements StreamOwner {
   }
 
   /** gRPC clients send a BDP ping after each response. Piggybacking its ack on the next write halves the writes. */
-  answerPing(ack: ControlFrame): void {
+  ackPing(ack: ControlFrame): void {
     if (this.#hasDataSincePing && this.#control === undefined) {
       this.#control = [ack];
       this.#host.wakeSoon();
@@ -187,7 +187,7 @@ export class Sender implements StreamOwner {
       0,
       Math.min(stream.unsentBytes, stream.sendWindow, this.#window, PAYLOAD_BYTES_MAX),
     );
-    const isLast = stream.hasAnswerEnded && length === stream.unsentBytes;
+    const isLast = stream.hasResponseEnded && length === stream.unsentBytes;
     const flags = isLast && stream.trailers === undefined ? FLAG.endStream : 0;
     if (length > 0 || flags !== 0) {
       writer.begin({ type: FRAME.data, flags, streamId: stream.id }, length);

@@ -33,7 +33,7 @@ export class Stream {
   /** Bytes remaining according to the request's content-length. */
   expectedBytes: number | undefined;
   hasRequestEnded = false;
-  hasAnswerEnded = false;
+  hasResponseEnded = false;
   isClosed = false;
   /** Whether it is in the sender's ready queue. */
   isReady = false;
@@ -60,7 +60,7 @@ export class Stream {
 
   /** The bytes aren't copied, so don't modify them afterwards. */
   write(...parts: Uint8Array[]): void {
-    if (this.isClosed || this.hasAnswerEnded) return;
+    if (this.isClosed || this.hasResponseEnded) return;
     for (const part of parts) this.unsentBytes += part.length;
     if (this.body !== undefined) {
       this.body.push(...parts);
@@ -72,8 +72,8 @@ export class Stream {
 
   /** Ends the response after the written data. Without `begin()`, the trailers are the whole response. */
   end(trailers?: Uint8Array): void {
-    if (this.isClosed || this.hasAnswerEnded) return;
-    this.hasAnswerEnded = true;
+    if (this.isClosed || this.hasResponseEnded) return;
+    this.hasResponseEnded = true;
     this.trailers = trailers;
     if (this.body === undefined) this.#owner.schedule(this);
   }
@@ -84,7 +84,7 @@ export class Stream {
   }
 
   /** Sends WINDOW_UPDATE once half the window is used. Without this call, at most one more window of data arrives. */
-  askForMore(): void {
+  replenishWindow(): void {
     const bytes = HTTP2_LIMITS.streamWindowBytes - this.receiveWindow;
     if (bytes < this.receiveWindow || this.hasRequestEnded || this.isClosed) return;
     this.receiveWindow += bytes;

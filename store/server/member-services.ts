@@ -25,7 +25,7 @@ import { LeaseExpiry } from "./lease/lease-expiry.ts";
 import { LeaseRenewals } from "./lease/lease-renewals.ts";
 import { leaseService } from "./lease/lease-service.ts";
 import { maintenanceService } from "./maintenance/maintenance-service.ts";
-import { leaderAsker, questionAsker } from "./peers/call-leader.ts";
+import { createCallLeader, createQueryLeader } from "./peers/call-leader.ts";
 import type { CallMember } from "./peers/call-member.ts";
 import { PeerCalls, PROMOTE_CALL } from "./peers/peer-calls.ts";
 import { Proposals } from "./rpc/proposals.ts";
@@ -119,17 +119,17 @@ export class MemberServices implements AsyncDisposable {
     watchHub.onBehind(() => this.#catchUp.kick());
     this.calls = options.calls ?? new PeerCalls();
     const timeoutMs = options.requestTimeoutMs;
-    const askLeader = leaderAsker({ ...options, replica, answer: this.calls.answer, timeoutMs });
+    const callLeader = createCallLeader({ ...options, replica, handle: this.calls.handle, timeoutMs });
     const leases = new LeasesAtLeader({ replica, lessor, clock });
-    const askQuestion = questionAsker({ ...options, replica, timeoutMs });
-    this.#renewals = new LeaseRenewals({ askLeader: askQuestion, leases, clock, timeoutMs });
+    const queryLeader = createQueryLeader({ ...options, replica, timeoutMs });
+    this.#renewals = new LeaseRenewals({ queryLeader, leases, clock, timeoutMs });
     const common = {
       ...options,
       replica,
       lessor,
       headers,
       turns,
-      askLeader,
+      askLeader: callLeader,
       callers,
       proposals: this.proposals,
     };
@@ -151,7 +151,7 @@ export class MemberServices implements AsyncDisposable {
         ...common,
         changes,
         promoteAtLeader: (ID, promoting) =>
-          askLeader({ method: PROMOTE_CALL, body: MemberPromoteRequest.encode({ ID }).finish() }, promoting),
+          callLeader({ method: PROMOTE_CALL, body: MemberPromoteRequest.encode({ ID }).finish() }, promoting),
       }),
       ...maintenanceService({
         ...common,

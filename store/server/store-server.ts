@@ -7,7 +7,7 @@ import type { Random } from "../../base/random.ts";
 import type { StoreSettings } from "../../conf/store/settings.ts";
 import { StoreError } from "../proto/errors.ts";
 import { type AuthSetup, readAuthSetup } from "./auth/auth-setup.ts";
-import { answerKnowsUsers } from "./auth/legacy-members.ts";
+import { withAuthSupportCall } from "./auth/legacy-members.ts";
 import { bootstrapConfig, memberPlan } from "./bootstrap/bootstrap-config.ts";
 import { withQuickWrites } from "./bootstrap/inline-writes.ts";
 import { type MemberTls, openMemberTls } from "./bootstrap/member-tls.ts";
@@ -161,7 +161,7 @@ export class StoreServer implements AsyncDisposable {
           }),
       }),
       isForced: flags["force-new-cluster"],
-      onCall: answerKnowsUsers(calls.answer),
+      onCall: withAuthSupportCall(calls.handle),
       peerTls,
       quotaBytes: flags["quota-backend-bytes"],
       requestBytesMax: flags["max-request-bytes"],

@@ -18,7 +18,7 @@ import type { SharedWatches, WatchClient } from "./shared-watches.ts";
 import { type Feed, NO_WATCH_ID, revisionOf, type Subscriber } from "./watch-broadcasts.ts";
 
 export interface ClientWatchOptions {
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** Called for events that were delivered from a shared upstream watcher. */
   readonly onEventsShared: (count: number) => void;
   /** Called when a watcher is paused because its client is slow. */
@@ -50,7 +50,7 @@ export class ClientWatches implements WatchClient {
   /** One create at a time, because clients match create responses by order. */
   #creating: { readonly watch: Watch; readonly done: () => void } | undefined;
   #nextId = 0;
-  #toldRevision = 0;
+  #sentRevision = 0;
 
   constructor(
     shared: SharedWatches,
@@ -62,9 +62,9 @@ export class ClientWatches implements WatchClient {
     this.#options = options;
     this.#queue = new OutboundQueue({
       respond: (message) => {
-        const { answerBytesMax } = options;
-        if (message.length <= answerBytesMax) return call.respond(message);
-        this.fail(tooLarge("answer", message.length, answerBytesMax));
+        const { responseBytesMax } = options;
+        if (message.length <= responseBytesMax) return call.respond(message);
+        this.fail(tooLarge("answer", message.length, responseBytesMax));
         return Promise.resolve();
       },
       bytesMax: PROXY_LIMITS.clientQueueBytes,
@@ -97,8 +97,8 @@ export class ClientWatches implements WatchClient {
     this.#options.onLeft();
   }
 
-  tellProgress(response: WatchResponse): boolean {
-    if (this.#queue.isFull || this.#creating !== undefined || revisionOf(response) < this.#toldRevision)
+  sendProgress(response: WatchResponse): boolean {
+    if (this.#queue.isFull || this.#creating !== undefined || revisionOf(response) < this.#sentRevision)
       return false;
     for (const watch of this.#watches.values()) {
       // After a reconnect the client would resume from this revision, even for a watch that starts later.
@@ -117,7 +117,8 @@ export class ClientWatches implements WatchClient {
       const request = decodeRequest(WatchRequest, new Uint8Array(bytes)).requestUnion;
       if (request?.$case === "createRequest") await this.#create(request.value);
       else if (request?.$case === "cancelRequest") this.#cancel(request.value.watchId);
-      else if (request?.$case === "progressRequest" && this.#watches.size > 0) this.#shared.askProgress(this);
+      else if (request?.$case === "progressRequest" && this.#watches.size > 0)
+        this.#shared.requestProgress(this);
     }
   }
 
@@ -161,17 +162,17 @@ export class ClientWatches implements WatchClient {
     if (watch.request.watchId === 0) while (this.#watches.has(this.#nextId)) this.#nextId += 1;
     watch.id = watch.request.watchId || this.#nextId++;
     this.#watches.set(watch.id, watch);
-    this.#answerCreate({ ...response, watchId: watch.id });
+    this.#finishCreate({ ...response, watchId: watch.id });
   }
 
-  #answerCreate(response: WatchResponse): void {
+  #finishCreate(response: WatchResponse): void {
     this.#send(response);
     this.#creating?.done();
     this.#creating = undefined;
   }
 
   #watchEnded({ id }: Watch, response: WatchResponse): void {
-    if (id === undefined) this.#answerCreate(response);
+    if (id === undefined) this.#finishCreate(response);
     // The token may have expired. Failing the stream makes the client log in again and resume.
     else if (response.created) this.fail(unavailable(`cannot go on with a watch: ${response.cancelReason}`));
     else {
@@ -221,7 +222,7 @@ export class ClientWatches implements WatchClient {
 
   /** `whole` is the member's full response, which stays in memory as long as any part of it is queued. */
   #send(response: WatchResponse, whole = response): void {
-    this.#toldRevision = Math.max(this.#toldRevision, revisionOf(response));
+    this.#sentRevision = Math.max(this.#sentRevision, revisionOf(response));
     this.#queue.put({ bytes: bytesOf(whole), encode: () => [WatchResponse.encode(response).finish()] });
   }
 }

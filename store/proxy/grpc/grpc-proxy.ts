@@ -118,11 +118,11 @@ export class GrpcProxy implements AsyncDisposable {
     const pass = {
       members,
       requestBytesMax: flags["max-send-bytes"] || REQUEST_BYTES_UNSET,
-      answerBytesMax: flags["max-recv-bytes"] || Number.POSITIVE_INFINITY,
+      responseBytesMax: flags["max-recv-bytes"] || Number.POSITIVE_INFINITY,
     };
     return {
       table: this.#table(pass),
-      answerHttp: proxyHttp({ members, metrics, dial: this.#dialer("http/1.1") }),
+      httpHandler: proxyHttp({ members, metrics, dial: this.#dialer("http/1.1") }),
       logger,
       requestBytesMax: pass.requestBytesMax,
       concurrentStreamsMax: flags["max-concurrent-streams"] || 2 ** 32 - 1,

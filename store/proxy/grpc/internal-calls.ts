@@ -19,14 +19,14 @@ import { unavailable } from "./member-call.ts";
 import type { CallPlan } from "./member-connection.ts";
 import type { Members } from "./member-pool.ts";
 
-interface Types<Request, Answer> {
+interface Types<Request, Response> {
   /** For example "KV/Put". */
   readonly method: string;
   readonly request: {
     encode(message: Request): { finish(): Uint8Array };
     fromPartial(fields: object): Request;
   };
-  readonly answer: { decode(bytes: Uint8Array): Answer };
+  readonly response: { decode(bytes: Uint8Array): Response };
 }
 
 export const RANGE = { method: "KV/Range", request: RangeRequest, answer: RangeResponse };
@@ -49,11 +49,11 @@ export const MEMBER_LIST = {
 };
 
 /** Makes a call that originates in the proxy, with a timeout. Throws CallError, or the signal's reason. */
-export async function ask<Request, Answer>(
-  { method, request, answer }: Types<Request, Answer>,
+export async function internalCall<Request, Response>(
+  { method, request, response }: Types<Request, Response>,
   fields: Partial<Request>,
   { members, login, signal }: Partial<Abortable> & { readonly members: Members; readonly login: Login },
-): Promise<Answer> {
+): Promise<Response> {
   const { ownCallMs } = PROXY_LIMITS;
   const ended = new AbortController();
   const timer = setTimeout(() => ended.abort(unavailable(`no answer within ${ownCallMs} ms`)), ownCallMs);
@@ -62,7 +62,7 @@ export async function ask<Request, Answer>(
   try {
     signal?.throwIfAborted();
     const plan: CallPlan = { path: `/etcdserverpb.${method}`, login, requiresLeader: true };
-    return answer.decode(
+    return response.decode(
       await members.unary(plan, request.encode(request.fromPartial(fields)).finish(), ended),
     );
   } finally {

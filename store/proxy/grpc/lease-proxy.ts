@@ -24,17 +24,17 @@ export class LeaseProxy {
   /** Responds in request order, even after the client has half-closed. */
   readonly serve: StreamHandler = async (requests, respond, context) => {
     const token = tokenOf(context);
-    let answered = Promise.resolve();
+    let responded = Promise.resolve();
     let count = 0;
     for await (const bytes of requests) {
-      const answer = this.#sharedOf(token).renew(decodeRequest(LeaseKeepAliveRequest, bytes).ID, context);
+      const response = this.#sharedOf(token).renew(decodeRequest(LeaseKeepAliveRequest, bytes).ID, context);
       // Avoid an unhandled rejection. The chain below reports the error in order.
-      answer.catch(() => undefined);
-      answered = answered.then(() => answer).then(respond);
-      answered.catch((error: unknown) => context.stop?.(error));
-      if (++count % PROXY_LIMITS.renewalsUnderWay === 0) await answered;
+      response.catch(() => undefined);
+      responded = responded.then(() => response).then(respond);
+      responded.catch((error: unknown) => context.stop?.(error));
+      if (++count % PROXY_LIMITS.renewalsUnderWay === 0) await responded;
     }
-    await answered;
+    await responded;
   };
 
   /** Idempotent. */

@@ -9,7 +9,7 @@ import type { Translation } from "./namespace.ts";
 
 export interface MemberCallOptions {
   readonly translation: Translation | undefined;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** Called whenever the member sends anything. */
   readonly onHeard: () => void;
 }
@@ -76,24 +76,25 @@ export class MemberCall {
     let last: Uint8Array | undefined;
     this.send(request);
     this.endRequests();
-    for await (const answer of this.answers()) last = answer;
+    for await (const response of this.responses()) last = response;
     if (last === undefined) throw unavailable("the member has ended the call without an answer");
     return last;
   }
 
   /** Yields responses with backpressure. Throws CallError unless the call ends with OK. */
-  async *answers(): AsyncGenerator<Uint8Array, void> {
-    const { translation, answerBytesMax, onHeard } = this.#options;
+  async *responses(): AsyncGenerator<Uint8Array, void> {
+    const { translation, responseBytesMax, onHeard } = this.#options;
     const inbox = new Inbox({ unreadBytes: 0 });
     try {
       for await (const bytes of this.#chunks()) {
         onHeard();
         inbox.add({ bytes, start: 0, end: bytes.length });
-        while (inbox.messageBytes <= answerBytesMax && inbox.hasMessage && this.#failure === undefined) {
+        while (inbox.messageBytes <= responseBytesMax && inbox.hasMessage && this.#failure === undefined) {
           const message = inbox.take();
-          yield translation?.answer(message) ?? message;
+          yield translation?.response(message) ?? message;
         }
-        if (inbox.messageBytes > answerBytesMax) throw tooLarge("answer", inbox.messageBytes, answerBytesMax);
+        if (inbox.messageBytes > responseBytesMax)
+          throw tooLarge("answer", inbox.messageBytes, responseBytesMax);
         inbox.keep();
       }
       const failure = this.#failure ?? failureOf(this.#status);

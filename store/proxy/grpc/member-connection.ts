@@ -17,7 +17,7 @@ export interface CallPlan {
   readonly requiresLeader?: boolean;
   /** Additional metadata. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly answerBytesMax?: number;
+  readonly responseBytesMax?: number;
   /** Cancel the call when the proxy switches members, so that its owner can reopen it there. */
   readonly follows?: boolean;
 }
@@ -119,7 +119,7 @@ export class MemberConnection {
     };
     const call = new MemberCall((signal) => this.#session.request(headers, { signal }), {
       translation: this.#options.namespace?.translationOf(plan.path),
-      answerBytesMax: plan.answerBytesMax ?? Number.POSITIVE_INFINITY,
+      responseBytesMax: plan.responseBytesMax ?? Number.POSITIVE_INFINITY,
       onHeard: this.#heard,
     });
     this.#calls.set(call, plan);
@@ -135,7 +135,7 @@ export class MemberConnection {
   /** Resolves with the reason if the member is unhealthy, otherwise undefined. Concurrent callers share one check. */
   check(): Promise<string | undefined> {
     this.#checking ??= new Promise((resolve) => {
-      const tell = (reason: string | undefined) => {
+      const report = (reason: string | undefined) => {
         this.#unfitBy = reason;
         if (reason !== undefined) this.#options.onUnfit(this, reason);
         resolve(reason);
@@ -144,16 +144,16 @@ export class MemberConnection {
       const onSilence = () => {
         if (!this.#options.hasOthers(this.endpoint)) return;
         this.#isSilent = true;
-        tell(`no answer within ${PROXY_LIMITS.checkMs} ms`);
+        report(`no answer within ${PROXY_LIMITS.checkMs} ms`);
       };
       this.#silenceTimers = [
         this.#afterSilence(PROXY_LIMITS.checkMs, onSilence),
         this.#afterSilence(silenceMs, () => this.destroy(`no answer within ${silenceMs} ms`)),
       ];
-      void this.#ask().then((reason) => {
+      void this.#probe().then((reason) => {
         for (const timer of this.#silenceTimers.splice(0)) clearTimeout(timer);
         this.#checking = undefined;
-        tell(reason);
+        report(reason);
       });
     });
     return this.#checking;
@@ -195,7 +195,7 @@ export class MemberConnection {
     if (this.#isRetired && this.#calls.size === 0) this.destroy("the proxy has moved on");
   }
 
-  async #ask(): Promise<string | undefined> {
+  async #probe(): Promise<string | undefined> {
     let call: MemberCall | undefined;
     try {
       call = this.open(CHECK);

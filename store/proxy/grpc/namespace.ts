@@ -7,7 +7,7 @@ import { CallError, decodeRequest } from "../../server/rpc/service.ts";
 /** Adds the namespace prefix to a method's request keys and strips it from response keys. Both throw CallError. */
 export interface Translation {
   request(message: Uint8Array): Uint8Array;
-  answer(message: Uint8Array): Uint8Array;
+  response(message: Uint8Array): Uint8Array;
 }
 
 /**
@@ -28,15 +28,15 @@ const LEADER: Shape = { 1: "name", 2: "key" };
 const TXN: Shape = { 1: { 3: "key", 64: "end" } };
 const OPERATION: Shape = { 1: RANGE, 2: KEY, 3: RANGE, 4: TXN };
 Object.assign(TXN, { 2: OPERATION, 3: OPERATION });
-const TXN_ANSWER: Shape = {};
-TXN_ANSWER[3] = { 1: PAIRS, 2: PAIRS, 3: DELETED, 4: TXN_ANSWER };
+const TXN_RESPONSE: Shape = {};
+TXN_RESPONSE[3] = { 1: PAIRS, 2: PAIRS, 3: DELETED, 4: TXN_RESPONSE };
 
 const SHAPES: ReadonlyMap<string, readonly [request: Shape, answer: Shape]> = new Map([
   ["/etcdserverpb.KV/Range", [RANGE, PAIRS]],
   ["/etcdserverpb.KV/RangeStream", [RANGE, { 1: PAIRS }]],
   ["/etcdserverpb.KV/Put", [KEY, PAIRS]],
   ["/etcdserverpb.KV/DeleteRange", [RANGE, DELETED]],
-  ["/etcdserverpb.KV/Txn", [TXN, TXN_ANSWER]],
+  ["/etcdserverpb.KV/Txn", [TXN, TXN_RESPONSE]],
   ["/etcdserverpb.Watch/Watch", [{ 1: RANGE }, { 11: { 2: KEY, 3: KEY } }]],
   ["/etcdserverpb.Lease/LeaseTimeToLive", [NONE, { 5: "key" }]],
   ["/v3lockpb.Lock/Lock", [NAME, { 2: "key" }]],
@@ -72,7 +72,7 @@ export class Namespace {
       );
     const translate = (shape: Shape, isRequest: boolean) => (message: Uint8Array) =>
       decodeRequest({ decode: (bytes) => this.#rewrite(bytes, shape, { isRequest, depth: 0 }) }, message);
-    return { request: translate(shapes[0], true), answer: translate(shapes[1], false) };
+    return { request: translate(shapes[0], true), response: translate(shapes[1], false) };
   }
 
   #rewrite(message: Uint8Array, shape: Shape, at: { isRequest: boolean; depth: number }): Buffer {

@@ -22,13 +22,13 @@ export function orderedReads(options: PassOptions): ServiceTable {
       call: async (request, context) => {
         checkSize(request, options);
         const floor = newest;
-        const ask = (bytes: Uint8Array) =>
+        const forward = (bytes: Uint8Array) =>
           options.members.unary(planOf(path, context, options), bytes, context);
-        let answer = await ask(request);
-        const again = revisionOf(answer) < floor ? strengthen?.(request) : undefined;
-        if (again !== undefined) answer = await ask(again);
-        newest = Math.max(newest, revisionOf(answer));
-        return answer;
+        let response = await forward(request);
+        const again = revisionOf(response) < floor ? strengthen?.(request) : undefined;
+        if (again !== undefined) response = await forward(again);
+        newest = Math.max(newest, revisionOf(response));
+        return response;
       },
     },
   ];
@@ -46,8 +46,8 @@ export function orderedReads(options: PassOptions): ServiceTable {
   ]);
 }
 
-function revisionOf(answer: Uint8Array): number {
-  return ResponseHeader.decode(new ProtoFields(answer).bytes(1)).revision;
+function revisionOf(response: Uint8Array): number {
+  return ResponseHeader.decode(new ProtoFields(response).bytes(1)).revision;
 }
 
 function strengthenRange(request: Uint8Array): Uint8Array | undefined {

@@ -8,7 +8,7 @@ import type { Members } from "./member-pool.ts";
 /** `--max-send-bytes` and `--max-recv-bytes`. */
 export interface MessageLimits {
   readonly requestBytesMax: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 export interface PassOptions extends MessageLimits {
@@ -26,18 +26,24 @@ export function passThrough(path: string, options: PassOptions): StreamHandler {
   return async (requests, respond, context) =>
     options.members.call(planOf(path, context, options), context, async (call) => {
       sendAll(requests, call, options).catch((error: unknown) => call.cancel(error));
-      for await (const answer of call.answers()) await respond(answer);
+      for await (const response of call.responses()) await respond(response);
     });
 }
 
 /** Describes the upstream call for a client's call. Throws StoreError InvalidAuthToken. */
-export function planOf(path: string, context: CallContext, { answerBytesMax }: MessageLimits): CallPlan {
+export function planOf(path: string, context: CallContext, { responseBytesMax }: MessageLimits): CallPlan {
   const headers: Record<string, string> = {};
   for (const name of PASSED_HEADERS) {
     const value = context.metadata.get(name);
     if (value !== undefined && /^[\w.-]{1,32}$/.test(value)) headers[name] = value;
   }
-  return { path, login: tokenOf(context), requiresLeader: requiresLeader(context), headers, answerBytesMax };
+  return {
+    path,
+    login: tokenOf(context),
+    requiresLeader: requiresLeader(context),
+    headers,
+    responseBytesMax,
+  };
 }
 
 /** Throws CallError. */

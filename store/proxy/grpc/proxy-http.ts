@@ -4,9 +4,9 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
 import { httpGet } from "../../client/http-get.ts";
 import { StoreError } from "../../proto/errors.ts";
-import { type AnswerHttp, type HttpAnswer, textAnswer } from "../../server/transport/http/exchange.ts";
+import { type HttpHandler, type HttpResponse, textResponse } from "../../server/transport/http/exchange.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
-import { ask, RANGE } from "./internal-calls.ts";
+import { internalCall, RANGE } from "./internal-calls.ts";
 import type { Members } from "./member-pool.ts";
 import type { ProxyMetrics } from "./proxy-metrics.ts";
 
@@ -21,12 +21,12 @@ export interface ProxyHttpOptions {
 const WANTS_LOGIN = [new StoreError("UserEmpty").message, new StoreError("PermissionDenied").message];
 
 /** The HTTP endpoints of etcd's proxy. `/metrics` comes from the current member, `/proxy/metrics` from the proxy. */
-export function proxyHttp(options: ProxyHttpOptions): AnswerHttp {
+export function proxyHttp(options: ProxyHttpOptions): HttpHandler {
   // Concurrent requests share one upstream request.
   const health = shared(() => checkHealth(options.members));
   const memberMetrics = shared(() => fetchMetrics(options));
   return async ({ method, url }) => {
-    if (method !== "GET" && method !== "HEAD") return textAnswer(405, "Method Not Allowed");
+    if (method !== "GET" && method !== "HEAD") return textResponse(405, "Method Not Allowed");
     const { registry } = options.metrics;
     switch (url.split("?")[0]) {
       case "/health":
@@ -34,18 +34,18 @@ export function proxyHttp(options: ProxyHttpOptions): AnswerHttp {
         return health();
       case "/metrics":
         return memberMetrics().catch((error: unknown) =>
-          textAnswer(502, `Cannot read the metrics of a member: ${errorMessage(error)}`),
+          textResponse(502, `Cannot read the metrics of a member: ${errorMessage(error)}`),
         );
       case "/proxy/metrics":
         return { status: 200, type: registry.contentType, body: await registry.metrics() };
       default:
-        return textAnswer(404, "404 page not found");
+        return textResponse(404, "404 page not found");
     }
   };
 }
 
-async function checkHealth(members: Members): Promise<HttpAnswer> {
-  const reason = await ask(
+async function checkHealth(members: Members): Promise<HttpResponse> {
+  const reason = await internalCall(
     RANGE,
     { key: Buffer.from("health"), countOnly: true },
     { members, login: undefined },
@@ -57,7 +57,7 @@ async function checkHealth(members: Members): Promise<HttpAnswer> {
   return { status: reason === "" ? 200 : 503, type: "application/json", body };
 }
 
-async function fetchMetrics({ members, dial }: ProxyHttpOptions): Promise<HttpAnswer> {
+async function fetchMetrics({ members, dial }: ProxyHttpOptions): Promise<HttpResponse> {
   const { endpoint } = await members.connection();
   const signal = AbortSignal.timeout(PROXY_LIMITS.ownCallMs);
   const socket = await dial(endpoint, { signal });

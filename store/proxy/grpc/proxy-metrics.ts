@@ -4,8 +4,8 @@ import { codeName } from "../../server/metrics/call-metrics.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import type { WatchCounts } from "./watch-proxy.ts";
 
-const BOTH_WAYS = /\.Watch\/Watch$|\/LeaseKeepAlive$/;
-const ANSWERS_ONLY = /\/(?:RangeStream|Snapshot|Observe|Watch)$/;
+const BIDI_STREAMING = /\.Watch\/Watch$|\/LeaseKeepAlive$/;
+const SERVER_STREAMING = /\/(?:RangeStream|Snapshot|Observe|Watch)$/;
 
 /** The metrics of `/proxy/metrics`. Names that start with `etcd_` or `grpc_` match etcd's proxy. */
 export class ProxyMetrics {
@@ -63,7 +63,11 @@ export class ProxyMetrics {
       this.#paths.add(path);
     const [, service = "other", method = "other"] = this.#paths.has(path) ? path.split("/") : [];
     this.#handled.inc({
-      grpc_type: BOTH_WAYS.test(path) ? "bidi_stream" : ANSWERS_ONLY.test(path) ? "server_stream" : "unary",
+      grpc_type: BIDI_STREAMING.test(path)
+        ? "bidi_stream"
+        : SERVER_STREAMING.test(path)
+          ? "server_stream"
+          : "unary",
       grpc_service: service,
       grpc_method: method,
       grpc_code: codeName(code),

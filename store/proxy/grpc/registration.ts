@@ -9,7 +9,7 @@ import { Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { CallError, type UnaryHandler } from "../../server/rpc/service.ts";
 import type { World } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
-import { ask, GRANT, PUT, RANGE, RENEW, REVOKE } from "./internal-calls.ts";
+import { GRANT, internalCall, PUT, RANGE, RENEW, REVOKE } from "./internal-calls.ts";
 import { PROXY_ITSELF, tokenOf } from "./login.ts";
 import type { Members } from "./member-pool.ts";
 
@@ -39,12 +39,12 @@ export async function keepRegistered(options: RegistrationOptions, { signal }: A
   while (!signal.aborted) {
     let pauseMs: number = PROXY_LIMITS.registerRetryMs;
     try {
-      if (lease === undefined || (await ask(RENEW, { ID: lease }, own)).TTL <= 0) {
+      if (lease === undefined || (await internalCall(RENEW, { ID: lease }, own)).TTL <= 0) {
         isWritten = false;
-        lease = (await ask(GRANT, { TTL: options.ttlSeconds }, own)).ID;
+        lease = (await internalCall(GRANT, { TTL: options.ttlSeconds }, own)).ID;
       }
       if (!isWritten) {
-        await ask(PUT, { key: Buffer.from(key), value: Buffer.from(value), lease }, own);
+        await internalCall(PUT, { key: Buffer.from(key), value: Buffer.from(value), lease }, own);
         logger.info({ key }, "registered this proxy");
       }
       isWritten = true;
@@ -56,7 +56,7 @@ export async function keepRegistered(options: RegistrationOptions, { signal }: A
     await sleepUnlessAborted(clock, pauseMs, { signal });
   }
   if (lease === undefined) return;
-  await ask(REVOKE, { ID: lease }, { members, login: PROXY_ITSELF }).catch((error: unknown) =>
+  await internalCall(REVOKE, { ID: lease }, { members, login: PROXY_ITSELF }).catch((error: unknown) =>
     logger.warn(
       { key, reason: errorMessage(error) },
       "cannot deregister this proxy; the registration will expire with its lease",
@@ -75,7 +75,7 @@ export function listProxies({ members, prefix, address, hostName }: Registration
   const registered = async (context: Parameters<UnaryHandler>[1]) => {
     const caller = { members, login: tokenOf(context), signal: context.signal };
     try {
-      const { kvs } = await ask(RANGE, keyRange(`${prefix}/`, { prefix: true }), caller);
+      const { kvs } = await internalCall(RANGE, keyRange(`${prefix}/`, { prefix: true }), caller);
       return kvs.flatMap(({ value }) => memberOf(value.toString()) ?? []);
     } catch (error) {
       if (error instanceof CallError) return [];

@@ -13,7 +13,7 @@ interface Renewal {
   readonly sinceMs: number;
   /** One per waiting client. */
   readonly signals: Set<AbortSignal>;
-  readonly answer: PromiseWithResolvers<Uint8Array>;
+  readonly response: PromiseWithResolvers<Uint8Array>;
 }
 
 /** One upstream LeaseKeepAlive stream. */
@@ -63,13 +63,13 @@ export class SharedRenewals {
       id,
       sinceMs: this.#options.clock.monotonicMs(),
       signals: new Set(),
-      answer: Promise.withResolvers(),
+      response: Promise.withResolvers(),
     };
     renewal.signals.add(signal);
     this.#joinable.set(id, renewal);
     this.#waiting.add(renewal);
     this.#sendWaiting();
-    return renewal.answer.promise;
+    return renewal.response.promise;
   }
 
   /** Idempotent. */
@@ -119,9 +119,9 @@ export class SharedRenewals {
       await this.#options.members.call(plan, { signal: this.#closing.signal }, async (call) => {
         lane.call = call;
         this.#sendWaiting();
-        for await (const answer of call.answers()) {
+        for await (const response of call.responses()) {
           this.#trouble = undefined;
-          lane.sent.shift()?.answer.resolve(new Uint8Array(answer));
+          lane.sent.shift()?.response.resolve(new Uint8Array(response));
           this.#sendWaiting();
         }
         if (this.#lanes.has(lane)) throw unavailable("the member has ended the stream of renewals");
@@ -130,7 +130,7 @@ export class SharedRenewals {
       this.#lanes.delete(lane);
       // A member ends the stream at the first renewal that it rejects. The ones behind it are requeued.
       const refused = isUnavailable(error) ? undefined : lane.sent.shift();
-      refused?.answer.reject(error);
+      refused?.response.reject(error);
       this.#isPaused = refused === undefined;
       if (refused === undefined) this.#trouble = error;
       this.#waiting = new Set([...lane.sent, ...this.#waiting]);
@@ -163,6 +163,6 @@ export class SharedRenewals {
 
   #giveUp(renewal: Renewal): void {
     this.#take(renewal);
-    renewal.answer.reject(this.#trouble ?? unavailable("no member has taken the renewal in time"));
+    renewal.response.reject(this.#trouble ?? unavailable("no member has taken the renewal in time"));
   }
 }

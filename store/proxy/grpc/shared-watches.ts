@@ -16,7 +16,7 @@ export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 export interface WatchClient {
   readonly requiresLeader: boolean;
   /** Forwards a progress response if it covers all of the client's watchers. Returns whether it did. */
-  tellProgress(response: WatchResponse): boolean;
+  sendProgress(response: WatchResponse): boolean;
   /** Ends the client's stream with this error. */
   fail(error: unknown): void;
 }
@@ -28,7 +28,7 @@ export class SharedWatches {
   readonly #token: Token;
   readonly #options: World & { readonly members: Members };
   /** Clients waiting for a progress response, with the number of attempts so far. */
-  readonly #asking = new Map<WatchClient, number>();
+  readonly #awaitingProgress = new Map<WatchClient, number>();
   readonly #closing = new AbortController();
   #isRunning = false;
   #isConnected = false;
@@ -59,17 +59,20 @@ export class SharedWatches {
     if (!this.#isRunning) void this.#run();
     // Keep idle watchers' revisions current, so they survive a failover after a compaction and can be coalesced.
     if (this.feeds.size > 1)
-      this.#progressTimer ??= setInterval(() => this.#askMember(), PROXY_LIMITS.progressEveryMs).unref();
+      this.#progressTimer ??= setInterval(
+        () => this.#requestUpstreamProgress(),
+        PROXY_LIMITS.progressEveryMs,
+      ).unref();
   }
 
-  askProgress(client: WatchClient): void {
-    this.#asking.set(client, 0);
-    if (this.#retryTimer === undefined) this.#askForClients();
+  requestProgress(client: WatchClient): void {
+    this.#awaitingProgress.set(client, 0);
+    if (this.#retryTimer === undefined) this.#retryProgress();
   }
 
   leave(client: WatchClient): void {
     this.clients.delete(client);
-    this.#asking.delete(client);
+    this.#awaitingProgress.delete(client);
   }
 
   /** Idempotent. */
@@ -110,9 +113,9 @@ export class SharedWatches {
       this.feeds.connect({
         create: (value) => send({ $case: "createRequest", value }),
         cancel: (watchId) => send({ $case: "cancelRequest", value: { watchId } }),
-        askProgress: () => send({ $case: "progressRequest", value: {} }),
+        requestProgress: () => send({ $case: "progressRequest", value: {} }),
       });
-      for await (const bytes of call.answers()) {
+      for await (const bytes of call.responses()) {
         // Events may be queued for a slow client, so copy them to avoid pinning a whole socket chunk.
         const response = WatchResponse.decode(new Uint8Array(bytes));
         if (isFirst) this.#checkHistory(response.header, connection);
@@ -151,26 +154,26 @@ export class SharedWatches {
     this.feeds.accept(response);
     if (!isStreamProgress(response)) return;
     this.#isProgressDue = false;
-    for (const [client, asks] of this.#asking)
-      if (asks > 0 && client.tellProgress(response)) this.#asking.delete(client);
+    for (const [client, attempts] of this.#awaitingProgress)
+      if (attempts > 0 && client.sendProgress(response)) this.#awaitingProgress.delete(client);
   }
 
-  #askMember(): void {
+  #requestUpstreamProgress(): void {
     if (this.feeds.size === 0) return;
     if (this.#isProgressDue) this.feeds.leaveTheFuture();
     this.#isProgressDue = true;
-    this.feeds.askProgress();
+    this.feeds.requestProgress();
   }
 
-  #askForClients(): void {
+  #retryProgress(): void {
     this.#retryTimer = undefined;
-    for (const [client, asks] of this.#asking) {
-      if (asks < PROXY_LIMITS.progressTries) this.#asking.set(client, asks + 1);
-      else this.#asking.delete(client);
+    for (const [client, attempts] of this.#awaitingProgress) {
+      if (attempts < PROXY_LIMITS.progressTries) this.#awaitingProgress.set(client, attempts + 1);
+      else this.#awaitingProgress.delete(client);
     }
-    if (this.#asking.size === 0) return;
-    this.#askMember();
-    this.#retryTimer = setTimeout(() => this.#askForClients(), PROXY_LIMITS.progressRetryMs);
+    if (this.#awaitingProgress.size === 0) return;
+    this.#requestUpstreamProgress();
+    this.#retryTimer = setTimeout(() => this.#retryProgress(), PROXY_LIMITS.progressRetryMs);
   }
 
   /** Records a failure, and returns whether failures have lasted for `outageMs`. */

@@ -7,7 +7,7 @@ import { parseEndpoint } from "../../client/endpoint.ts";
 import type { World } from "../deps.ts";
 import { isOwn } from "../find-members.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
-import { ask, MEMBER_LIST } from "./internal-calls.ts";
+import { internalCall, MEMBER_LIST } from "./internal-calls.ts";
 import { PROXY_ITSELF } from "./login.ts";
 import type { Members } from "./member-pool.ts";
 
@@ -26,7 +26,11 @@ export async function syncEndpoints(
   while (!signal.aborted) {
     await sleepUnlessAborted(clock, everyMs, { signal });
     try {
-      const list = await ask(MEMBER_LIST, { linearizable: true }, { members, login: PROXY_ITSELF, signal });
+      const list = await internalCall(
+        MEMBER_LIST,
+        { linearizable: true },
+        { members, login: PROXY_ITSELF, signal },
+      );
       // Never downgrade from TLS, which would expose tokens.
       const needsTls = members.endpoints.every(({ tls }) => tls);
       const listed = list.members

@@ -34,7 +34,7 @@ interface Watcher {
   /** Undefined once released. */
   feed: Feed | undefined;
   /** The revision of the create response, and the number of progress requests sent before it. */
-  created: { readonly revision: number; readonly asks: number } | undefined;
+  created: { readonly revision: number; readonly progressRequests: number } | undefined;
   /** True once it has caught up with history. */
   isCurrent: boolean;
   fragments: WatchResponse[];
@@ -43,7 +43,7 @@ interface Watcher {
 export interface FeedsOutput {
   create(request: WatchCreateRequest): void;
   cancel(watchId: number): void;
-  askProgress(): void;
+  requestProgress(): void;
 }
 
 /**
@@ -58,12 +58,12 @@ export class WatchFeeds {
   #output: FeedsOutput | undefined;
   readonly #waiting = new Set<Feed>();
   /** In request order, because a rejection carries no watch ID. */
-  #unanswered: Watcher[] = [];
+  #pendingCreates: Watcher[] = [];
   readonly #watchers = new Map<number, Watcher>();
   /** By kind: the watcher that others are coalesced into. */
   readonly #shared = new Map<string, Watcher>();
   #lastId = 0;
-  #asks = 0;
+  #progressRequests = 0;
   /** The highest revision seen on the current upstream stream. */
   #revision = 0;
 
@@ -102,18 +102,18 @@ export class WatchFeeds {
   disconnect(): void {
     this.#output = undefined;
     for (const { feed } of this.#watchers.values()) if (feed !== undefined) this.#restart(feed);
-    this.#unanswered = [];
+    this.#pendingCreates = [];
     this.#revision = 0;
   }
 
-  askProgress(): void {
-    this.#asks += 1;
-    this.#output?.askProgress();
+  requestProgress(): void {
+    this.#progressRequests += 1;
+    this.#output?.requestProgress();
   }
 
   /** Whether the response to the latest progress request covers this subscriber. */
   isCovered({ feed }: Subscriber): boolean {
-    return (feed?.watcher?.created?.asks ?? this.#asks) < this.#asks;
+    return (feed?.watcher?.created?.progressRequests ?? this.#progressRequests) < this.#progressRequests;
   }
 
   /** etcd sends no progress while a watcher's start revision is in the future, so restart those at the current one. */
@@ -142,18 +142,18 @@ export class WatchFeeds {
 
   #createWaiting(): void {
     for (const feed of this.#waiting) {
-      if (this.#output === undefined || this.#unanswered.length >= this.#createsMax) return;
+      if (this.#output === undefined || this.#pendingCreates.length >= this.#createsMax) return;
       const [id, start] = [++this.#lastId, feed.next];
       feed.watcher = { id, start, feed, created: undefined, isCurrent: false, fragments: [] };
       this.#waiting.delete(feed);
       this.#watchers.set(id, feed.watcher);
-      this.#unanswered.push(feed.watcher);
+      this.#pendingCreates.push(feed.watcher);
       this.#output.create({ ...feed.request, watchId: id, startRevision: start, progressNotify: true });
     }
   }
 
   #created(response: WatchResponse): void {
-    const watcher = this.#unanswered.shift();
+    const watcher = this.#pendingCreates.shift();
     if (watcher === undefined) return;
     const { feed } = watcher;
     const revision = revisionOf(response);
@@ -161,7 +161,7 @@ export class WatchFeeds {
       if (feed !== undefined) this.#ended(feed, response);
     } else if (feed === undefined) this.#output?.cancel(watcher.id);
     else {
-      watcher.created = { revision, asks: this.#asks };
+      watcher.created = { revision, progressRequests: this.#progressRequests };
       feed.next ||= revision + 1;
       watcher.isCurrent = feed.next > revision;
       for (const subscriber of feed.subscribers) {

@@ -114,34 +114,34 @@ function checked(handler: Handler, rule: Rule, callers: Callers): Handler {
     kind: "stream",
     call: (requests, respond, context) => {
       if (!auth.isEnabled && rule !== "root") return call(requests, respond, context);
-      const asking = { callers, context, need: () => rule };
-      return admit(asking, () =>
-        call(rule === "root" ? eachAdmitted(requests, asking) : requests, respond, context),
+      const access = { callers, context, need: () => rule };
+      return admit(access, () =>
+        call(rule === "root" ? eachAdmitted(requests, access) : requests, respond, context),
       );
     },
   };
 }
 
-interface Asking {
+interface AccessCheck {
   readonly callers: Callers;
   readonly context: CallContext;
   readonly need: () => Need;
 }
 
 /** Starts `run` in the same tick as the check, so permissions can't change in between. */
-function admit<T>(asking: Asking, run: () => Promise<T>): Promise<T> {
+function admit<T>(access: AccessCheck, run: () => Promise<T>): Promise<T> {
   const go = () => {
-    check(asking);
+    check(access);
     return run();
   };
   try {
-    return asking.callers.prepare(asking.context)?.then(go) ?? go();
+    return access.callers.prepare(access.context)?.then(go) ?? go();
   } catch (error) {
     return Promise.reject(error);
   }
 }
 
-function check({ callers, context, need }: Asking): void {
+function check({ callers, context, need }: AccessCheck): void {
   const permit = callers.permitOf(context);
   if (permit === undefined) return;
   const needed = need();
@@ -151,7 +151,7 @@ function check({ callers, context, need }: Asking): void {
 
 async function* eachAdmitted(
   requests: AsyncIterable<Uint8Array>,
-  asking: Asking,
+  access: AccessCheck,
 ): AsyncGenerator<Uint8Array> {
-  for await (const request of requests) yield await admit(asking, async () => request);
+  for await (const request of requests) yield await admit(access, async () => request);
 }

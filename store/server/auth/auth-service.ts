@@ -103,9 +103,9 @@ class AuthService {
   async change(kind: ChangeKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     const { proposals, replica } = this.#options;
     await refuseWithOldMembers(this.#options, context);
-    const answer = await proposals.answer(kind, request, context);
+    const response = await proposals.proposeForClient(kind, request, context);
     await replica.state.flush();
-    return answer;
+    return response;
   }
 
   /** Decodes the request first, to keep malformed bytes out of the Raft log. */
@@ -118,8 +118,8 @@ class AuthService {
 
   /** Proposes nothing if auth is already disabled, so it also works with members that lack auth support. */
   async disable(context: CallContext): Promise<Buffer> {
-    const answer = await this.read(context, () => EMPTY_BYTES);
-    return this.#options.callers.auth.isEnabled ? this.change("authDisable", EMPTY_BYTES, context) : answer;
+    const response = await this.read(context, () => EMPTY_BYTES);
+    return this.#options.callers.auth.isEnabled ? this.change("authDisable", EMPTY_BYTES, context) : response;
   }
 
   async addUser(bytes: Uint8Array, context: CallContext): Promise<Buffer> {

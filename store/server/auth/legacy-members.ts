@@ -17,9 +17,9 @@ const UNKNOWN_CALL = "this version does not know it";
 export const KNOWS_USERS_TIMEOUT_MS = 2_000;
 
 /** Wraps a peer call handler to also advertise auth support. */
-export function answerKnowsUsers(answer: CallHandler): CallHandler {
+export function withAuthSupportCall(handle: CallHandler): CallHandler {
   return (call, options) =>
-    call.method === KNOWS_USERS_CALL ? Promise.resolve(EMPTY_BYTES) : answer(call, options);
+    call.method === KNOWS_USERS_CALL ? Promise.resolve(EMPTY_BYTES) : handle(call, options);
 }
 
 /**
@@ -43,9 +43,9 @@ export async function refuseWithOldMembers(
       (error: unknown) => errorCode(error) === "EPEERCALL" && errorMessage(error).endsWith(UNKNOWN_CALL),
     );
   const others = members.filter(({ id }) => id !== replica.memberId);
-  const answers = await Promise.all(others.map(isOld));
+  const responses = await Promise.all(others.map(isOld));
   signal.throwIfAborted();
-  const names = others.filter((_, index) => answers[index]).map(({ name, id }) => name || idText(id));
+  const names = others.filter((_, index) => responses[index]).map(({ name, id }) => name || idText(id));
   if (names.length === 0) return;
   throw new CallError(
     GRPC_CODE.failedPrecondition,

@@ -98,10 +98,14 @@ async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undef
   const { header = ResponseHeader.create(), kvs } = await calls.range(firstOf(name));
   if (kvs[0] !== undefined) return { header, kv: kvs[0] };
   const filters = [WatchCreateRequest_FilterType.NODELETE];
-  for await (const answer of calls.watch({ ...keysOf(name), startRevision: header.revision + 1, filters })) {
-    assertNotRefused(answer);
-    const kv = answer.events[0]?.kv;
-    if (kv !== undefined) return { header: { ...(answer.header ?? header), revision: kv.modRevision }, kv };
+  for await (const response of calls.watch({
+    ...keysOf(name),
+    startRevision: header.revision + 1,
+    filters,
+  })) {
+    assertNotRefused(response);
+    const kv = response.events[0]?.kv;
+    if (kv !== undefined) return { header: { ...(response.header ?? header), revision: kv.modRevision }, kv };
   }
   return undefined;
 }
@@ -109,9 +113,9 @@ async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undef
 /** Ends when the leader's key is deleted or the watch is compacted. */
 async function* valuesOf(calls: LocalCalls, first: Seen): AsyncGenerator<Seen, void> {
   yield first;
-  for await (const answer of calls.watch({ key: first.kv.key, startRevision: first.header.revision + 1 })) {
-    assertNotRefused(answer);
-    const { header = first.header, events } = answer;
+  for await (const response of calls.watch({ key: first.kv.key, startRevision: first.header.revision + 1 })) {
+    assertNotRefused(response);
+    const { header = first.header, events } = response;
     for (const { type, kv } of events) {
       if (type === Event_EventType.DELETE || kv === undefined) return;
       yield { header, kv };

@@ -183,9 +183,9 @@ async function untilOneIsDeleted(
   const watching = calls.withSignal(AbortSignal.any([calls.caller.signal, done.signal]));
   const filters = [WatchCreateRequest_FilterType.NOPUT];
   const untilDeleted = async (key: Buffer) => {
-    for await (const answer of watching.watch({ key, startRevision, filters })) {
-      assertNotRefused(answer);
-      if (answer.events.length > 0) return;
+    for await (const response of watching.watch({ key, startRevision, filters })) {
+      assertNotRefused(response);
+      if (response.events.length > 0) return;
     }
   };
   await Promise.race(keys.map(untilDeleted)).finally(() => done.abort());

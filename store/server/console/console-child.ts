@@ -90,20 +90,22 @@ function runOnce({ settings, bound, logger, signal }: ConsoleChildOptions) {
     listens.resolve(false);
     ended.resolve(reason);
   };
-  let said: string | undefined;
+  let lastOutput: string | undefined;
   signal.addEventListener("abort", stop);
   if (signal.aborted) stop();
   child.on("error", (error) => end(error.message));
-  child.on("close", (code, killedBy) => end(said ?? `it has ended with ${killedBy ?? `exit code ${code}`}`));
+  child.on("close", (code, killedBy) =>
+    end(lastOutput ?? `it has ended with ${killedBy ?? `exit code ${code}`}`),
+  );
   // A spawn that fails for lack of file descriptors has no stdio streams.
   if (child.pid !== undefined) {
     // Make the OOM killer pick the console before the store.
     unlessSystemError(() => writeFileSync(`/proc/${child.pid}/oom_score_adj`, "1000"));
     createInterface(child.stdout).on("line", (line) => {
       const ready = tryParseJson(line) as ConsoleReady | undefined;
-      if (ready?.event !== "ready") said = line;
+      if (ready?.event !== "ready") lastOutput = line;
       else {
-        said = undefined;
+        lastOutput = undefined;
         clearTimeout(starting);
         logger.info({ url: ready.url, pid: child.pid }, "the console is ready");
         listens.resolve(true);

@@ -1,10 +1,10 @@
 import { idText } from "../../raft/id-text.ts";
 import { COMPACTION_HASH_CALL } from "../peers/peer-calls.ts";
-import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { fetchPeerHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { CorruptionCheckOptions } from "./periodic-check.ts";
 
 /** Short, because the peer only looks up a stored hash. */
-const ASK_TIMEOUT_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
 
 /**
  * Compares the hashes that members computed during compaction, which needs no extra scan (etcd corrupt.go
@@ -22,9 +22,9 @@ export class CompactionHashCheck {
     for (const { hash, compactRevision, hashRevision: revision } of hashes.compactions) {
       if (revision <= this.#checkedRevision) return;
       const own: HeldHash = { id: replica.memberId, hash, compactRevision };
-      const asked = { ...options, method: COMPACTION_HASH_CALL, timeoutMs: ASK_TIMEOUT_MS };
-      const answers = await askHashes(others, revision, asked);
-      const compared = [own, ...answers].filter((held) => held.compactRevision === compactRevision);
+      const callOptions = { ...options, method: COMPACTION_HASH_CALL, timeoutMs: CALL_TIMEOUT_MS };
+      const responses = await fetchPeerHashes(others, revision, callOptions);
+      const compared = [own, ...responses].filter((held) => held.compactRevision === compactRevision);
       if (await raiseForCorrupt(compared, { revision, compactRevision }, options)) return;
       const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };
       if (compared.length === others.length + 1) {

@@ -69,7 +69,7 @@ async function raiseCorrupt(
  * Fetches the members' hashes at a revision in parallel. Members that fail are logged and omitted. `method` is
  * HASH_CALL or COMPACTION_HASH_CALL.
  */
-export async function askHashes(
+export async function fetchPeerHashes(
   members: readonly Member[],
   revision: number,
   options: {
@@ -82,10 +82,10 @@ export async function askHashes(
 ): Promise<readonly (HeldHash & { readonly member: Member })[]> {
   const { method, callMember, logger, signal } = options;
   const body = HashKVRequest.encode({ revision }).finish();
-  const ask = async (member: Member) => {
+  const fetchHash = async (member: Member) => {
     try {
-      const answer = await callMember(member, { method, body }, options);
-      const { hash, compactRevision } = HashKVResponse.decode(answer);
+      const response = await callMember(member, { method, body }, options);
+      const { hash, compactRevision } = HashKVResponse.decode(response);
       return { id: member.id, hash, compactRevision, member };
     } catch (error) {
       signal.throwIfAborted();
@@ -97,5 +97,5 @@ export async function askHashes(
       return undefined;
     }
   };
-  return (await Promise.all(members.map(ask))).filter((held) => held !== undefined);
+  return (await Promise.all(members.map(fetchHash))).filter((held) => held !== undefined);
 }

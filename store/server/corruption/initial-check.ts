@@ -5,7 +5,7 @@ import type { StateMachine } from "../../apply/types.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { CallMember } from "../peers/call-member.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
-import { askHashes } from "./compare-hashes.ts";
+import { fetchPeerHashes } from "./compare-hashes.ts";
 
 /** How long startup waits for a peer to hash its store. An unreachable peer fails much sooner. */
 const HASH_TIMEOUT_MS = 60_000;
@@ -28,8 +28,10 @@ export async function checkInitialCorruption(options: {
   logger.info({ member, others: others.length }, "starting initial corruption check");
   const own = await run(state.hashKv(0));
   const { hashRevision: revision, compactRevision } = own;
-  const asked = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS, signal: NEVER };
-  const different = (await askHashes(others, revision, asked)).filter(({ hash }) => hash !== own.hash);
+  const callOptions = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS, signal: NEVER };
+  const different = (await fetchPeerHashes(others, revision, callOptions)).filter(
+    ({ hash }) => hash !== own.hash,
+  );
   const corrupt = different.filter((held) => held.compactRevision === compactRevision);
   for (const held of different.filter((one) => !corrupt.includes(one))) {
     const fields = { member: idText(held.id), revision, compactRevision, theirs: held.compactRevision };

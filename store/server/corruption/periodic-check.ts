@@ -7,7 +7,7 @@ import type { CallMember } from "../peers/call-member.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
 import type { Proposals } from "../rpc/proposals.ts";
-import { askHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { fetchPeerHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
 import type { KvHashes } from "./kv-hashes.ts";
 
 /** Generous, because hashing the whole store takes seconds and shares the event loop with other work. */
@@ -58,10 +58,10 @@ export async function checkCorruption(
   const { hash, compactRevision } = await options.hashes.now(revision, options);
   const own: HeldHash = { id: memberId, hash, compactRevision };
   const others = state.members.filter(({ id }) => id !== memberId);
-  const asked = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS };
-  const answers = await askHashes(others, revision, asked);
+  const callOptions = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS };
+  const responses = await fetchPeerHashes(others, revision, callOptions);
   // A member at a different compact revision is compared next time.
-  const compared = [own, ...answers].filter((held) => held.compactRevision === compactRevision);
+  const compared = [own, ...responses].filter((held) => held.compactRevision === compactRevision);
   if (await raiseForCorrupt(compared, { revision, compactRevision }, options)) return;
   const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };
   if (compared.length === state.members.length) logger.info(fields, "members hold the same data");

@@ -14,7 +14,7 @@ export type Check = (replica: Replica) => Promise<string | undefined>;
 
 /** The checks of /livez and /readyz, with etcd's names. Each also has its own path, such as /readyz/non_learner. */
 export const CHECKS: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Check>>> = {
-  livez: new Map([["serializable_read", answersReads]]),
+  livez: new Map([["serializable_read", livenessFailure]]),
   readyz: new Map<string, Check>([
     [
       "data_corruption",
@@ -76,7 +76,7 @@ async function readFailure(
 }
 
 /** A member that deliberately rejects reads is still alive. A restart would only interrupt its snapshot install. */
-async function answersReads(replica: Replica): Promise<string | undefined> {
+async function livenessFailure(replica: Replica): Promise<string | undefined> {
   try {
     readOneKey(replica);
     return undefined;

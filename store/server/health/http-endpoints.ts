@@ -1,11 +1,11 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { StoreMetrics } from "../metrics/store-metrics.ts";
-import type { AnswerHttp, HttpAnswer } from "../transport/http/exchange.ts";
+import type { HttpHandler, HttpResponse } from "../transport/http/exchange.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "../version.ts";
 import { CHECKS, type Check, readinessChecks, unhealthyReason } from "./health-checks.ts";
 
-type Page = (query: URLSearchParams) => Promise<HttpAnswer>;
+type Page = (query: URLSearchParams) => Promise<HttpResponse>;
 type Probe = keyof typeof CHECKS;
 
 /** etcd's /health, /livez, /readyz, /version and /metrics endpoints, independent of the HTTP version. */
@@ -32,7 +32,7 @@ export class HttpEndpoints {
     ]);
   }
 
-  readonly answer: AnswerHttp = async ({ method, url }) => {
+  readonly handle: HttpHandler = async ({ method, url }) => {
     const target = URL.parse(url, "http://store");
     if (target === null) return text(400, "Bad Request");
     const page = this.#pages.get(target.pathname);
@@ -42,10 +42,10 @@ export class HttpEndpoints {
     return await page(target.searchParams).catch((error: unknown) => text(500, errorMessage(error)));
   };
 
-  async #health(query: URLSearchParams): Promise<HttpAnswer> {
+  async #health(query: URLSearchParams): Promise<HttpResponse> {
     const reason = await unhealthyReason(this.#replica, query);
     const isHealthy = reason === "";
-    this.#metrics.health.answered(isHealthy);
+    this.#metrics.health.countHealthResponse(isHealthy);
     const body = JSON.stringify({ health: String(isHealthy), reason });
     // etcd appends a newline only on failure.
     return { status: isHealthy ? 200 : 503, type: "application/json", body: isHealthy ? body : `${body}\n` };
@@ -63,12 +63,12 @@ export class HttpEndpoints {
       yield [`/${probe}/${check[0]}`, (query) => this.#run(probe, [check], query)];
   }
 
-  async #run(type: Probe, checks: readonly [string, Check][], query: URLSearchParams): Promise<HttpAnswer> {
+  async #run(type: Probe, checks: readonly [string, Check][], query: URLSearchParams): Promise<HttpResponse> {
     let lines = "";
     let hasFailed = false;
     for (const [name, check] of checks) {
       const failure = await check(this.#replica);
-      this.#metrics.health.checked({ type, name }, failure === undefined);
+      this.#metrics.health.countCheck({ type, name }, failure === undefined);
       hasFailed ||= failure !== undefined;
       lines += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
     }
@@ -77,6 +77,6 @@ export class HttpEndpoints {
   }
 }
 
-function text(status: number, line: string): HttpAnswer {
+function text(status: number, line: string): HttpResponse {
   return { status, type: "text/plain; charset=utf-8", body: `${line}\n` };
 }

@@ -77,7 +77,7 @@ class Kv {
     if (!request.serializable) await replica.readIndex(context);
     // The check and the first step run in one tick, so the permissions match the revision being read.
     callers.permitOf(context)?.checkRead(request);
-    const steps = this.#answerRange(request);
+    const steps = this.#rangeSteps(request);
     // Fast path: most reads finish in one step.
     const first = steps.next();
     return first.done === true ? first.value : turns.run(steps, context);
@@ -118,8 +118,10 @@ class Kv {
       const request =
         findPlainPut(bytes) ?? ({ $case: "put", value: decodeRequest(PutRequest, bytes) } as const);
       if (request.$case === "put") checkPut(request.value);
-      if (replica.state.hasRoom(request)) return proposals.answer("put", bytes, context);
-      return proposals.assertRoom(request, context).then(() => proposals.answer("put", bytes, context));
+      if (replica.state.hasRoom(request)) return proposals.proposeForClient("put", bytes, context);
+      return proposals
+        .assertRoom(request, context)
+        .then(() => proposals.proposeForClient("put", bytes, context));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -127,7 +129,7 @@ class Kv {
 
   async deleteRange(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     checkDeleteRange(decodeRequest(DeleteRangeRequest, bytes));
-    return this.#options.proposals.answer("deleteRange", bytes, context);
+    return this.#options.proposals.proposeForClient("deleteRange", bytes, context);
   }
 
   async txn(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
@@ -136,7 +138,7 @@ class Kv {
     checkTxn(value, this.#options.txnOpsMax);
     if (isReadOnly(value)) return this.#readTxn(value, context);
     await proposals.assertRoom({ $case: "txn", value }, context);
-    return proposals.answer("txn", bytes, context);
+    return proposals.proposeForClient("txn", bytes, context);
   }
 
   async compact(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
@@ -151,7 +153,7 @@ class Kv {
     return headers.before(revision, response);
   }
 
-  *#answerRange(request: RangeRequest): Generator<undefined, Buffer> {
+  *#rangeSteps(request: RangeRequest): Generator<undefined, Buffer> {
     const { replica, headers } = this.#options;
     const header = headers.before(replica.state.revision);
     return yield* encodeRangeResponseBehind(header, yield* replica.state.range(request));

@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { Cancellation, type Waits } from "../../replica/cancellation.ts";
 import { PendingCall } from "../../replica/pending-call.ts";
-import type { AskQuestion } from "../peers/call-leader.ts";
+import type { QueryLeader } from "../peers/call-leader.ts";
 import { RENEW_CALL } from "../peers/peer-calls.ts";
 import {
   decodeLeaseSeconds,
@@ -26,7 +26,7 @@ interface Waiting {
  * connected to a follower therefore costs one peer call per batch, not per renewal.
  */
 export class LeaseRenewals {
-  readonly #askLeader: AskQuestion;
+  readonly #queryLeader: QueryLeader;
   readonly #leases: Pick<LeasesAtLeader, "renew">;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
@@ -36,12 +36,12 @@ export class LeaseRenewals {
 
   /** `timeoutMs` limits the wait for an expired lease to be revoked. */
   constructor(options: {
-    readonly askLeader: AskQuestion;
+    readonly queryLeader: QueryLeader;
     readonly leases: Pick<LeasesAtLeader, "renew">;
     readonly clock: Clock;
     readonly timeoutMs: number;
   }) {
-    this.#askLeader = options.askLeader;
+    this.#queryLeader = options.queryLeader;
     this.#leases = options.leases;
     this.#clock = options.clock;
     this.#timeoutMs = options.timeoutMs;
@@ -77,7 +77,7 @@ export class LeaseRenewals {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, BATCH_MAX);
       try {
-        this.#settle(batch, await this.#ask(batch));
+        this.#settle(batch, await this.#renewBatch(batch));
       } catch (error) {
         // Also fail the renewals queued meanwhile: they would get the same error.
         for (const { call } of [...batch, ...this.#waiting.splice(0)]) call.reject(error);
@@ -86,13 +86,13 @@ export class LeaseRenewals {
     this.#running = undefined;
   }
 
-  #ask(batch: readonly Waiting[]): Promise<ReadonlyMap<bigint, number>> {
+  #renewBatch(batch: readonly Waiting[]): Promise<ReadonlyMap<bigint, number>> {
     const ids = batch.map(({ id }) => id);
     const call = () => ({ method: RENEW_CALL, body: encodeLeaseSeconds(new Map(ids.map((id) => [id, 0]))) });
-    return this.#askLeader(
+    return this.#queryLeader(
       {
-        here: (options) => this.#leases.renew(ids, options),
-        there: (send) => send(call()).then(decodeLeaseSeconds),
+        local: (options) => this.#leases.renew(ids, options),
+        remote: (send) => send(call()).then(decodeLeaseSeconds),
       },
       this.#stopping,
     );
@@ -102,13 +102,13 @@ export class LeaseRenewals {
     for (const waiting of batch) {
       const ttl = seconds.get(waiting.id);
       if (ttl === undefined) waiting.call.reject(new StoreError("Timeout"));
-      else if (ttl === LEASE_EXPIRING) void this.#askLater(waiting);
+      else if (ttl === LEASE_EXPIRING) void this.#retryLater(waiting);
       else waiting.call.resolve(ttl);
     }
   }
 
   /** Report TTL 0 only after the revocation, because the client then abandons the lease (etcd lessor.go Renew). */
-  async #askLater(waiting: Waiting): Promise<void> {
+  async #retryLater(waiting: Waiting): Promise<void> {
     try {
       await this.#clock.sleep(EXPIRING_RETRY_MS, this.#stopping);
       if (this.#clock.monotonicMs() > waiting.call.deadlineMs) throw new StoreError("Timeout");

@@ -13,7 +13,7 @@ import {
 } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Callers } from "../auth/callers.ts";
-import type { AskLeader } from "../peers/call-leader.ts";
+import type { CallLeader } from "../peers/call-leader.ts";
 import { TIME_TO_LIVE_CALL } from "../peers/peer-calls.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
@@ -37,7 +37,7 @@ export interface LeaseServiceOptions {
   readonly callers: Callers;
   readonly headers: ResponseHeaders;
   readonly renewals: Pick<LeaseRenewals, "renew">;
-  readonly askLeader: AskLeader;
+  readonly callLeader: CallLeader;
   readonly random: Random;
 }
 
@@ -70,7 +70,7 @@ async function grant(options: LeaseServiceOptions, bytes: Uint8Array, context: C
   const value = ID === request.ID && TTL === request.TTL ? request : { ID, TTL };
   await options.proposals.assertRoom({ $case: "leaseGrant", value }, context);
   const proposal = value === request ? bytes : LeaseGrantRequest.encode(value).finish();
-  return options.proposals.answer("leaseGrant", proposal, context);
+  return options.proposals.proposeForClient("leaseGrant", proposal, context);
 }
 
 /** Chosen before proposing, so that every member applies the same ID. */
@@ -87,7 +87,7 @@ async function revoke(
   context: CallContext,
 ): Promise<Buffer> {
   decodeRequest(LeaseRevokeRequest, bytes);
-  return proposals.answer("leaseRevoke", bytes, context);
+  return proposals.proposeForClient("leaseRevoke", bytes, context);
 }
 
 /** Responds in request order. An unknown lease gets TTL 0 rather than an error. */
@@ -109,14 +109,14 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
 
 /** Gets the remaining TTL from the leader, and the keys locally, because they may not fit in a peer response. */
 async function timeToLive(
-  { lessor, headers, replica, askLeader, callers }: LeaseServiceOptions,
+  { lessor, headers, replica, callLeader, callers }: LeaseServiceOptions,
   bytes: Uint8Array,
   context: CallContext,
 ): Promise<Buffer> {
   const { ID, keys } = decodeRequest(LeaseTimeToLiveRequest, bytes);
   const body = LeaseTimeToLiveRequest.encode({ ID, keys: false }).finish();
   const { TTL } = LeaseTimeToLiveResponse.decode(
-    await askLeader({ method: TIME_TO_LIVE_CALL, body }, context),
+    await callLeader({ method: TIME_TO_LIVE_CALL, body }, context),
   );
   await replica.readIndex(context);
   const permit = callers.permitOf(context);
@@ -124,14 +124,14 @@ async function timeToLive(
   if (keys) permit?.checkLease("read", ID);
   const lease = lessor.lookup(ID);
   const isThere = lease !== undefined && TTL !== -1;
-  const answer = LeaseTimeToLiveResponse.encode({
+  const response = LeaseTimeToLiveResponse.encode({
     header: undefined,
     ID,
     TTL: isThere ? TTL : -1,
     grantedTTL: isThere ? lease.grantedTtlSeconds : 0,
     keys: isThere && keys ? [...lease.keys].map((key) => Buffer.from(key, "latin1")) : [],
   }).finish();
-  return headers.before(replica.state.revision, answer);
+  return headers.before(replica.state.revision, response);
 }
 
 /** The leader sorts by expiry, as etcd does. Followers don't know the deadlines. */

@@ -34,12 +34,12 @@ export class HealthMetrics {
   }
 
   /** Counts a /health response. */
-  answered(isHealthy: boolean): void {
+  countHealthResponse(isHealthy: boolean): void {
     (isHealthy ? this.#successes : this.#failures).inc();
   }
 
   /** `type` is "livez" or "readyz". */
-  checked(check: { readonly type: string; readonly name: string }, hasPassed: boolean): void {
+  countCheck(check: { readonly type: string; readonly name: string }, hasPassed: boolean): void {
     this.#lastResults.set(check, hasPassed ? 1 : 0);
     this.#results.inc({ ...check, status: hasPassed ? "success" : "error" });
   }

@@ -25,9 +25,9 @@ const TRY_AGAIN: ReadonlySet<string> = new Set<StoreErrorCode>([
  * Sends a peer call to the current leader, which may be this member. Rejects with the leader's StoreError or the
  * signal's reason. On timeout, rejects with NoLeader, or with Timeout if a leader is known.
  */
-export type AskLeader = (call: PeerCall, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
+export type CallLeader = (call: PeerCall, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
 
-export interface AskLeaderOptions {
+export interface CallLeaderOptions {
   readonly replica: Pick<Replica, "status" | "memberId" | "onLeadership"> & {
     readonly state: Pick<Replica["state"], "members">;
   };
@@ -38,37 +38,37 @@ export interface AskLeaderOptions {
 }
 
 /** A request to the leader with a local path, which skips serialization when this member is the leader. */
-export interface Question<Answer> {
-  here(options: { readonly signal: AbortSignal }): Promise<Answer>;
-  there(send: (call: PeerCall) => Promise<Uint8Array>): Promise<Answer>;
+export interface LeaderQuery<Result> {
+  local(options: { readonly signal: AbortSignal }): Promise<Result>;
+  remote(send: (call: PeerCall) => Promise<Uint8Array>): Promise<Result>;
 }
 
 /** `handle` serves the call when this member is the leader. */
-export function leaderAsker(options: AskLeaderOptions & { readonly answer: CallHandler }): AskLeader {
-  const ask = questionAsker(options);
+export function createCallLeader(options: CallLeaderOptions & { readonly handle: CallHandler }): CallLeader {
+  const run = createQueryLeader(options);
   return (call, callOptions) =>
-    ask(
-      { here: (localOptions) => options.answer(call, localOptions), there: (send) => send(call) },
+    run(
+      { local: (localOptions) => options.handle(call, localOptions), remote: (send) => send(call) },
       callOptions,
     );
 }
 
 /** Like {@link CallLeader}, for a {@link LeaderQuery}. */
-export type AskQuestion = <Answer>(
-  question: Question<Answer>,
+export type QueryLeader = <Result>(
+  query: LeaderQuery<Result>,
   options: { readonly signal: AbortSignal },
-) => Promise<Answer>;
+) => Promise<Result>;
 
 /** Forwards to the leader outside Raft, retrying across leader changes (etcd v3_server.go LeaseRenew, waitLeader). */
-export function questionAsker(options: AskLeaderOptions): AskQuestion {
+export function createQueryLeader(options: CallLeaderOptions): QueryLeader {
   const { replica, timeoutMs, clock } = options;
-  return async (question, { signal }) => {
+  return async (query, { signal }) => {
     const endsAtMs = clock.monotonicMs() + timeoutMs;
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = endsAtMs - clock.monotonicMs()) {
       signal.throwIfAborted();
       const attempt = new Attempt(replica, signal);
       try {
-        const result = await tryOnce(options, question, { timeoutMs: leftMs, signal: attempt.signal });
+        const result = await tryOnce(options, query, { timeoutMs: leftMs, signal: attempt.signal });
         if (result !== undefined) return result;
         await clock.sleep(Math.min(RETRY_MS, leftMs), attempt);
       } catch (error) {
@@ -82,17 +82,17 @@ export function questionAsker(options: AskLeaderOptions): AskQuestion {
 }
 
 /** Returns undefined if the caller should retry. */
-async function tryOnce<Answer>(
-  { replica, callMember }: AskLeaderOptions,
-  question: Question<Answer>,
+async function tryOnce<Result>(
+  { replica, callMember }: CallLeaderOptions,
+  query: LeaderQuery<Result>,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<Answer | undefined> {
+): Promise<Result | undefined> {
   const { leader } = replica.status;
   if (leader === NONE) return undefined;
   try {
-    if (leader === replica.memberId) return await untilAborted(question.here(options), options);
+    if (leader === replica.memberId) return await untilAborted(query.local(options), options);
     const member = findMember(replica.state.members, leader);
-    return member && (await question.there((call) => callMember(member, call, options)));
+    return member && (await query.remote((call) => callMember(member, call, options)));
   } catch (error) {
     options.signal.throwIfAborted();
     if (!(error instanceof CodedError)) throw error;

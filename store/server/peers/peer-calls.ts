@@ -47,7 +47,7 @@ export class PeerCalls {
     this.#served = served;
   }
 
-  readonly answer: CallHandler = async ({ method, body }, options) => {
+  readonly handle: CallHandler = async ({ method, body }, options) => {
     if (this.#served === undefined) throw new StoreError("Stopped");
     const { replica, changes, leases, hashes } = this.#served;
     switch (method) {
@@ -89,7 +89,7 @@ export class PeerCalls {
 
 /** Fetches the member list from a peer URL. */
 export const fetchMembers: FetchMembers = async (peerUrl, options) => {
-  const answer = await callPeer(peerUrl, { method: MEMBERS_CALL, body: Buffer.alloc(0) }, options);
-  const { header, members } = MemberListResponse.decode(answer);
+  const handle = await callPeer(peerUrl, { method: MEMBERS_CALL, body: Buffer.alloc(0) }, options);
+  const { header, members } = MemberListResponse.decode(handle);
   return { clusterId: header?.clusterId ?? 0n, members: members.map(fromMessage) };
 };

@@ -81,11 +81,11 @@ export class LocalCalls {
 
   /** Renews once. A TTL of 0 in the response means that the lease doesn't exist. */
   async leaseKeepAlive(request: Fields<typeof LeaseKeepAliveRequest>): Promise<LeaseKeepAliveResponse> {
-    const answers = this.#stream("Lease/LeaseKeepAlive", encode(LeaseKeepAliveRequest, request));
-    const { value: answer } = await answers.next();
-    await answers.return();
-    invariant(answer !== undefined, "each renewal has an answer");
-    return LeaseKeepAliveResponse.decode(answer);
+    const responses = this.#stream("Lease/LeaseKeepAlive", encode(LeaseKeepAliveRequest, request));
+    const { value: response } = await responses.next();
+    await responses.return();
+    invariant(response !== undefined, "each renewal has an answer");
+    return LeaseKeepAliveResponse.decode(response);
   }
 
   /**
@@ -96,9 +96,9 @@ export class LocalCalls {
     const value = WatchCreateRequest.fromPartial(request);
     const create = WatchRequest.encode({ requestUnion: { $case: "createRequest", value } }).finish();
     for await (const bytes of this.#stream("Watch/Watch", create)) {
-      const answer = WatchResponse.decode(bytes);
-      yield answer;
-      if (answer.canceled) return;
+      const response = WatchResponse.decode(bytes);
+      yield response;
+      if (response.canceled) return;
     }
   }
 
@@ -111,12 +111,12 @@ export class LocalCalls {
   #stream(method: string, request: Uint8Array): AsyncGenerator<Uint8Array, void> {
     const handler = this.#table.get(`/etcdserverpb.${method}`);
     invariant(handler?.kind === "stream", `the table has the stream ${method}`);
-    return answersOf(handler.call, only(request), this.caller);
+    return responsesOf(handler.call, only(request), this.caller);
   }
 }
 
 /** Runs a streaming handler and yields its responses, with backpressure. Ending the iteration cancels the handler. */
-export async function* answersOf(
+export async function* responsesOf(
   handle: StreamHandler,
   requests: AsyncIterable<Uint8Array>,
   caller: CallContext,

@@ -53,10 +53,10 @@ export class Proposals {
   }
 
   /** Like {@link propose} for a client's request. Resolves with the full response, including its header. */
-  answer(kind: RaftRequestKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
+  proposeForClient(kind: RaftRequestKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     try {
       return this.#send(kind, request, this.#callers.callerOf(context), context).then(
-        this.#answered,
+        this.#toResponse,
         this.#failed,
       );
     } catch (error) {
@@ -111,7 +111,7 @@ export class Proposals {
     return outcome;
   }
 
-  readonly #answered = (outcome: ApplyOutcome): Buffer => {
+  readonly #toResponse = (outcome: ApplyOutcome): Buffer => {
     const { revision, response } = this.#done(outcome);
     return this.#headers.before(revision, response);
   };

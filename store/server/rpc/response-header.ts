@@ -28,14 +28,14 @@ export class ResponseHeaders {
     const { term } = this.#replica;
     const length =
       this.#ids.length + (revision === 0 ? 0 : 1 + varintBytes(revision)) + 1 + varintBytes(term);
-    const answer = Buffer.allocUnsafe(2 + length + body.length);
-    let at = writeField(answer, 0, HEADER_TAG, length);
-    answer.set(this.#ids, at);
+    const response = Buffer.allocUnsafe(2 + length + body.length);
+    let at = writeField(response, 0, HEADER_TAG, length);
+    response.set(this.#ids, at);
     at += this.#ids.length;
-    if (revision !== 0) at = writeField(answer, at, REVISION_KEY, revision);
-    at = writeField(answer, at, RAFT_TERM_KEY, term);
-    if (body.length > 0) answer.set(body, at);
-    return answer;
+    if (revision !== 0) at = writeField(response, at, REVISION_KEY, revision);
+    at = writeField(response, at, RAFT_TERM_KEY, term);
+    if (body.length > 0) response.set(body, at);
+    return response;
   }
 
   /** Returns a writer that starts with the header. The caller appends the other fields. */

@@ -7,7 +7,7 @@ import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { TlsSide } from "../../tls/provider.ts";
 import { ClientPorts, stopServers } from "./client-ports.ts";
 import type { GrpcAdapter } from "./grpc-adapter.ts";
-import type { AnswerHttp } from "./http/exchange.ts";
+import type { HttpHandler } from "./http/exchange.ts";
 import { Http1Server } from "./http/http1-server.ts";
 
 /** A bound address. If port 0 was requested, it has the assigned port. */
@@ -19,9 +19,9 @@ export interface BoundAddress {
 export interface ClientListenersOptions {
   readonly grpc: GrpcAdapter;
   /** For --listen-client-http-urls. */
-  readonly answerHttp: AnswerHttp;
+  readonly httpHandler: HttpHandler;
   /** For --listen-metrics-urls. Must not serve keys, because these ports are often unprotected. */
-  readonly answerMetrics: AnswerHttp;
+  readonly metricsHandler: HttpHandler;
   readonly tls: TlsSide | undefined;
   readonly logger: Logger;
 }
@@ -34,8 +34,8 @@ export class ClientListeners {
 
   constructor(options: ClientListenersOptions) {
     this.#options = options;
-    this.#http = httpPorts(options.answerHttp, options.logger);
-    this.#metrics = httpPorts(options.answerMetrics, options.logger);
+    this.#http = httpPorts(options.httpHandler, options.logger);
+    this.#metrics = httpPorts(options.metricsHandler, options.logger);
   }
 
   /** Throws CodedError ELISTEN. */
@@ -69,8 +69,8 @@ interface HttpPorts {
   readonly ports: ClientPorts;
 }
 
-function httpPorts(answer: AnswerHttp, logger: Logger): HttpPorts {
-  const server = new Http1Server(answer);
+function httpPorts(handle: HttpHandler, logger: Logger): HttpPorts {
+  const server = new Http1Server(handle);
   return { server, ports: new ClientPorts((socket, client) => server.accept(socket, client), logger) };
 }
 

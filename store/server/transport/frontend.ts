@@ -55,16 +55,16 @@ export function clientSide(options: ClientSideOptions): ClientSide {
     clock,
   });
   const v2 = v2Route(flags, { ...options, table });
-  const probes = { prefix: "", answer: new HttpEndpoints({ replica, metrics }).answer };
-  const answerHttp = withBrowserAccess(routeHttp([...gateway, v2, probes], logger), flags);
+  const probes = { prefix: "", answer: new HttpEndpoints({ replica, metrics }).handle };
+  const httpHandler = withBrowserAccess(routeHttp([...gateway, v2, probes], logger), flags);
   const grpc = new options.Adapter({
     ...calling,
-    answerHttp,
+    httpHandler,
     concurrentStreamsMax: flags["max-concurrent-streams"],
     keepaliveIntervalMs: flags["grpc-keepalive-interval"],
     keepaliveTimeoutMs: flags["grpc-keepalive-timeout"],
   });
-  const answerMetrics = routeHttp([probes], logger);
-  const listeners = new ClientListeners({ grpc, answerHttp, answerMetrics, tls: options.tls, logger });
+  const metricsHandler = routeHttp([probes], logger);
+  const listeners = new ClientListeners({ grpc, httpHandler, metricsHandler, tls: options.tls, logger });
   return { listeners, stopped: v2.stopped };
 }

@@ -2,7 +2,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { GrpcCode } from "../../proto/errors.ts";
 import type { TlsAcceptor } from "../../tls/types.ts";
 import type { ServiceTable } from "../rpc/service.ts";
-import type { AnswerHttp } from "./http/exchange.ts";
+import type { HttpHandler } from "./http/exchange.ts";
 
 /** Headroom above --max-request-bytes, so a slightly oversized request gets etcd's error instead of gRPC's. */
 export const RECEIVE_OVERHEAD_BYTES = 512 * 1024;
@@ -12,7 +12,7 @@ export const STOP_LIMIT_MS = 2_000;
 export interface GrpcAdapterOptions {
   readonly table: ServiceTable;
   /** Serves non-gRPC requests. Only OwnAdapter supports them. */
-  readonly answerHttp: AnswerHttp;
+  readonly httpHandler: HttpHandler;
   readonly logger: Logger;
   /** etcd `--max-request-bytes`. */
   readonly requestBytesMax: number;

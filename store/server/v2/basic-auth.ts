@@ -18,7 +18,7 @@ const OUT_OF_DATE: ReadonlySet<string> = new Set(["InvalidAuthToken", "AuthOldRe
 /** Runs a call as a user, and retries it if the login turns out to be stale. */
 export type AsUser = <Result>(call: (calls: LocalCalls) => Promise<Result>) => Promise<Result>;
 
-export type Asker = Pick<HttpRequest, "headers" | "signal" | "peer" | "commonName">;
+export type Requester = Pick<HttpRequest, "headers" | "signal" | "peer" | "commonName">;
 
 export interface BasicLoginsOptions {
   readonly table: ServiceTable;
@@ -46,16 +46,16 @@ export class BasicLogins {
   }
 
   /** Without a password, the certificate identifies the user. The calls throw StoreError. */
-  userOf(asker: Asker): AsUser {
+  userOf(requester: Requester): AsUser {
     const { table, auth } = this.#options;
-    const { headers, signal, peer, commonName } = asker;
+    const { headers, signal, peer, commonName } = requester;
     const header = headers.get("authorization");
     return async (call) => {
       for (let tries = 1; ; tries += 1) {
-        const login = auth.isEnabled && header !== undefined ? this.#loginOf(header, asker) : undefined;
+        const login = auth.isEnabled && header !== undefined ? this.#loginOf(header, requester) : undefined;
         try {
           const metadata = new Map<string, string>();
-          if (login !== undefined) metadata.set("token", await untilAborted(login.token, asker));
+          if (login !== undefined) metadata.set("token", await untilAborted(login.token, requester));
           // Auth may be enabled before the call is applied. The certificate must not replace the password then.
           const name = header === undefined ? commonName : undefined;
           return await call(new LocalCalls(table, { metadata, signal, peer, commonName: name }));
@@ -68,7 +68,7 @@ export class BasicLogins {
     };
   }
 
-  #loginOf(header: string, { peer }: Asker): Login {
+  #loginOf(header: string, { peer }: Requester): Login {
     const text = Buffer.from(/^basic (.*)$/i.exec(header)?.[1] ?? "", "base64").toString();
     const colon = text.indexOf(":");
     if (colon < 0 || colon > NAME_BYTES_MAX) throw new StoreError("AuthFailed");
@@ -91,8 +91,8 @@ export class BasicLogins {
   async #logIn(request: AuthenticateRequest, context: CallContext): Promise<string> {
     const handler = this.#options.table.get("/etcdserverpb.Auth/Authenticate");
     invariant(handler?.kind === "unary", "the table has the method Authenticate");
-    const answer = await handler.call(AuthenticateRequest.encode(request).finish(), context);
-    return AuthenticateResponse.decode(answer).token;
+    const response = await handler.call(AuthenticateRequest.encode(request).finish(), context);
+    return AuthenticateResponse.decode(response).token;
   }
 
   #forget(login: Login): void {

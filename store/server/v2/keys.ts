@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../transport/http/exchange.ts";
+import { type HttpRequest, type HttpResponse, JSON_TYPE, readBody } from "../transport/http/exchange.ts";
 import { isRefusedLogin } from "./basic-auth.ts";
 import type { Change } from "./core/change.ts";
 import { parseForm } from "./core/form.ts";
@@ -34,11 +34,11 @@ export interface KeyTarget {
 }
 
 /** Handles a request to /v2/keys. */
-export async function answerKeys(
+export async function handleKeys(
   http: HttpRequest,
   { method, path, query }: KeyTarget,
   options: KeysOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   try {
     const request = parseKeyRequest(method, path, parseForm([await formOf(http, options), query]));
     const { status, revision, body } = await carryOut(request, http, options);
@@ -65,7 +65,7 @@ async function carryOut(
   request: KeyRequest,
   http: HttpRequest,
   options: KeysOptions,
-): Promise<Pick<HttpAnswer, "status" | "body"> & { readonly revision: number }> {
+): Promise<Pick<HttpResponse, "status" | "body"> & { readonly revision: number }> {
   const { tree, clock, replica } = options;
   if (request.kind === "get") {
     const listing = await tree.get(request);

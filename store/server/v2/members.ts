@@ -4,7 +4,7 @@ import { type Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ServiceTable } from "../rpc/service.ts";
-import { type HttpAnswer, JSON_TYPE } from "../transport/http/exchange.ts";
+import { type HttpResponse, JSON_TYPE } from "../transport/http/exchange.ts";
 import { type AsUser, isRefusedLogin } from "./basic-auth.ts";
 
 export interface MembersOptions {
@@ -14,10 +14,10 @@ export interface MembersOptions {
 }
 
 /** Handles GET /v2/members and /v2/machines, which clients call first to discover the cluster's endpoints. */
-export async function answerMembers(
+export async function handleMembers(
   path: string,
   { table, replica, asUser }: MembersOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const handler = table.get("/etcdserverpb.Cluster/MemberList");
   invariant(handler?.kind === "unary", "the table has the method MemberList");
   let members: readonly Member[];
@@ -50,10 +50,10 @@ function fieldsOf({ ID, name, peerURLs, clientURLs }: Member): object {
   return { id: idText(ID), name, peerURLs, clientURLs };
 }
 
-function found(fields: object): HttpAnswer {
+function found(fields: object): HttpResponse {
   return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(fields)}\n` };
 }
 
-function refusal(status: number, message: string): HttpAnswer {
+function refusal(status: number, message: string): HttpResponse {
   return { status, type: JSON_TYPE, body: JSON.stringify({ message }) };
 }

@@ -4,13 +4,13 @@ import { ROOT } from "../../auth/types.ts";
 import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ServiceTable } from "../rpc/service.ts";
-import type { AnswerHttp, HttpAnswer, HttpRequest } from "../transport/http/exchange.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../transport/http/exchange.ts";
 import { BasicLogins } from "./basic-auth.ts";
 import { cleanPath, decodePath, encodePath } from "./core/form.ts";
 import type { KeyMethod } from "./core/key-request.ts";
 import { runExpiry } from "./expiry.ts";
-import { answerKeys } from "./keys.ts";
-import { answerMembers } from "./members.ts";
+import { handleKeys } from "./keys.ts";
+import { handleMembers } from "./members.ts";
 import { Tree } from "./tree.ts";
 import { WriteLines } from "./write-queues.ts";
 
@@ -30,7 +30,7 @@ export interface V2ApiOptions {
 
 export interface V2Api {
   /** Handles paths under /v2/. */
-  readonly answer: AnswerHttp;
+  readonly handle: HttpHandler;
   /** Resolves when background work has ended after the signal aborts. A rejection is a bug. */
   readonly stopped: Promise<void>;
 }
@@ -43,7 +43,7 @@ export function startV2Api(options: V2ApiOptions): V2Api {
   // The root user exists whenever auth is enabled.
   const asRoot = logins.userOf({ headers: new Map(), signal, peer: "this member", commonName: ROOT });
   return {
-    answer: (request) => route(request, parts),
+    handle: (request) => route(request, parts),
     stopped: runExpiry({ ...options, tree: new Tree(asRoot, options) }),
   };
 }
@@ -51,7 +51,7 @@ export function startV2Api(options: V2ApiOptions): V2Api {
 async function route(
   request: HttpRequest,
   parts: V2ApiOptions & { readonly logins: BasicLogins; readonly lines: WriteLines },
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const [, rawPath = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url) ?? [];
   const path = decodePath(rawPath);
   if (path === undefined) return plain(400, "400 Bad Request");
@@ -60,15 +60,15 @@ async function route(
     return { status: 301, type: "", headers: { Location }, body: "" };
   }
   const asUser = parts.logins.userOf(request);
-  let response: HttpAnswer;
+  let response: HttpResponse;
   if (/^\/v2\/keys(?:\/|$)/.test(path)) {
     const method = KEY_METHODS.find((known) => known === request.method);
     if (method === undefined) return notAllowed(KEY_METHODS);
     const target = { method, path: path.slice("/v2/keys".length).replace(/\/$/, ""), query };
-    response = await answerKeys(request, target, { ...parts, tree: new Tree(asUser, parts) });
+    response = await handleKeys(request, target, { ...parts, tree: new Tree(asUser, parts) });
   } else if (/^\/v2\/(?:members(?:\/|$)|machines$)/.test(path)) {
     if (request.method !== "GET") return notAllowed(["GET"]);
-    response = await answerMembers(path, { ...parts, asUser });
+    response = await handleMembers(path, { ...parts, asUser });
   } else return plain(404, "404 page not found\n");
   return {
     ...response,
@@ -76,10 +76,10 @@ async function route(
   };
 }
 
-function notAllowed(methods: readonly string[]): HttpAnswer {
+function notAllowed(methods: readonly string[]): HttpResponse {
   return { ...plain(405, "Method Not Allowed\n"), headers: { Allow: methods.join(",") } };
 }
 
-function plain(status: number, body: string): HttpAnswer {
+function plain(status: number, body: string): HttpResponse {
   return { status, type: "text/plain; charset=utf-8", body };
 }

@@ -14,12 +14,12 @@ export function v2Route(
     readonly onFatal: (error: unknown) => void;
   },
 ): V2Api & { readonly prefix: string } {
-  if (!flags["enable-v2"]) return { prefix, answer: async () => NOT_FOUND, stopped: Promise.resolve() };
+  if (!flags["enable-v2"]) return { prefix, handle: async () => NOT_FOUND, stopped: Promise.resolve() };
   const limits = { requestBytesMax: flags["max-request-bytes"], txnOpsMax: flags["max-txn-ops"] };
   const api = import("./v2-api.ts").then(({ startV2Api }) => startV2Api({ ...options, ...limits }));
   return {
     prefix,
-    answer: async (request) => (await api).answer(request),
+    handle: async (request) => (await api).handle(request),
     stopped: api.then(({ stopped }) => stopped).catch(options.onFatal),
   };
 }

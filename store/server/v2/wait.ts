@@ -43,11 +43,11 @@ async function* linesFrom(
   const { path, isRecursive, isStream } = request;
   const span = isRecursive ? subtreeSpan(path) : { key: nodeKey(path) };
   try {
-    const answers = await options.tree.asUser(async (calls) =>
+    const responses = await options.tree.asUser(async (calls) =>
       calls.watch({ ...span, startRevision, prevKv: true }),
     );
-    for await (const answer of answers) {
-      for (const events of Map.groupBy(answer.events, ({ kv }) => kv?.modRevision).values()) {
+    for await (const response of responses) {
+      for (const events of Map.groupBy(response.events, ({ kv }) => kv?.modRevision).values()) {
         const change = await changeOf(events, options);
         if (change === undefined || isHiddenFrom(path, change.node)) continue;
         yield changeJson(change);

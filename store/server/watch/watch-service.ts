@@ -149,7 +149,7 @@ export class WatchStream implements EntryHost, GuardedStream {
         this.#cancel(request.value.watchId);
         break;
       case "progressRequest":
-        this.#tellAllProgress();
+        this.#handleProgressRequest();
         break;
       case undefined:
         // Ignore unknown request types, as etcd does.
@@ -264,7 +264,7 @@ export class WatchStream implements EntryHost, GuardedStream {
   }
 
   /** Handles a progress request. As in etcd, responds only if all watchers on the stream are synced. */
-  #tellAllProgress(): void {
+  #handleProgressRequest(): void {
     if (this.#entries.size === 0) return;
     for (const { watcher } of this.#entries.values()) if (watcher?.synced !== true) return;
     this.#notify({ watchId: NO_WATCH_ID });

@@ -102,7 +102,7 @@ export class SimMember {
           url: machine.peerUrl,
           process,
           answer: (call, asked) =>
-            services?.calls.answer(call, asked) ?? Promise.reject(new StoreError("Stopped")),
+            services?.calls.handle(call, asked) ?? Promise.reject(new StoreError("Stopped")),
           peers: options.peers,
         }),
       onRemoved: options.onRemoved,

@@ -78,7 +78,10 @@ suite("a CA file with only an intermediate CA", () => {
       dialTimeoutMs: 30_000,
       requestTimeoutMs: 30_000,
     } as Parameters<typeof HttpClient.open>[0]);
-    assert.equal((await client.ask(new URL(`https://localhost:${port}/`), soon())).body, `localhost:${port}`);
+    assert.equal(
+      (await client.request(new URL(`https://localhost:${port}/`), soon())).body,
+      `localhost:${port}`,
+    );
     assert.deepEqual(tunnels, [[`localhost:${port}`, `Basic ${btoa("u:p@")}`]]);
   });
 });

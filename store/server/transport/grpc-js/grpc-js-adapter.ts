@@ -18,7 +18,7 @@ import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import { ClientPorts, stopServers } from "../client-ports.ts";
 import { type GrpcAdapter, type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { incomingMessages, writeMessage } from "./incoming-messages.ts";
-import { slicedAnswers } from "./sliced-responses.ts";
+import { slicedResponses } from "./sliced-responses.ts";
 
 // grpc-js would mix plain text into our JSON log. Anything important also reaches us as an error.
 setLogVerbosity(logVerbosity.NONE);
@@ -39,7 +39,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
   constructor(options: GrpcAdapterOptions) {
     this.#options = options;
     this.#server = new Server({
-      interceptors: [slicedAnswers],
+      interceptors: [slicedResponses],
       "grpc.max_receive_message_length": options.requestBytesMax + RECEIVE_OVERHEAD_BYTES,
       "grpc.max_send_message_length": -1,
       "grpc.max_concurrent_streams": options.concurrentStreamsMax,

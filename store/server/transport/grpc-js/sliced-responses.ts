@@ -12,13 +12,13 @@ type Status = Parameters<NextCall["sendStatus"]>[0];
 const SLICE_BYTES = 1024 * 1024;
 
 /** Interceptor that writes large messages in slices. Everything else passes through. */
-export const slicedAnswers: ServerInterceptor = (_method, nextCall) => new SlicedAnswers(nextCall);
+export const slicedResponses: ServerInterceptor = (_method, nextCall) => new SlicedResponses(nextCall);
 
 /**
  * grpc-js copies each message synchronously to add the 5-byte prefix, which for 1 GiB exceeds an election timeout. It
  * has no API for partial messages, so we write the slices to the underlying HTTP/2 stream.
  */
-class SlicedAnswers extends ServerInterceptingCall {
+class SlicedResponses extends ServerInterceptingCall {
   readonly #next: NextCall;
 
   constructor(next: NextCall) {

@@ -10,7 +10,7 @@ import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { decompress } from "./decompress.ts";
 import { Inbox } from "./receive-buffer.ts";
-import { ANSWER_HEAD, OK_TRAILERS, prefixOf, trailersOf, trailersOnly } from "./wire.ts";
+import { OK_TRAILERS, prefixOf, RESPONSE_HEADERS, trailersOf, trailersOnly } from "./wire.ts";
 
 /** State shared by the calls of one connection. */
 export interface Caller {
@@ -66,7 +66,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 
   /** True when nothing more can be sent. */
   get isOver(): boolean {
-    return this.stream.hasAnswerEnded || this.stream.isClosed;
+    return this.stream.hasResponseEnded || this.stream.isClosed;
   }
 
   expireAfter(ms: number): void {
@@ -115,7 +115,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     } else if (inbox.hasMessage) return true;
     else if (stream.hasRequestEnded && inbox.length > 0) {
       this.refuse({ code: GRPC_CODE.internal, details: "logstore: the request ends inside a message" });
-    } else stream.askForMore();
+    } else stream.replenishWindow();
     return false;
   }
 
@@ -140,7 +140,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     if (this.isOver) return;
     const { traffic } = this.#caller.options;
     if (traffic !== undefined) traffic.sentBytes += message.length;
-    if (!this.#hasBegun) this.stream.begin(ANSWER_HEAD);
+    if (!this.#hasBegun) this.stream.begin(RESPONSE_HEADERS);
     this.#hasBegun = true;
     this.stream.write(prefixOf(message.length), message);
   }

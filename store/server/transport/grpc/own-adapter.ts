@@ -25,7 +25,7 @@ export class OwnAdapter implements GrpcAdapter {
   constructor(options: GrpcAdapterOptions) {
     const { concurrentStreamsMax, keepaliveIntervalMs, keepaliveTimeoutMs } = options;
     this.#logger = options.logger;
-    this.#http1 = new Http1Server(options.answerHttp);
+    this.#http1 = new Http1Server(options.httpHandler);
     this.#ports = new ClientPorts((socket, client) => this.#http2.accept(socket, client), options.logger);
     this.#http2 = new Http2Server({
       streamsMax: concurrentStreamsMax === STREAMS_NOT_SET ? HTTP2_LIMITS.streams : concurrentStreamsMax,

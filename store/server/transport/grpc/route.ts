@@ -19,7 +19,7 @@ export function router(options: GrpcAdapterOptions, client: Client): RequestHand
 
 function beginHttp(stream: Stream, head: RequestHead, { client, options }: Caller): StreamListener {
   const exchange = new Http2Exchange(stream);
-  exchange.run(head, client, options.answerHttp);
+  exchange.run(head, client, options.httpHandler);
   return exchange;
 }
 

@@ -24,7 +24,7 @@ export class UnaryExchange implements Exchange {
     if (!call.wantMessage()) {
       if (stream.hasRequestEnded) call.refuse(NOT_ONE_MESSAGE);
     } else if (inbox.length > PREFIX_BYTES + inbox.messageBytes) call.refuse(NOT_ONE_MESSAGE);
-    else if (!stream.hasRequestEnded) stream.askForMore();
+    else if (!stream.hasRequestEnded) stream.replenishWindow();
     else if (inbox.isCompressed) call.unpack((message) => this.#run(message));
     else this.#run(inbox.take());
   }
@@ -34,9 +34,9 @@ export class UnaryExchange implements Exchange {
     call.countReceived(request);
     const fail = (error: unknown) => call.fail("unary", error);
     try {
-      this.#handle(request, call).then((answer) => {
+      this.#handle(request, call).then((response) => {
         try {
-          call.send(answer);
+          call.send(response);
           call.succeed("unary");
         } catch (error) {
           fail(error);

@@ -4,7 +4,7 @@ import type { GrpcStatus } from "../../rpc/status.ts";
 
 /** The message prefix: compressed flag (1 byte) and length (4 bytes). */
 export const PREFIX_BYTES = 5;
-export const ANSWER_HEAD = encodeHeaders({ ":status": "200", "content-type": "application/grpc" });
+export const RESPONSE_HEADERS = encodeHeaders({ ":status": "200", "content-type": "application/grpc" });
 export const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 
 /** Even when percent-encoded, this fits the 8 KiB of trailers that clients accept. */
@@ -34,7 +34,7 @@ export function trailersOf({ code, details }: GrpcStatus): Buffer {
 
 /** A Trailers-Only response. Lists the accepted encodings, in case the request's was unsupported. */
 export function trailersOnly(trailers: Uint8Array): Buffer {
-  return Buffer.concat([ANSWER_HEAD, ENCODINGS, trailers]);
+  return Buffer.concat([RESPONSE_HEADERS, ENCODINGS, trailers]);
 }
 
 const ENCODINGS = encodeHeaders({ "grpc-accept-encoding": "identity,deflate,gzip" });

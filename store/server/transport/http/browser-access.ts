@@ -1,4 +1,4 @@
-import { type AnswerHttp, type HttpAnswer, type HttpRequest, textAnswer } from "./exchange.ts";
+import { type HttpHandler, type HttpRequest, type HttpResponse, textResponse } from "./exchange.ts";
 
 /** etcd's `--cors` and `--host-whitelist`. An empty list, or one with "*", allows all reads. */
 export interface BrowserAccess {
@@ -7,7 +7,7 @@ export interface BrowserAccess {
 }
 
 const READING_METHODS = ["GET", "HEAD", "OPTIONS"];
-const PREFLIGHT: HttpAnswer = { status: 200, type: "", body: "" };
+const PREFLIGHT: HttpResponse = { status: 200, type: "", body: "" };
 
 /**
  * Middleware for CORS and for the host whitelist, which prevents DNS rebinding on connections without TLS.
@@ -15,29 +15,29 @@ const PREFLIGHT: HttpAnswer = { status: 200, type: "", body: "" };
  * Browsers send simple POSTs without a preflight, so only origins explicitly allowed by `--cors` may read or write
  * keys. etcd allows any origin.
  */
-export function withBrowserAccess(answer: AnswerHttp, access: BrowserAccess): AnswerHttp {
+export function withBrowserAccess(handle: HttpHandler, access: BrowserAccess): HttpHandler {
   const { cors: origins, "host-whitelist": hosts } = access;
   return async (request) => {
     const host = hostOf(request);
     if (!request.isSecure && !allowsAll(hosts) && !hosts.includes(host))
-      return textAnswer(
+      return textResponse(
         421,
         `The host ${JSON.stringify(host)} is not in --host-whitelist. Add it there, or use TLS.`,
       );
     const page = request.headers.get("origin") ?? "";
     const isProbe = READING_METHODS.includes(request.method) && !request.url.startsWith("/v2/");
     if (page !== "" && !isProbe && !origins.includes(page) && !origins.includes("*"))
-      return textAnswer(403, `The web page at ${JSON.stringify(page)} is not in --cors. Add it there.`);
-    const answered = request.method === "OPTIONS" ? PREFLIGHT : await answer(request);
+      return textResponse(403, `The web page at ${JSON.stringify(page)} is not in --cors. Add it there.`);
+    const response = request.method === "OPTIONS" ? PREFLIGHT : await handle(request);
     const origin = allowsAll(origins) ? "*" : origins.find((name) => name === page);
-    if (origin === undefined) return answered;
+    if (origin === undefined) return response;
     const headers = {
       "access-control-allow-headers": "accept, content-type, authorization",
       "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
       "access-control-allow-origin": origin,
-      ...answered.headers,
+      ...response.headers,
     };
-    return { ...answered, headers };
+    return { ...response, headers };
   };
 }
 

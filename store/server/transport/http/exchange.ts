@@ -17,7 +17,7 @@ export interface HttpRequest {
   readonly commonName?: string | undefined;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   /** The content type, or empty for none. */
   readonly type: string;
@@ -26,10 +26,10 @@ export interface HttpAnswer {
   readonly body: string | AsyncIterable<string>;
 }
 
-export type AnswerHttp = (request: HttpRequest) => Promise<HttpAnswer>;
+export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
 
 export const JSON_TYPE = "application/json";
-export const NOT_FOUND: HttpAnswer = textAnswer(404, "404 page not found");
+export const NOT_FOUND: HttpResponse = textResponse(404, "404 page not found");
 
 /** Reads the whole body. Returns undefined if it exceeds `bytesMax`. */
 export async function readBody({ body }: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
@@ -44,12 +44,12 @@ export async function readBody({ body }: HttpRequest, bytesMax: number): Promise
 }
 
 /** A one-line text response, like Go's http.Error. */
-export function textAnswer(status: number, line: string): HttpAnswer {
+export function textResponse(status: number, line: string): HttpResponse {
   return { status, type: "text/plain", body: `${line}\n` };
 }
 
 /** All response headers, with lower-case names. */
-export function headersOf({ type, headers = {} }: HttpAnswer): Record<string, string> {
+export function headersOf({ type, headers = {} }: HttpResponse): Record<string, string> {
   const named = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]);
   return { ...(type !== "" && { "content-type": type }), ...Object.fromEntries(named) };
 }

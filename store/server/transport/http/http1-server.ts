@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Duplex } from "node:stream";
 import type { Client } from "../../../http2/client-socket.ts";
 import { StoreError } from "../../../proto/errors.ts";
-import { type AnswerHttp, type HttpAnswer, type HttpRequest, headersOf } from "./exchange.ts";
+import { type HttpHandler, type HttpRequest, type HttpResponse, headersOf } from "./exchange.ts";
 
 /** Idle timeout while we wait for an HTTP/1 client to send or read. Also the total deadline for the headers. */
 export const HTTP1_SILENCE_MS = 60_000;
@@ -25,7 +25,7 @@ export class Http1Server {
   #isChecking = false;
   #isDraining = false;
 
-  constructor(answer: AnswerHttp, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
+  constructor(handle: HttpHandler, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
     // A watch request's body never ends, so only the headers have a deadline.
     const limits = {
       headersTimeout: headersMs,
@@ -36,7 +36,7 @@ export class Http1Server {
       const connection = this.#connections.get(incoming.socket);
       if (connection === undefined || incoming.socket.destroyed) return;
       if (connection.exchanges.size >= PIPELINED_REQUESTS_MAX) incoming.socket.destroy();
-      else exchange(incoming, response, { ...connection, answer }).catch(() => response.destroy());
+      else exchange(incoming, response, { ...connection, handle }).catch(() => response.destroy());
       response.once("close", () => this.#isDraining && incoming.socket.destroySoon());
     });
     this.#server.timeout = HTTP1_SILENCE_MS;
@@ -79,7 +79,7 @@ export class Http1Server {
 async function exchange(
   incoming: IncomingMessage,
   response: ServerResponse,
-  { answer, client, exchanges }: Connection & { readonly answer: AnswerHttp },
+  { handle, client, exchanges }: Connection & { readonly handle: HttpHandler },
 ): Promise<void> {
   const over = new AbortController();
   exchanges.add(over);
@@ -93,7 +93,7 @@ async function exchange(
     else response.destroy();
   });
   const request = requestOf(incoming, client, over.signal);
-  await send(await answer(request), response, request);
+  await send(await handle(request), response, request);
   // Discard the unread body, which would block the next request.
   incoming.resume();
 }
@@ -112,7 +112,7 @@ function requestOf(incoming: IncomingMessage, client: Client, signal: AbortSigna
   };
 }
 
-async function send(result: HttpAnswer, response: ServerResponse, { signal }: HttpRequest): Promise<void> {
+async function send(result: HttpResponse, response: ServerResponse, { signal }: HttpRequest): Promise<void> {
   response.statusCode = result.status;
   response.setHeaders(new Map(Object.entries(headersOf(result))));
   if (typeof result.body === "string") {

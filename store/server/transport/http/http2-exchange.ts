@@ -4,7 +4,7 @@ import { ERROR, PAYLOAD_BYTES_MAX, type Span } from "../../../http2/protocol.ts"
 import type { RequestHead } from "../../../http2/request-head.ts";
 import type { Stream, StreamListener } from "../../../http2/stream.ts";
 import { StoreError } from "../../../proto/errors.ts";
-import { type AnswerHttp, type HttpAnswer, headersOf, textAnswer } from "./exchange.ts";
+import { type HttpHandler, type HttpResponse, headersOf, textResponse } from "./exchange.ts";
 
 /** Response headers must fit in one frame. A redirect can exceed this, because it repeats the request path. */
 const HEAD_BYTES_MAX = PAYLOAD_BYTES_MAX - EMPTY_TABLE.length;
@@ -23,8 +23,8 @@ export class Http2Exchange implements StreamListener {
     this.#stream = stream;
   }
 
-  run({ method, path, authority, headers }: RequestHead, client: Client, answer: AnswerHttp): void {
-    answer({
+  run({ method, path, authority, headers }: RequestHead, client: Client, handle: HttpHandler): void {
+    handle({
       ...client,
       method,
       url: path,
@@ -64,18 +64,18 @@ export class Http2Exchange implements StreamListener {
       if (this.#unread.length > 0) yield Buffer.concat(this.#unread.splice(0));
       else if (this.#stream.hasRequestEnded) return;
       else {
-        this.#stream.askForMore();
+        this.#stream.replenishWindow();
         await this.#change();
       }
     }
   }
 
-  async #send(response: HttpAnswer): Promise<void> {
+  async #send(response: HttpResponse): Promise<void> {
     const stream = this.#stream;
     const head = encodeHeaders({ ":status": String(response.status), ...headersOf(response) });
     if (head.length > HEAD_BYTES_MAX)
       return this.#send(
-        textAnswer(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
+        textResponse(500, `The answer has ${head.length} bytes of headers, the limit is ${HEAD_BYTES_MAX}.`),
       );
     if (typeof response.body === "string") await this.#skipRequest();
     stream.begin(head);
@@ -99,7 +99,7 @@ export class Http2Exchange implements StreamListener {
     late.addEventListener("abort", () => this.#wake());
     while (!this.#stream.hasRequestEnded && !late.aborted && !this.#over.signal.aborted) {
       this.#unread = [];
-      this.#stream.askForMore();
+      this.#stream.replenishWindow();
       await this.#change();
     }
   }

@@ -1,6 +1,6 @@
 import { GRPC_CODE, type GrpcCode } from "../../../proto/errors.ts";
 import type { GrpcStatus } from "../../rpc/status.ts";
-import { type HttpAnswer, JSON_TYPE } from "../http/exchange.ts";
+import { type HttpResponse, JSON_TYPE } from "../http/exchange.ts";
 
 /** The mapping in google/rpc/code.proto. All other codes map to 500. */
 const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
@@ -20,7 +20,7 @@ const HTTP_STATUS: Readonly<Partial<Record<GrpcCode, number>>> = {
 };
 
 /** The response for a failed call. */
-export function errorAnswer(status: GrpcStatus): HttpAnswer {
+export function errorResponse(status: GrpcStatus): HttpResponse {
   const { code, details } = status;
   return {
     status: HTTP_STATUS[code] ?? 500,
@@ -31,7 +31,7 @@ export function errorAnswer(status: GrpcStatus): HttpAnswer {
 }
 
 /** The response for a stream that fails before its first message. */
-export function streamErrorAnswer(status: GrpcStatus): HttpAnswer {
+export function streamErrorResponse(status: GrpcStatus): HttpResponse {
   return { status: HTTP_STATUS[status.code] ?? 500, type: JSON_TYPE, body: errorLine(status) };
 }
 

@@ -2,24 +2,24 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { type Clock, TIMER_MS_MAX } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { GRPC_CODE } from "../../../proto/errors.ts";
-import { answersOf, only } from "../../rpc/local-calls.ts";
+import { only, responsesOf } from "../../rpc/local-calls.ts";
 import { type CallContext, CallError, type Handler, type StreamHandler } from "../../rpc/service.ts";
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import type { Turns } from "../../rpc/time-slicer.ts";
 import { parseTimeoutMs } from "../grpc/wire.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
-import { type HttpAnswer, type HttpRequest, JSON_TYPE, readBody } from "../http/exchange.ts";
-import { errorAnswer, errorLine, streamErrorAnswer } from "./error-response.ts";
+import { type HttpRequest, type HttpResponse, JSON_TYPE, readBody } from "../http/exchange.ts";
+import { errorLine, errorResponse, streamErrorResponse } from "./error-response.ts";
 import { readRequest } from "./read-request.ts";
 import { splitObjects, tooLarge } from "./split-objects.ts";
-import { writeAnswer } from "./write-response.ts";
+import { writeResponse } from "./write-response.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
 /** Size limit of a JSON request, as a multiple of the gRPC limit. Base64 alone adds a third. */
 export const JSON_SIZE_FACTOR = 2;
 /** Limit for one marshalled response, whose JSON must fit in a single string. */
-export const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
+export const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 
 const BODY_BROKEN = new DOMException("The client has left", "AbortError");
 
@@ -49,7 +49,7 @@ export class JsonCall {
     this.#messageBytesMax = options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
   }
 
-  async run(): Promise<HttpAnswer> {
+  async run(): Promise<HttpResponse> {
     const handler = this.#options.table.get(this.#path);
     invariant(handler !== undefined, "each route has a handler");
     try {
@@ -59,10 +59,10 @@ export class JsonCall {
         const requests = isMany ? this.#requests() : only(await this.#firstRequest());
         return await this.#stream(handler.call, requests, context);
       }
-      const answer = await this.#counted("unary", handler.call(await this.#firstRequest(), context));
-      return { status: 200, type: JSON_TYPE, body: await this.#write(answer, context) };
+      const response = await this.#counted("unary", handler.call(await this.#firstRequest(), context));
+      return { status: 200, type: JSON_TYPE, body: await this.#write(response, context) };
     } catch (error) {
-      return errorAnswer(this.#statusOf(error));
+      return errorResponse(this.#statusOf(error));
     }
   }
 
@@ -71,14 +71,14 @@ export class JsonCall {
     handle: StreamHandler,
     requests: AsyncIterable<Uint8Array>,
     context: CallContext,
-  ): Promise<HttpAnswer> {
-    const answers = answersOf((...call) => this.#counted("stream", handle(...call)), requests, context);
+  ): Promise<HttpResponse> {
+    const responses = responsesOf((...call) => this.#counted("stream", handle(...call)), requests, context);
     try {
-      const first = await answers.next();
+      const first = await responses.next();
       if (first.done === true) return { status: 200, type: "", body: "" };
-      return { status: 200, type: JSON_TYPE, body: this.#lines(first.value, answers, context) };
+      return { status: 200, type: JSON_TYPE, body: this.#lines(first.value, responses, context) };
     } catch (error) {
-      return streamErrorAnswer(this.#statusOf(error));
+      return streamErrorResponse(this.#statusOf(error));
     }
   }
 
@@ -88,10 +88,10 @@ export class JsonCall {
     rest: AsyncIterable<Uint8Array>,
     context: CallContext,
   ): AsyncGenerator<string, void> {
-    const line = async (answer: Uint8Array) => `{"result":${await this.#write(answer, context)}}\n`;
+    const line = async (response: Uint8Array) => `{"result":${await this.#write(response, context)}}\n`;
     try {
       yield await line(first);
-      for await (const answer of rest) yield await line(answer);
+      for await (const response of rest) yield await line(response);
     } catch (error) {
       yield errorLine(this.#statusOf(error));
     }
@@ -121,13 +121,13 @@ export class JsonCall {
     );
   }
 
-  #write(answer: Uint8Array, context: CallContext): Promise<string> {
-    if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += answer.length;
-    if (answer.length <= ANSWER_BYTES_MAX)
-      return this.#options.turns.run(writeAnswer(this.#method.output, answer), context);
+  #write(response: Uint8Array, context: CallContext): Promise<string> {
+    if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += response.length;
+    if (response.length <= RESPONSE_BYTES_MAX)
+      return this.#options.turns.run(writeResponse(this.#method.output, response), context);
     throw new CallError(
       GRPC_CODE.resourceExhausted,
-      `logstore: the answer has ${answer.length} bytes, and JSON carries ${ANSWER_BYTES_MAX} at most. Ask for fewer keys, or use gRPC.`,
+      `logstore: the answer has ${response.length} bytes, and JSON carries ${RESPONSE_BYTES_MAX} at most. Ask for fewer keys, or use gRPC.`,
     );
   }
 

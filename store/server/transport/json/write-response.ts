@@ -16,7 +16,7 @@ const ZERO: Readonly<Record<number, string>> = {
  * Converts a marshalled response to protobuf JSON with the proto field names, yielding after each list item. The
  * library's toJson() can't yield and encodes base64 slowly, so a large range would stall Raft heartbeats.
  */
-export function* writeAnswer(type: DescMessage, bytes: Uint8Array): Generator<undefined, string> {
+export function* writeResponse(type: DescMessage, bytes: Uint8Array): Generator<undefined, string> {
   const reader = new BinaryReader(bytes);
   const texts: (string | undefined)[] = [];
   while (reader.pos < reader.len) {
@@ -27,7 +27,7 @@ export function* writeAnswer(type: DescMessage, bytes: Uint8Array): Generator<un
     const text =
       field.message === undefined
         ? plainText(field, reader)
-        : yield* writeAnswer(field.message, reader.bytes());
+        : yield* writeResponse(field.message, reader.bytes());
     if (field.fieldKind === "list") {
       texts[index] = texts[index] === undefined ? text : `${texts[index]},${text}`;
       yield;

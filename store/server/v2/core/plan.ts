@@ -35,7 +35,7 @@ export interface Plan<Result> {
   resultOf(response: TxnResponse): Result;
 }
 
-interface Asked {
+interface PlanInput {
   readonly request: Write;
   readonly view: View;
   readonly nowMs: number;
@@ -43,25 +43,25 @@ interface Asked {
 
 /** Throws V2Error. */
 export function planWrite(request: Write, view: View, nowMs: number): Plan<Change> {
-  const asked = { request, view, nowMs };
+  const input = { request, view, nowMs };
   if (request.path === "" && request.kind !== "append") {
     if (request.kind === "compareAndDelete") throw new V2Error("NotFile", "", view.revision);
     throw new V2Error("RootReadOnly", "/", view.revision);
   }
   switch (request.kind) {
     case "set":
-      return planSet(asked);
+      return planSet(input);
     case "create":
-      return planNew(asked, { action: "create", path: request.path });
+      return planNew(input, { action: "create", path: request.path });
     case "append":
-      return planAppend(asked);
+      return planAppend(input);
     case "update":
     case "compareAndSwap":
-      return planUpdate(asked, request.kind);
+      return planUpdate(input, request.kind);
     case "delete":
-      return planDelete(asked);
+      return planDelete(input);
     case "compareAndDelete":
-      return planRemoval(comparedFile(asked), { action: request.kind, atMs: nowMs });
+      return planRemoval(comparedFile(input), { action: request.kind, atMs: nowMs });
     default:
       return request.kind satisfies never;
   }
@@ -77,25 +77,25 @@ export function planExpiry(deadline: Deadline, view: View, nowMs: number): Plan<
 }
 
 /** A set always creates a new node with a new createdIndex, even when it replaces a file. */
-function planSet(asked: Asked): Plan<Change> {
-  const { request, view } = asked;
+function planSet(input: PlanInput): Plan<Change> {
+  const { request, view } = input;
   const { path, isRefresh } = request;
-  if (!isRefresh && walk(view, path).missing.length > 0) return planNew(asked, { action: "set", path });
+  if (!isRefresh && walk(view, path).missing.length > 0) return planNew(input, { action: "set", path });
   const old = findNode(view, path);
   if (old.isDirectory) throw new V2Error("NotFile", path, view.revision);
-  const plan = planPut(asked, { action: "set", path, old, record: newRecord(request) });
+  const plan = planPut(input, { action: "set", path, old, record: newRecord(request) });
   return { ...plan, compare: isRefresh ? isUnchanged(old) : [isStillFile(old)] };
 }
 
 /** Creates the node and any missing ancestor directories. */
 function planNew(
-  asked: Asked,
+  input: PlanInput,
   { action, path }: { readonly action: Action; readonly path: string },
 ): Plan<Change> {
-  const { deepest, missing } = walk(asked.view, path);
+  const { deepest, missing } = walk(input.view, path);
   const [first] = missing;
-  if (first === undefined) throw new V2Error("KeyExists", path, asked.view.revision);
-  const plan = planPut(asked, { action, path, old: undefined, record: newRecord(asked.request) });
+  if (first === undefined) throw new V2Error("KeyExists", path, input.view.revision);
+  const plan = planPut(input, { action, path, old: undefined, record: newRecord(input.request) });
   const directories = missing.slice(0, -1).map((step) => put({ key: nodeKey(step), value: PLAIN_DIRECTORY }));
   return {
     ...plan,
@@ -108,10 +108,10 @@ function planNew(
  * Names the key after the revision that was read, plus one. Each POST rewrites the directory's key and compares its mod
  * revision, so names increase in write order and never repeat, even if a consumer deletes each key immediately.
  */
-function planAppend(asked: Asked): Plan<Change> {
-  const { request, view } = asked;
+function planAppend(input: PlanInput): Plan<Change> {
+  const { request, view } = input;
   const path = `${request.path}/${String(view.revision + 1).padStart(ORDER_DIGITS, "0")}`;
-  const plan = planNew(asked, { action: "create", path });
+  const plan = planNew(input, { action: "create", path });
   const directory = view.nodes.get(request.path);
   // planNew() creates a missing directory. The root has a key only to order POSTs.
   if (directory === undefined && request.path !== "") return plan;
@@ -127,16 +127,16 @@ function planAppend(asked: Asked): Plan<Change> {
   };
 }
 
-function planUpdate(asked: Asked, action: "update" | "compareAndSwap"): Plan<Change> {
-  const { request, view } = asked;
+function planUpdate(input: PlanInput, action: "update" | "compareAndSwap"): Plan<Change> {
+  const { request, view } = input;
   const { path, value } = request;
-  const old = action === "update" ? findNode(view, path) : comparedFile(asked);
+  const old = action === "update" ? findNode(view, path) : comparedFile(input);
   if (old.isDirectory && value !== "") throw new V2Error("NotFile", path, view.revision);
   const record = { isDirectory: old.isDirectory, value, createdIndex: old.createdIndex };
-  return { ...planPut(asked, { action, path, old, record }), compare: isUnchanged(old) };
+  return { ...planPut(input, { action, path, old, record }), compare: isUnchanged(old) };
 }
 
-function planDelete({ request, view, nowMs }: Asked): Plan<Change> {
+function planDelete({ request, view, nowMs }: PlanInput): Plan<Change> {
   const { path, isDirectory, isRecursive } = request;
   const node = findNode(view, path);
   const plan = planRemoval(node, { action: "delete", atMs: nowMs });
@@ -170,7 +170,7 @@ interface Putting {
 }
 
 /** Writes one node with the request's TTL, and updates the expiry index. */
-function planPut({ request, nowMs }: Asked, putting: Putting): Omit<Plan<Change>, "compare"> {
+function planPut({ request, nowMs }: PlanInput, putting: Putting): Omit<Plan<Change>, "compare"> {
   const { action, path, old } = putting;
   const { ttlSeconds } = request;
   const expiresMs =
@@ -196,7 +196,7 @@ function newRecord({ isDirectory, value }: Write): NodeRecord {
 }
 
 /** Returns the request's file if it matches prevValue and prevIndex. */
-function comparedFile({ request: { path, prevValue, prevIndex }, view }: Asked): StoredNode {
+function comparedFile({ request: { path, prevValue, prevIndex }, view }: PlanInput): StoredNode {
   const node = findNode(view, path);
   if (node.isDirectory) throw new V2Error("NotFile", path, view.revision);
   const differences = [

@@ -47,7 +47,7 @@ export function connectionFixture(options: Partial<ConnectionOptions> = {}, hell
   const onRequest = router(
     {
       table: new Map(Object.entries(HANDLERS)),
-      answerHttp: async () => ({ status: 404, type: "text/plain", body: "" }),
+      httpHandler: async () => ({ status: 404, type: "text/plain", body: "" }),
       logger: log,
       requestBytesMax: 0,
       concurrentStreamsMax: 0,

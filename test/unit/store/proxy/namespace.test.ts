@@ -18,14 +18,14 @@ test("Namespace reaches the keys of nested transactions, and keeps fields that i
   assert.deepEqual(of("/etcdserverpb.KV/Txn").request(txn("a", "\0")), txn("ns/a", "ns0"));
   const answer = (key: string) =>
     field(3, field(4, field(3, field(3, field(3, field(1, key), field(5, "ns/value"))))));
-  assert.deepEqual(of("/etcdserverpb.KV/Txn").answer(answer("ns/a")), answer("a"));
+  assert.deepEqual(of("/etcdserverpb.KV/Txn").response(answer("ns/a")), answer("a"));
 });
 
 test("Namespace puts elections inside, also one without a name", () => {
   const campaign = of("/v3electionpb.Election/Campaign");
   assert.deepEqual(campaign.request(field(3, "value")), Buffer.concat([field(1, "ns/"), field(3, "value")]));
   assert.deepEqual(
-    campaign.answer(field(2, field(1, "ns/e"), field(2, "ns/e/1"))),
+    campaign.response(field(2, field(1, "ns/e"), field(2, "ns/e/1"))),
     field(2, field(1, "e"), field(2, "e/1")),
   );
   assert.deepEqual(

@@ -45,7 +45,7 @@ class Member implements FeedsOutput {
     );
   }
 
-  askProgress(): void {
+  requestProgress(): void {
     this.#requests.push(() => {
       const all = [...this.watchers.values()];
       if (all.every(({ next, start }) => next > this.#revision && start <= this.#revision))
@@ -146,7 +146,7 @@ function play(seed: number): void {
       // As for a slow client.
       if (some.feed === undefined) feeds.add(some);
       else feeds.remove(some);
-    } else if (chance < 0.14) feeds.askProgress();
+    } else if (chance < 0.14) feeds.requestProgress();
     else if (chance < 0.145) feeds.leaveTheFuture();
     else if (chance < 0.147) history.compacted = Math.max(history.compacted, below(revision));
     else if (chance < 0.15) {
@@ -160,7 +160,7 @@ function play(seed: number): void {
     history.keys.push("other");
     feeds.leaveTheFuture();
     for (let turn = 0; turn < 500; turn++) step();
-    feeds.askProgress();
+    feeds.requestProgress();
     for (let turn = 0; turn < 100; turn++) step();
   }
   for (const { request, start, got, next, hasEnded } of clients) {

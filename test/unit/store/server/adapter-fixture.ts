@@ -35,7 +35,7 @@ export async function withAdapterOf(
   const adapter = new Adapter({
     table: new Map(Object.entries(table)),
     logger: pino({ level: "info" }, { write: (line: string) => void logs.push(line) }),
-    answerHttp: async ({ method, url }) => ({
+    httpHandler: async ({ method, url }) => ({
       status: 200,
       type: "text/plain",
       body: `asked with ${method} for ${url}\n`,

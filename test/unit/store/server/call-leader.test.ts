@@ -4,7 +4,7 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import type { CallHandler } from "../../../../store/peer/peer-call.ts";
 import { StoreError, type StoreErrorCode } from "../../../../store/proto/errors.ts";
 import type { SoftState } from "../../../../store/raft/types.ts";
-import { leaderAsker } from "../../../../store/server/peers/call-leader.ts";
+import { createCallLeader } from "../../../../store/server/peers/call-leader.ts";
 import { callMember } from "../../../../store/server/peers/call-member.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 import { TestMember } from "../peer/peer-fixture.ts";
@@ -44,7 +44,7 @@ test("leaderAsker() asks the leader at its peer URLs, and gives what it says", a
   await using leader = await TestMember.start(2n, { onCall: answer });
   const replica = memberAmong([{ ...started(2n), peerUrls: ["http://127.0.0.1:1", leader.url] }]);
   replica.follow(2n);
-  const ask = leaderAsker({ replica, answer: nobody, callMember, timeoutMs: 5_000, clock: systemClock });
+  const ask = createCallLeader({ replica, handle: nobody, callMember, timeoutMs: 5_000, clock: systemClock });
   assert.equal((await ask(CALL, { signal })).toString(), "ever and more");
   await assert.rejects(ask({ ...CALL, method: "refused" }, { signal }), {
     message: "etcdserver: member not found",
@@ -55,9 +55,9 @@ test("leaderAsker() asks the leader at its peer URLs, and gives what it says", a
 test("leaderAsker() answers itself where this member leads", async () => {
   const replica = memberAmong();
   const answer: CallHandler = async () => Buffer.from("mine");
-  const ask = leaderAsker({
+  const ask = createCallLeader({
     replica,
-    answer,
+    handle: answer,
     callMember: nobody,
     timeoutMs: 5_000,
     clock: new SettlingClock(),
@@ -71,9 +71,9 @@ test("leaderAsker() asks again what a leader no longer, or not yet, answers", as
     replica.follow(2n);
     const clock = new SettlingClock();
     let tries = 0;
-    const ask = leaderAsker({
+    const ask = createCallLeader({
       replica,
-      answer: nobody,
+      handle: nobody,
       callMember: async () => {
         tries += 1;
         if (tries < 3) throw new StoreError(code);
@@ -93,9 +93,9 @@ test("leaderAsker() turns to the new leader at once, from one that does not answ
   const replica = memberAmong();
   const clock = new SettlingClock();
   const asked: bigint[] = [];
-  const ask = leaderAsker({
+  const ask = createCallLeader({
     replica,
-    answer: nobody,
+    handle: nobody,
     callMember: ({ peerUrls }, _, options) => {
       const id = replica.state.members.find((member) => member.peerUrls === peerUrls)?.id ?? 0n;
       asked.push(id);
@@ -122,9 +122,9 @@ test("leaderAsker() turns to the new leader at once, from one that does not answ
 test("leaderAsker() gives up in etcd's words: no leader, or a leader that did not answer", async () => {
   const replica = memberAmong();
   const clock = new SettlingClock();
-  const ask = leaderAsker({
+  const ask = createCallLeader({
     replica,
-    answer: nobody,
+    handle: nobody,
     callMember: async () => {
       throw new StoreError("NotLeader");
     },
@@ -147,7 +147,7 @@ test("leaderAsker() ends with its signal", async () => {
   replica.follow(0n);
   const call = new AbortController();
   const clock = new SettlingClock();
-  const ask = leaderAsker({ replica, answer: nobody, callMember: nobody, timeoutMs: 1_000, clock });
+  const ask = createCallLeader({ replica, handle: nobody, callMember: nobody, timeoutMs: 1_000, clock });
   const gone = new Error("the client is gone");
   const asked = assert.rejects(ask(CALL, call), gone);
   await clock.advance(10);

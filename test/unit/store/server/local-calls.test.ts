@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { answersOf, LocalCalls, only } from "../../../../store/server/rpc/local-calls.ts";
+import { LocalCalls, only, responsesOf } from "../../../../store/server/rpc/local-calls.ts";
 import type { CallContext, StreamHandler } from "../../../../store/server/rpc/service.ts";
 import { MemberFixture } from "./member-fixture.ts";
 
@@ -54,7 +54,7 @@ test("answersOf() holds the handler back, and cancels it when the loop is left",
       ended.resolve();
     }
   };
-  for await (const [number] of answersOf(endless, only(key), callerWith())) if (number === 3) break;
+  for await (const [number] of responsesOf(endless, only(key), callerWith())) if (number === 3) break;
   await ended.promise;
   assert.equal(sent, 3);
 });

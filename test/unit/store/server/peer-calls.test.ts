@@ -26,7 +26,7 @@ const refuses = {
 test("fetchMembers() gives cluster and members as the one at the URL has them", async () => {
   const fixture = new ClusterFixture([started(1n), started(2n), started(3n, true)]);
   const calls = new PeerCalls();
-  await using member = await TestMember.start(1n, { onCall: calls.answer });
+  await using member = await TestMember.start(1n, { onCall: calls.handle });
   const ask = () => fetchMembers(member.url, { timeoutMs: 5_000, signal });
   await assert.rejects(ask(), { code: "Stopped" });
   calls.serve({
@@ -48,7 +48,7 @@ test("PeerCalls.answer() tells a hash at a revision that it has without asking t
   calls.serve({ replica: fixture.replica, ...refuses, hashes });
   const ask = async (method: string, revision: number) => {
     const body = HashKVRequest.encode({ revision }).finish();
-    const { header: _, ...held } = HashKVResponse.decode(await calls.answer({ method, body }, { signal }));
+    const { header: _, ...held } = HashKVResponse.decode(await calls.handle({ method, body }, { signal }));
     return held;
   };
   assert.deepEqual(await ask(HASH_CALL, 2), fixture.fixture.hash(2));

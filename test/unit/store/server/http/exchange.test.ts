@@ -6,9 +6,9 @@ import type { Readable, Writable } from "node:stream";
 import { describe, test } from "node:test";
 import { OwnAdapter } from "../../../../../store/server/transport/grpc/own-adapter.ts";
 import {
-  type AnswerHttp,
+  type HttpHandler,
   readBody,
-  textAnswer,
+  textResponse,
 } from "../../../../../store/server/transport/http/exchange.ts";
 import { eventually } from "../../../../support/process.ts";
 import { MIB, withAdapterOf } from "../adapter-fixture.ts";
@@ -42,7 +42,7 @@ const VERSIONS: Record<string, (port: number) => Asking> = {
 };
 
 for (const [version, ask] of Object.entries(VERSIONS)) {
-  const asking = (answerHttp: AnswerHttp, use: (asked: Asking, port: number) => Promise<void>) =>
+  const asking = (httpHandler: HttpHandler, use: (asked: Asking, port: number) => Promise<void>) =>
     withAdapterOf(
       OwnAdapter,
       {},
@@ -50,15 +50,15 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
         const asked = ask(port);
         await use(asked, port).finally(asked.leave);
       },
-      { answerHttp },
+      { httpHandler },
     );
 
   describe(`an exchange in ${version}`, () => {
-    const measure: AnswerHttp = async (request) => {
+    const measure: HttpHandler = async (request) => {
       const body = await readBody(request, MIB);
-      if (body === undefined) return textAnswer(413, "too large");
+      if (body === undefined) return textResponse(413, "too large");
       const told = `${request.url} ${request.headers.get("host")} ${body.length}`;
-      return { ...textAnswer(201, told), headers: { "X-Kind": "size" } };
+      return { ...textResponse(201, told), headers: { "X-Kind": "size" } };
     };
 
     test("carries a body that is larger than a window, and the headers of both sides", () =>
@@ -86,7 +86,7 @@ for (const [version, ask] of Object.entries(VERSIONS)) {
 
     test("streams both ways, and tells the handler when the client has left", () => {
       let signal: AbortSignal | undefined;
-      const echo: AnswerHttp = async (request) => {
+      const echo: HttpHandler = async (request) => {
         signal = request.signal;
         const pieces = async function* () {
           for await (const piece of request.body) yield Buffer.from(piece).toString().toUpperCase();
@@ -144,6 +144,9 @@ test("an answer in HTTP/2 whose headers do not fit into a frame fails, and its c
       }
     },
     {
-      answerHttp: async ({ url }) => ({ ...textAnswer(301, "moved"), headers: { location: url.repeat(3) } }),
+      httpHandler: async ({ url }) => ({
+        ...textResponse(301, "moved"),
+        headers: { location: url.repeat(3) },
+      }),
     },
   ));

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { OwnAdapter } from "../../../../../store/server/transport/grpc/own-adapter.ts";
-import { type AnswerHttp, textAnswer } from "../../../../../store/server/transport/http/exchange.ts";
+import { type HttpHandler, textResponse } from "../../../../../store/server/transport/http/exchange.ts";
 import {
   Http1Server,
   PIPELINED_REQUESTS_MAX,
@@ -16,13 +16,13 @@ const REQUEST = "GET /wait HTTP/1.1\r\nHost: store\r\n\r\n";
 /** Each request waits until its signal is aborted, as one for a lock does. */
 function withWaiters(use: (socket: Socket, signals: readonly AbortSignal[]) => Promise<void>): Promise<void> {
   const signals: AbortSignal[] = [];
-  const answerHttp: AnswerHttp = async ({ signal }) => {
+  const httpHandler: HttpHandler = async ({ signal }) => {
     signals.push(signal);
     await once(signal, "abort");
-    return textAnswer(200, "late");
+    return textResponse(200, "late");
   };
   const dial = (port: number) => connect(port, "127.0.0.1").on("error", () => undefined);
-  return withAdapterOf(OwnAdapter, {}, ({ port }) => use(dial(port).resume(), signals), { answerHttp });
+  return withAdapterOf(OwnAdapter, {}, ({ port }) => use(dial(port).resume(), signals), { httpHandler });
 }
 
 test("Http1Server tells each pipelined request that its client has left", () =>
@@ -41,7 +41,7 @@ test("Http1Server ends a connection with too many requests that wait for their a
   }));
 
 test("Http1Server ends a connection whose headers trickle in without end", async () => {
-  const http = new Http1Server(async () => textAnswer(200, "ok"), { headersMs: 100 });
+  const http = new Http1Server(async () => textResponse(200, "ok"), { headersMs: 100 });
   await using listener = createServer((socket) => http.accept(socket, { peer: "test", isSecure: false }));
   await once(listener.listen(0, "127.0.0.1"), "listening");
   const socket = connect((listener.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);

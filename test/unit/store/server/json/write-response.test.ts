@@ -14,7 +14,7 @@ import fc from "fast-check";
 import { runAtOnce } from "../../../../../base/async/steps.ts";
 import { RangeResponse } from "../../../../../store/proto/gen/rpc.ts";
 import { ROUTES } from "../../../../../store/server/transport/json/routes.ts";
-import { writeAnswer } from "../../../../../store/server/transport/json/write-response.ts";
+import { writeResponse } from "../../../../../store/server/transport/json/write-response.ts";
 
 const DEPTH_MAX = 4;
 const SCALARS: Readonly<Record<number, fc.Arbitrary<JsonValue>>> = {
@@ -47,7 +47,7 @@ test("writeAnswer() writes each type of answer as @bufbuild/protobuf does", () =
   for (const { output } of ROUTES.values()) {
     const check = (json: JsonObject) => {
       const message = fromJson(output, json);
-      const text = runAtOnce(writeAnswer(output, toBinary(output, message)));
+      const text = runAtOnce(writeResponse(output, toBinary(output, message)));
       assert.deepEqual(JSON.parse(text), toJson(output, message, { useProtoFieldName: true }));
     };
     fc.assert(fc.property(anyMessage(output), check), { numRuns: 15 });
@@ -56,7 +56,7 @@ test("writeAnswer() writes each type of answer as @bufbuild/protobuf does", () =
 
 test("writeAnswer() leaves out a zero that is on the wire, and can pause after each key", () => {
   const type = ROUTES.get("/v3/kv/range")?.output ?? assert.fail();
-  assert.equal(runAtOnce(writeAnswer(type, Buffer.from([3 << 3, 0, 4 << 3, 0]))), "{}");
+  assert.equal(runAtOnce(writeResponse(type, Buffer.from([3 << 3, 0, 4 << 3, 0]))), "{}");
   const threeKeys = RangeResponse.encode(RangeResponse.fromPartial({ kvs: [{}, {}, {}] })).finish();
-  assert.equal([...writeAnswer(type, threeKeys)].length, 3);
+  assert.equal([...writeResponse(type, threeKeys)].length, 3);
 });
