@@ -57,7 +57,7 @@ export class SimulatedAgent implements Disposable {
 
   constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
-    const { list, groups, questions } = hostKeys(PREFIX, ip);
+    const { list, groups, queries: questions } = hostKeys(PREFIX, ip);
     this.configKey = list;
     this.#statusKey = `${PREFIX}/${ip}/status`;
     // As in host-follower.ts, for a host that is in no other group.

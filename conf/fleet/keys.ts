@@ -24,11 +24,11 @@ export interface HostKeys {
   /** The host's group names. */
   readonly groups: string;
   /** The prefix for queries to the agent, with a trailing slash. */
-  readonly questions: string;
+  readonly queries: string;
 }
 
 export function hostKeys(prefix: string, ip: string, list = `${prefix}/${ip}/${CONFIG_NAME}`): HostKeys {
-  return { prefix, list, groups: `${prefix}/${ip}/${GROUPS_NAME}`, questions: `${prefix}/${ip}/questions/` };
+  return { prefix, list, groups: `${prefix}/${ip}/${GROUPS_NAME}`, queries: `${prefix}/${ip}/questions/` };
 }
 
 /** The fleet prefix in an agent's `store.key`. Undefined if the key has no `/%s/`, which rules out groups. */
@@ -52,7 +52,7 @@ export function commonFolder(prefix: string): string {
 }
 
 /** The key with which a console requests more frequent statuses. See stats-request.ts. */
-export function figuresKey(prefix: string): string {
+export function statsRequestKey(prefix: string): string {
   return `${commonFolder(prefix)}figures`;
 }
 

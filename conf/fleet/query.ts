@@ -9,18 +9,18 @@ import { z } from "zod";
 import { tryParseJson } from "../../base/text/json.ts";
 import { untrustedValue } from "./untrusted-json.ts";
 
-export const QUESTION_ENTRIES_MAX = 50;
+export const QUERY_ENTRIES_MAX = 50;
 /** Applies to queries and responses. */
-export const QUESTION_BYTES_MAX = 64 * 1024;
+export const QUERY_BYTES_MAX = 64 * 1024;
 /** The number of file names per entry in a response. */
-export const ANSWER_NAMES_MAX = 3;
+export const RESPONSE_NAMES_MAX = 3;
 
 const count = z.int().min(0);
 
 /** The raw fields that determine which files an entry matches. */
-const askedEntrySchema = z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() });
+const queryEntrySchema = z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() });
 
-const questionSchema = z.object({ match: z.array(askedEntrySchema).max(QUESTION_ENTRIES_MAX) });
+const querySchema = z.object({ match: z.array(queryEntrySchema).max(QUERY_ENTRIES_MAX) });
 
 const matchesSchema = z.object({
   /** The matching files that the agent may read. */
@@ -33,24 +33,24 @@ const matchesSchema = z.object({
 });
 
 /** One item for each entry of the query, in order. */
-const answerSchema = z.object({ matches: z.array(matchesSchema) });
+const responseSchema = z.object({ matches: z.array(matchesSchema) });
 
-export type AskedEntry = Readonly<z.output<typeof askedEntrySchema>>;
-export type Question = Readonly<z.output<typeof questionSchema>>;
+export type QueryEntry = Readonly<z.output<typeof queryEntrySchema>>;
+export type MatchQuery = Readonly<z.output<typeof querySchema>>;
 export type Matches = Readonly<z.output<typeof matchesSchema>>;
-export type Answer = Readonly<z.output<typeof answerSchema>>;
+export type MatchResponse = Readonly<z.output<typeof responseSchema>>;
 
 /** Undefined if the value is something else, or too large. */
-export function readQuestion(value: Uint8Array): Question | undefined {
-  return questionSchema.safeParse(boundedJson(value)).data;
+export function readMatchQuery(value: Uint8Array): MatchQuery | undefined {
+  return querySchema.safeParse(boundedJson(value)).data;
 }
 
 /** Undefined if the value is something else, or too large. */
-export function readAnswer(value: Uint8Array): Answer | undefined {
-  return untrustedValue(answerSchema, value);
+export function readMatchResponse(value: Uint8Array): MatchResponse | undefined {
+  return untrustedValue(responseSchema, value);
 }
 
 /** The value is untrusted, so its size is checked before parsing. */
 export function boundedJson(value: Uint8Array): unknown {
-  return value.length > QUESTION_BYTES_MAX ? undefined : tryParseJson(value);
+  return value.length > QUERY_BYTES_MAX ? undefined : tryParseJson(value);
 }

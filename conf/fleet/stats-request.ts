@@ -9,21 +9,21 @@ const EVERY_MS_MIN = 10_000;
 const WRITES_PER_SECOND_MAX = 20;
 
 /** Readers ignore other fields. */
-const wishSchema = z.object({ everyMs: z.number() });
+const statsRequestSchema = z.object({ everyMs: z.number() });
 
 /** The interval to request from a fleet of this size. */
-export function figuresEveryMs(hosts: number): number {
+export function statsIntervalMs(hosts: number): number {
   return Math.max(EVERY_MS_MIN, Math.ceil(hosts / WRITES_PER_SECOND_MAX) * 1000);
 }
 
-export function encodeWish(everyMs: number): string {
-  return JSON.stringify({ everyMs } satisfies z.input<typeof wishSchema>);
+export function encodeStatsRequest(everyMs: number): string {
+  return JSON.stringify({ everyMs } satisfies z.input<typeof statsRequestSchema>);
 }
 
 /** The requested interval. Undefined if the key is missing or invalid, or has no lease and so would never expire. */
-export function wishedEveryMs(
+export function requestedStatsIntervalMs(
   kv: { readonly value: Uint8Array; readonly lease: bigint } | undefined,
 ): number | undefined {
-  const wish = kv?.lease ? wishSchema.safeParse(tryParseJson(kv.value)).data : undefined;
-  return wish && Math.max(EVERY_MS_MIN, wish.everyMs);
+  const request = kv?.lease ? statsRequestSchema.safeParse(tryParseJson(kv.value)).data : undefined;
+  return request && Math.max(EVERY_MS_MIN, request.everyMs);
 }

@@ -14,9 +14,9 @@ export const TAIL_LIMITS = { linesPerSecond: 100, bytesPerSecond: 128 * 1024, li
 /** The limit for one row of the request body: two seconds of data at six bytes per escaped byte, plus framing. */
 export const TAIL_ROW_BYTES_MAX = 2 * 1024 * 1024;
 /** An agent sends a row at least this often, so that both sides detect a dead peer. */
-export const TAIL_BEAT_MS = 5_000;
+export const TAIL_HEARTBEAT_MS = 5_000;
 /** An agent posts to `agents/lines/ID` under the console's URL. A query cannot change that suffix. */
-export const TAIL_DOOR = "lines";
+export const TAIL_ENDPOINT = "lines";
 
 const count = z.int().min(0);
 
@@ -29,7 +29,7 @@ const requestSchema = z.object({
   id: z.string().regex(/^[0-9a-f]{1,64}$/),
 });
 
-const answerSchema = z.union([
+const responseSchema = z.union([
   /** SHA-256, in hex. */
   z.object({ secretHash: z.string() }),
   /** `why` is "off", "address", "plain", "task", "busy", "unreachable" or a newer code. `reason` is for people. */
@@ -50,28 +50,28 @@ const lineSchema = z.object({
 const rowSchema = z.array(z.union([lineSchema, z.object({ skipped: count })])).max(UNTRUSTED_ITEMS_MAX);
 
 export type TailRequest = Readonly<z.output<typeof requestSchema>>;
-export type TailAnswer = Readonly<z.output<typeof answerSchema>>;
-export type TailRefusal = Extract<TailAnswer, { readonly why: string }>;
+export type TailResponse = Readonly<z.output<typeof responseSchema>>;
+export type TailRefusal = Extract<TailResponse, { readonly why: string }>;
 /** A line, or the number of lines skipped at this point. */
 export type TailItem = Readonly<z.output<typeof rowSchema>[number]>;
 
 /** Read permission on this key grants access to the host's live tail. The key need not exist. */
-export function linesRightKey(prefix: string, ip: string): string {
+export function tailPermissionKey(prefix: string, ip: string): string {
   return `/.logagent/lines${prefix}/${ip}`;
 }
 
-export function tailQuestion(tail: TailRequest): string {
+export function encodeTailQuery(tail: TailRequest): string {
   return JSON.stringify({ tail });
 }
 
 /** Undefined if the value is something else, or too large. */
-export function readTailQuestion(value: Uint8Array): TailRequest | undefined {
+export function readTailQuery(value: Uint8Array): TailRequest | undefined {
   return z.object({ tail: requestSchema }).safeParse(boundedJson(value)).data?.tail;
 }
 
 /** Undefined if the value is something else, or too large. */
-export function readTailAnswer(value: Uint8Array): TailAnswer | undefined {
-  return untrustedValue(answerSchema, value);
+export function readTailResponse(value: Uint8Array): TailResponse | undefined {
+  return untrustedValue(responseSchema, value);
 }
 
 /** Parses one row of the agent's newline-delimited JSON request body. Undefined if it is invalid. */

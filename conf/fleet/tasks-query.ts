@@ -5,9 +5,9 @@ import { problemFields } from "../diagnostics/reported-problems.ts";
 import { boundedJson } from "./query.ts";
 import { untrustedValue } from "./untrusted-json.ts";
 
-export const TASKS_QUESTION = JSON.stringify({ tasks: {} });
+export const TASKS_QUERY = JSON.stringify({ tasks: {} });
 /** Responses stay in the store's history until compaction. The healthiest tasks are omitted first. */
-export const TASKS_ANSWER_BYTES_MAX = 32 * 1024;
+export const TASKS_RESPONSE_BYTES_MAX = 32 * 1024;
 /** The files listed per task, furthest behind first. */
 export const TASK_FILES_MAX = 8;
 /** The fully shipped rotated files listed per task, newest first. */
@@ -54,7 +54,7 @@ const taskSchema = z.object({
   rotated: z.object({ count, newest: z.array(rotatedSchema) }).optional(),
 });
 
-const answerSchema = z.object({
+const responseSchema = z.object({
   /** When the stats were collected, by the agent's monotonic clock. Two responses give a rate. */
   atMs: z.number(),
   /** The worst first. */
@@ -67,14 +67,14 @@ const answerSchema = z.object({
 
 export type FileProgress = Readonly<z.output<typeof fileSchema>>;
 export type RotatedFile = Readonly<z.output<typeof rotatedSchema>>;
-export type TaskFigures = Readonly<z.output<typeof taskSchema>>;
-export type TasksAnswer = Readonly<z.output<typeof answerSchema>>;
+export type TaskProgress = Readonly<z.output<typeof taskSchema>>;
+export type TasksResponse = Readonly<z.output<typeof responseSchema>>;
 
-export function isTasksQuestion(value: Uint8Array): boolean {
+export function isTasksQuery(value: Uint8Array): boolean {
   return z.object({ tasks: z.object({}) }).safeParse(boundedJson(value)).success;
 }
 
 /** Undefined if the value is something else, or too large. */
-export function readTasksAnswer(value: Uint8Array): TasksAnswer | undefined {
-  return untrustedValue(answerSchema, value);
+export function readTasksResponse(value: Uint8Array): TasksResponse | undefined {
+  return untrustedValue(responseSchema, value);
 }

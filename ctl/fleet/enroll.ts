@@ -80,7 +80,12 @@ function ignoreNotFound(error: unknown): undefined {
 }
 
 /** The minimal permissions of the agent with these keys. Leases need none. */
-export function agentPermissions({ prefix, list, groups, questions }: HostKeys): readonly Permission[] {
+export function agentPermissions({
+  prefix,
+  list,
+  groups,
+  queries: questions,
+}: HostKeys): readonly Permission[] {
   const statusKey = statusKeyOf(list);
   return [
     // Prefixes, because a rollout stages the next value under the key plus a suffix.

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/async/clock.ts";
 import { Wakeable } from "../../base/async/wakeable.ts";
-import { figuresKey, groupsFolder } from "../../conf/fleet/keys.ts";
+import { groupsFolder, statsRequestKey } from "../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import type { KeyValue, WatchEvent } from "../../store/client/types.ts";
 import { byKey, type FleetKeys, type FleetStore, readFolder } from "./fleet-keys.ts";
@@ -111,7 +111,7 @@ export class HostChanges implements Disposable {
     const { prefix } = live.current;
     this.#wakeable = new Wakeable(clock);
     this.#listening = live.listen((changed) => {
-      const keys = changed?.filter((key) => key !== figuresKey(prefix));
+      const keys = changed?.filter((key) => key !== statsRequestKey(prefix));
       if (keys === undefined || keys.some((key) => key.startsWith(groupsFolder(prefix))))
         this.#changed = "all";
       for (const key of keys ?? []) {

@@ -1,6 +1,6 @@
 /** The feed and actions of the Change view. */
 import { z } from "zod";
-import { QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
+import { QUERY_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
 import { DEFAULT_SAMPLE, type QueriedEntry } from "../../../ctl/fleet/plan/choose-queries.ts";
 import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
 import { queryHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
@@ -29,15 +29,13 @@ const querySchema = z.object({
   entry: z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() }),
   asked: z.array(identityField).max(DEFAULT_SAMPLE.hostsPerEntry),
 });
-const matchesSchema = z.object({ questions: z.array(querySchema).max(QUESTION_ENTRIES_MAX) });
+const matchesSchema = z.object({ questions: z.array(querySchema).max(QUERY_ENTRIES_MAX) });
 const rolloutSchema = z.object({ id: z.string() });
 
 export function changeModule(): ConsoleModule {
-  const [feedThrottle, checkThrottle, reviewThrottle] = [
-    new WorkThrottle(),
-    new WorkThrottle(),
-    new WorkThrottle(),
-  ];
+  const feedThrottle = new WorkThrottle();
+  const checkThrottle = new WorkThrottle();
+  const reviewThrottle = new WorkThrottle();
   return {
     feeds: { change: (context, params) => changeFeed(context, params, feedThrottle) },
     actions: {
@@ -76,7 +74,7 @@ async function review(context: RequestContext, draft: Draft, throttle: WorkThrot
     const { valid } = checkDraft(draft, live.current);
     if (valid === undefined) throw new ApiError("conflict", "The draft has a mistake, or changes nothing.");
     const { questions, ...found } = reviewDraft(valid, live.current);
-    return { ...found, questions: questions.slice(0, QUESTION_ENTRIES_MAX) };
+    return { ...found, questions: questions.slice(0, QUERY_ENTRIES_MAX) };
   });
 }
 

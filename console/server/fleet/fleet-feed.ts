@@ -1,6 +1,6 @@
 import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
-import { figuresKey } from "../../../conf/fleet/keys.ts";
-import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
+import { statsRequestKey } from "../../../conf/fleet/keys.ts";
+import { requestedStatsIntervalMs } from "../../../conf/fleet/stats-request.ts";
 import { byText, type FleetMessage, type HostRow, worstOrder } from "../../protocol/fleet.ts";
 import type { RequestContext } from "../http/module.ts";
 import { type FleetCache, type FleetSnapshot, UPDATE_INTERVAL_MS } from "./fleet-cache.ts";
@@ -12,7 +12,7 @@ export const ROWS_MAX = 2_500;
 
 /** A slow page skips intermediate states: it gets one delta from the last snapshot that it was sent. */
 export async function* fleetFeed(
-  context: Pick<RequestContext, "fleet" | "storeAway" | "clock" | "signal">,
+  context: Pick<RequestContext, "fleet" | "storeOutage" | "clock" | "signal">,
   cache: FleetCache,
 ): AsyncGenerator<FleetMessage> {
   const { clock, signal } = context;
@@ -26,7 +26,7 @@ export async function* fleetFeed(
     // The snapshot may be cached, but this throws at once if the watch has lost its permission.
     const { prefix, keys } = live.current;
     const snapshot = cache.snapshot(live, context);
-    const everyMs = wishedEveryMs(keys.get(figuresKey(prefix)));
+    const everyMs = requestedStatsIntervalMs(keys.get(statsRequestKey(prefix)));
     for (const message of messagesOf(snapshot, sent)) yield { ...message, nowMs: clock.wallMs(), everyMs };
     sent = snapshot;
   }

@@ -1,5 +1,9 @@
-import { figuresKey } from "../../../conf/fleet/keys.ts";
-import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
+import { statsRequestKey } from "../../../conf/fleet/keys.ts";
+import {
+  encodeStatsRequest,
+  requestedStatsIntervalMs,
+  statsIntervalMs,
+} from "../../../conf/fleet/stats-request.ts";
 import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { RequestContext } from "../http/module.ts";
@@ -40,15 +44,15 @@ export class StatsRequester {
     { client, signal }: Context,
     { fleet, hosts }: { readonly fleet: FleetKeys; readonly hosts: number },
   ): Promise<void> {
-    const key = figuresKey(fleet.prefix);
+    const key = statsRequestKey(fleet.prefix);
     const kv = fleet.keys.get(key);
-    const [requestedMs = 0, minMs] = [wishedEveryMs(kv), figuresEveryMs(hosts)];
+    const [requestedMs = 0, minMs] = [requestedStatsIntervalMs(kv), statsIntervalMs(hosts)];
     if (kv !== undefined && requestedMs >= minMs && requestedMs <= 2 * minMs) {
       if (kv.lease === this.#lease) await client.leaseKeepAlive(kv.lease, { signal });
       return;
     }
     const { id: lease } = await client.leaseGrant(LEASE_SECONDS, { signal });
     this.#lease = lease;
-    await client.put(key, encodeWish(figuresEveryMs(Math.floor(hosts * GROWTH))), { lease, signal });
+    await client.put(key, encodeStatsRequest(statsIntervalMs(Math.floor(hosts * GROWTH))), { lease, signal });
   }
 }

@@ -2,7 +2,7 @@ import { doubledMs } from "../../../base/async/backoff.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { readTasksAnswer, TASKS_QUESTION, type TasksAnswer } from "../../../conf/fleet/tasks-query.ts";
+import { readTasksResponse, TASKS_QUERY, type TasksResponse } from "../../../conf/fleet/tasks-query.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { Operation } from "../../../store/client/types.ts";
@@ -17,10 +17,14 @@ const RETRY_MS = 10_000;
 
 /** The latest result of polling an agent for its tasks. */
 export type TaskPoll =
-  | { readonly kind: "asking" | "denied" | "silent" }
+  | { readonly kind: "pending" | "denied" | "silent" }
   | { readonly kind: "failed"; readonly reason: string }
   /** `before` is the previous response, for computing rates. */
-  | { readonly kind: "answered"; readonly response: TasksAnswer; readonly before: TasksAnswer | undefined };
+  | {
+      readonly kind: "responded";
+      readonly response: TasksResponse;
+      readonly before: TasksResponse | undefined;
+    };
 
 /** How long the queries of a killed console remain in the store. */
 const LEASE_SECONDS = 15;
@@ -41,7 +45,7 @@ export class AgentQueryClient implements AsyncDisposable {
   constructor(context: RequestContext, id: string) {
     const { client, clock, random, prefix } = context;
     this.#context = context;
-    this.#folder = hostKeys(prefix, id).questions;
+    this.#folder = hostKeys(prefix, id).queries;
     const onTrouble = (reason: string) => this.#leaseError.abort(new ApiError("failed", reason));
     const onState = () => {
       this.#leaseError = new AbortController();
@@ -70,7 +74,7 @@ export class AgentQueryClient implements AsyncDisposable {
         for (let next = await first; !next.done; next = await responses.next()) yield next.value;
         return;
       } finally {
-        done.abort(new Error("the question is over"));
+        done.abort(new Error("the query is over"));
         await responses.return();
       }
     }
@@ -86,7 +90,7 @@ export class AgentQueryClient implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number }> {
     const { client, random } = this.#context;
-    const quotaError = checkQuota(this.#context, value === TASKS_QUESTION ? "figures" : "lines");
+    const quotaError = checkQuota(this.#context, value === TASKS_QUERY ? "stats" : "lines");
     if (quotaError !== undefined) throw new ApiError("busy", quotaError);
     const lease =
       this.#lease.id ??
@@ -135,18 +139,18 @@ async function pollWithLease(
 ): Promise<never> {
   const { clock, signal } = context;
   await using queries = new AgentQueryClient(context, id);
-  let before: TasksAnswer | undefined;
+  let before: TasksResponse | undefined;
   for (;;) {
     let bytes = 0;
-    for await (const value of queries.send(TASKS_QUESTION, signal)) {
+    for await (const value of queries.send(TASKS_QUERY, signal)) {
       if (value === "silent") {
         report({ kind: "silent" });
         continue;
       }
-      const response = readTasksAnswer(value);
+      const response = readTasksResponse(value);
       report(
         response
-          ? { kind: "answered", response, before }
+          ? { kind: "responded", response, before }
           : { kind: "failed", reason: "its answer cannot be read" },
       );
       [before, bytes] = [response, value.length];

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isDerivedPath } from "../../../conf/collect/raw-entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
-import { TASK_FILES_MAX, type TaskFigures } from "../../../conf/fleet/tasks-query.ts";
+import { TASK_FILES_MAX, type TaskProgress } from "../../../conf/fleet/tasks-query.ts";
 import { agentTasks } from "../../../ctl/fleet/agents/agent-tasks.ts";
 import { type Finding, missingFiles, taskFindings, worstFirst } from "../../../ctl/fleet/agents/findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
@@ -34,9 +34,9 @@ const writtenSchema = z.object({
 type Written = z.output<typeof writtenSchema>;
 
 /** A task's stats. A status has only some of the fields of a query response. */
-type ReportedTask = Pick<TaskFigures, "path" | "topic" | "state" | "problems"> & {
-  readonly [name in Exclude<keyof TaskFigures, "path" | "topic" | "state" | "problems">]?:
-    | TaskFigures[name]
+type ReportedTask = Pick<TaskProgress, "path" | "topic" | "state" | "problems"> & {
+  readonly [name in Exclude<keyof TaskProgress, "path" | "topic" | "state" | "problems">]?:
+    | TaskProgress[name]
     | undefined;
 };
 

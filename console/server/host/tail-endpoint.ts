@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { untilAborted } from "../../../base/async/abort.ts";
 import {
   readTailRow,
-  TAIL_BEAT_MS,
+  TAIL_HEARTBEAT_MS,
   TAIL_ROW_BYTES_MAX,
   type TailItem,
 } from "../../../conf/fleet/tail-query.ts";
@@ -11,7 +11,7 @@ import { hasHash } from "../http/secrets.ts";
 
 /** An agent may connect before its response arrives through the store. This is how long it's kept waiting. */
 const HASH_WAIT_MS = 5_000;
-const SILENT_MS_MAX = 3 * TAIL_BEAT_MS;
+const SILENT_MS_MAX = 3 * TAIL_HEARTBEAT_MS;
 const NEWLINE = 10;
 
 /** A reservation for one upload from one agent. Disposing of it ends the upload. */

@@ -2,10 +2,10 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import {
-  linesRightKey,
-  readTailAnswer,
+  encodeTailQuery,
+  readTailResponse,
   type TailRefusal,
-  tailQuestion,
+  tailPermissionKey,
 } from "../../../conf/fleet/tail-query.ts";
 import { unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { statusKeyOf } from "../../../ctl/fleet/key-names.ts";
@@ -28,12 +28,12 @@ const PATH_CHARACTERS_MAX = 4_096;
 interface TailTarget {
   readonly id: string;
   readonly path: string;
-  readonly door: TailEndpoint;
+  readonly endpoint: TailEndpoint;
 }
 
 /** The `tail/ID?path=` feed. It survives agent restarts and config changes. */
 export async function* tailFeed(
-  door: TailEndpoint,
+  endpoint: TailEndpoint,
   context: RequestContext,
   params: ViewParams,
 ): AsyncGenerator<TailMessage> {
@@ -48,13 +48,13 @@ export async function* tailFeed(
   try {
     yield { state: { kind: "asking" }, items: [] };
     for (;;) {
-      const refusal = yield* tailOnce(guarded, { id, path, door });
+      const refusal = yield* tailOnce(guarded, { id, path, endpoint });
       yield { state: refusal ?? { kind: "asking" }, items: [] };
       await context.clock.sleep(refusal ? RETRY_MS.refused : RETRY_MS.ended, guarded);
     }
   } catch (error) {
     guarded.signal.throwIfAborted();
-    throw isDenied(error) ? queryDenied(hostKeys(context.prefix, id).questions) : error;
+    throw isDenied(error) ? queryDenied(hostKeys(context.prefix, id).queries) : error;
   } finally {
     done.abort(new Error("nobody looks at the lines"));
     await guard;
@@ -62,7 +62,7 @@ export async function* tailFeed(
 }
 
 async function checkPermission({ client, prefix, signal }: RequestContext, id: string): Promise<void> {
-  const read = await unlessDenied(client.get(linesRightKey(prefix, id), { signal }));
+  const read = await unlessDenied(client.get(tailPermissionKey(prefix, id), { signal }));
   if (read === undefined) throw linesDenied({ prefix, id });
 }
 
@@ -77,13 +77,13 @@ async function monitorPermission(context: RequestContext, id: string): Promise<n
 /** One query and one upload. Returns why the agent isn't sending, or undefined if the upload or the query ended. */
 async function* tailOnce(
   context: RequestContext,
-  { id, path, door }: TailTarget,
+  { id, path, endpoint }: TailTarget,
 ): AsyncGenerator<TailMessage, TailState | undefined> {
   await using queries = new AgentQueryClient(context, id);
-  using slot = door.reserve();
+  using slot = endpoint.reserve();
   const done = new AbortController();
   const signal = AbortSignal.any([context.signal, done.signal]);
-  const responses = queries.send(tailQuestion({ path, url: context.advertisedUrl, id: slot.id }), signal);
+  const responses = queries.send(encodeTailQuery({ path, url: context.advertisedUrl, id: slot.id }), signal);
   try {
     let first = await responses.next();
     if (first.value === "silent") {
@@ -105,7 +105,7 @@ async function* tailOnce(
       if (row.value.length > 0) yield { state: { kind: "live" }, items: row.value };
     }
   } finally {
-    done.abort(new Error("the look is over"));
+    done.abort(new Error("the tail is over"));
     await responses.return(undefined);
   }
 }
@@ -116,7 +116,7 @@ function authorizeUpload(
   { slot, context }: { readonly slot: UploadSlot; readonly context: RequestContext },
 ): TailState | undefined {
   if (!Buffer.isBuffer(value)) return undefined;
-  const response = readTailAnswer(value);
+  const response = readTailResponse(value);
   if (response === undefined) return UNREADABLE;
   if ("why" in response) return refusedState(response, context);
   slot.authorize(response.secretHash);
@@ -192,7 +192,7 @@ export function silentState({ isAlive }: { readonly isAlive: boolean }): TailSta
 }
 
 export function linesDenied({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
-  const grant = `logctl role grant-permission ROLE read ${linesRightKey(prefix, id)}`;
+  const grant = `logctl role grant-permission ROLE read ${tailPermissionKey(prefix, id)}`;
   return new ApiError(
     "denied",
     `This login may not see the lines of ${id}. An administrator allows it with: ${grant}`,

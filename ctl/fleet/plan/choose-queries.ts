@@ -2,7 +2,7 @@
 
 import { isAboutFiles, isSection } from "../../../conf/collect/raw-entry.ts";
 import type { PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
-import { type AskedEntry, QUESTION_BYTES_MAX, QUESTION_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
+import { QUERY_BYTES_MAX, QUERY_ENTRIES_MAX, type QueryEntry } from "../../../conf/fleet/query.ts";
 import { digestOf } from "../../../conf/fleet/staging.ts";
 import type { AffectedHost } from "./effects.ts";
 
@@ -19,7 +19,7 @@ export interface Sample {
 export interface QueriedEntry {
   /** Undefined if it's in those hosts' own lists. */
   readonly group: string | undefined;
-  readonly entry: AskedEntry;
+  readonly entry: QueryEntry;
   /** The number of online hosts on which it's new. */
   hosts: number;
   /** The hosts that are queried about it. */
@@ -67,7 +67,7 @@ export function queryText(entries: readonly QueriedEntry[]): string {
   return JSON.stringify({ match: entries.map(({ entry }) => entry) });
 }
 
-function queryEntry({ path = "", written }: PlacedEntry): AskedEntry {
+function queryEntry({ path = "", written }: PlacedEntry): QueryEntry {
   const excluded = isSection(written) ? written.excludePaths : undefined;
   return Array.isArray(excluded) ? { path, excludePaths: excluded.map(String) } : { path };
 }
@@ -75,9 +75,9 @@ function queryEntry({ path = "", written }: PlacedEntry): AskedEntry {
 /** The entries that fit into one query. The rest are left for the next host. */
 function fitting(entries: readonly QueriedEntry[]): readonly QueriedEntry[] {
   let bytes = queryText([]).length;
-  return entries.slice(0, QUESTION_ENTRIES_MAX).filter(({ entry }) => {
+  return entries.slice(0, QUERY_ENTRIES_MAX).filter(({ entry }) => {
     const next = bytes + Buffer.byteLength(JSON.stringify(entry)) + 1;
-    if (next <= QUESTION_BYTES_MAX) bytes = next;
-    return next <= QUESTION_BYTES_MAX;
+    if (next <= QUERY_BYTES_MAX) bytes = next;
+    return next <= QUERY_BYTES_MAX;
   });
 }

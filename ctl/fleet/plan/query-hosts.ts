@@ -1,6 +1,6 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { type Answer, type Matches, readAnswer } from "../../../conf/fleet/query.ts";
+import { type Matches, type MatchResponse, readMatchResponse } from "../../../conf/fleet/query.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
@@ -38,7 +38,7 @@ export interface QueryResults {
 
 /** A plan is useful without responses, so a store error is returned in the result. Rejects with the signal's reason. */
 export async function queryHosts({ entries, byHost }: Queries, options: QueryOptions): Promise<QueryResults> {
-  const responses = new Map<string, Answer>();
+  const responses = new Map<string, MatchResponse>();
   let failure: string | undefined;
   try {
     if (byHost.size > 0) await collect(byHost, responses, options);
@@ -60,13 +60,13 @@ export async function queryHosts({ entries, byHost }: Queries, options: QueryOpt
 
 async function collect(
   byHost: Queries["byHost"],
-  responses: Map<string, Answer>,
+  responses: Map<string, MatchResponse>,
   options: QueryOptions,
 ): Promise<void> {
   const { client, prefix, timeoutMs, clock } = options;
   const ttlSeconds = Math.ceil(timeoutMs / 1000) + LEASE_SPARE_SECONDS;
   const { id: lease, header } = await client.leaseGrant(ttlSeconds, { signal: options.signal });
-  const keyOf = (ip: string) => hostKeys(prefix, ip).questions + lease.toString(16);
+  const keyOf = (ip: string) => hostKeys(prefix, ip).queries + lease.toString(16);
   const open = new Map([...byHost.keys()].map((ip) => [keyOf(ip), ip]));
   const over = new AbortController();
   const signal = AbortSignal.any([options.signal, over.signal]);
@@ -84,7 +84,7 @@ async function collect(
     for await (const item of client.watch({ ...range, signal })) {
       for (const { kv } of item.kind === "events" ? item.events : []) {
         const ip = open.get(kv.key.toString("utf8"));
-        const response = ip === undefined ? undefined : readAnswer(kv.value);
+        const response = ip === undefined ? undefined : readMatchResponse(kv.value);
         if (ip !== undefined && response !== undefined) responses.set(ip, response);
       }
       if (responses.size === open.size) return;

@@ -2,15 +2,15 @@ import type { Host } from "../../../conf/fleet/host-lists.ts";
 import {
   ALL,
   commonFolder,
-  figuresKey,
   groupListKey,
   groupsFolder,
   settingOfKey,
   stagedKey,
+  statsRequestKey,
   switchKey,
 } from "../../../conf/fleet/keys.ts";
 import { isReached, readSwitch } from "../../../conf/fleet/staging.ts";
-import { wishedEveryMs } from "../../../conf/fleet/stats-request.ts";
+import { requestedStatsIntervalMs } from "../../../conf/fleet/stats-request.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue, WatchEvent, WatchedRange } from "../../../store/client/types.ts";
@@ -124,7 +124,7 @@ export class HostFollower {
     this.#isOwnNext = false;
     if (this.#isOwnOnly) return [{ key: keys.list }];
     const groups = this.#groups.flatMap((group) => (group === ALL ? [] : groupListKey(keys.prefix, group)));
-    const others = [keys.groups, keys.questions, ...groups, commonFolder(keys.prefix)].map((key) => ({
+    const others = [keys.groups, keys.queries, ...groups, commonFolder(keys.prefix)].map((key) => ({
       key,
       prefix: true,
     }));
@@ -135,10 +135,10 @@ export class HostFollower {
   #matters({ type, kv }: WatchEvent): boolean {
     const { host } = this.#deps;
     const key = kv.key.toString("utf8");
-    if (key === figuresKey(host.keys.prefix)) {
+    if (key === statsRequestKey(host.keys.prefix)) {
       // The event has the whole value, so opening a console page causes no reads.
       if (kv.modRevision > this.#revision)
-        this.#deps.onStatusRequest?.(type === "put" ? wishedEveryMs(kv) : undefined);
+        this.#deps.onStatusRequest?.(type === "put" ? requestedStatsIntervalMs(kv) : undefined);
       return false;
     }
     if (key === switchKey(host.keys.prefix)) this.#isReached ||= type === "put" && reaches(kv, host);
@@ -158,7 +158,7 @@ export class HostFollower {
             readMs: DEFER.assumedReadMs,
           };
     [this.#keys, this.#revision] = [keys, revision];
-    this.#deps.onStatusRequest?.(wishedEveryMs(keys.get(figuresKey(host.keys.prefix))));
+    this.#deps.onStatusRequest?.(requestedStatsIntervalMs(keys.get(statsRequestKey(host.keys.prefix))));
     this.#hasStaged = [...keys.keys()].some((key) => isStagedKey(key, host));
     this.#isReached = reaches(keys.get(switchKey(host.keys.prefix)), host);
     this.#isDenied = this.#isOwnOnly && host.hasFleet;

@@ -160,7 +160,7 @@ export class Session {
   #newResponder(): QueryResponder | undefined {
     const { store, queryHandlerFor, log } = this.#deps;
     if (queryHandlerFor === undefined) return undefined;
-    const folder = hostOf(this.ip, this.#deps).keys.questions;
+    const folder = hostOf(this.ip, this.#deps).keys.queries;
     return new QueryResponder({
       store,
       folder,

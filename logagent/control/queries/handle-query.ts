@@ -1,5 +1,5 @@
-import { readTailQuestion } from "../../../conf/fleet/tail-query.ts";
-import { isTasksQuestion } from "../../../conf/fleet/tasks-query.ts";
+import { readTailQuery } from "../../../conf/fleet/tail-query.ts";
+import { isTasksQuery } from "../../../conf/fleet/tasks-query.ts";
 import type { Sink } from "../../outputs/port.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
@@ -17,14 +17,14 @@ export interface QueryDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
 /** Dispatches a query by its kind. Returns undefined for an unknown query. */
 export async function handleQuery(query: Uint8Array, deps: QueryDeps): Promise<QueryResponse | undefined> {
   const { supervisor, sink, checkpoints, clock } = deps;
-  if (isTasksQuestion(query)) {
+  if (isTasksQuery(query)) {
     const response = tasksResponse(supervisor.tasks, { sink, atMs: clock.monotonicMs() });
     return JSON.stringify({
       ...response,
       ...(checkpoints.hadUncleanShutdown && { followsUncleanStop: true }),
     });
   }
-  const tail = readTailQuestion(query);
+  const tail = readTailQuery(query);
   if (tail === undefined) return await matchFiles(query, deps);
   const { handleTailQuery } = await import("./live-tail.ts");
   const hasTask = (path: string) => supervisor.tasks.some(({ entry }) => entry.path === path);

@@ -9,8 +9,8 @@ import { clientContext } from "../../../base/net/tls-client.ts";
 import { readTlsFiles, withGrpcDefaultCa } from "../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import {
-  TAIL_BEAT_MS,
-  TAIL_DOOR,
+  TAIL_ENDPOINT,
+  TAIL_HEARTBEAT_MS,
   TAIL_LIMITS,
   type TailItem,
   type TailRefusal,
@@ -91,7 +91,7 @@ async function send(tail: Tail, deps: LiveTailDeps, canceled: AbortSignal): Prom
         throw new Error(`no answer within ${CONNECT_MS / 1000} s`);
       if (!isAccepted || request.writableNeedDrain) continue;
       const items = sampler.fetch();
-      if (items.length === 0 && nowMs - sentAtMs < TAIL_BEAT_MS) continue;
+      if (items.length === 0 && nowMs - sentAtMs < TAIL_HEARTBEAT_MS) continue;
       request.write(`${JSON.stringify(items)}\n`);
       sentAtMs = nowMs;
     }
@@ -153,7 +153,7 @@ export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRu
     const reason = `The agent speaks TLS to the store, so it sends no lines in plain text to ${requested.origin}`;
     return { why: "plain", reason };
   }
-  return new URL(`${requested.origin}${requested.pathname.replace(/\/$/, "")}/agents/${TAIL_DOOR}/${id}`);
+  return new URL(`${requested.origin}${requested.pathname.replace(/\/$/, "")}/agents/${TAIL_ENDPOINT}/${id}`);
 }
 
 function hostOf(address: string): string | undefined {

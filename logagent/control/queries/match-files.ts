@@ -11,11 +11,11 @@ import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { type ListRules, listChecks } from "../../../conf/collect/list-checks.ts";
 import {
-  ANSWER_NAMES_MAX,
-  type AskedEntry,
   type Matches,
-  QUESTION_BYTES_MAX,
-  readQuestion,
+  QUERY_BYTES_MAX,
+  type QueryEntry,
+  RESPONSE_NAMES_MAX,
+  readMatchQuery,
 } from "../../../conf/fleet/query.ts";
 import { type AllowList, compileAllowList } from "../../inputs/file/disk/allow-list.ts";
 import { type FileStats, fileAt } from "../../inputs/file/disk/file-at.ts";
@@ -56,7 +56,7 @@ interface MatchContext extends MatchDeps {
 
 /** Returns the response, or undefined if the value is not a match query. Rejects with the signal's reason. */
 export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<string | undefined> {
-  const query = readQuestion(value);
+  const query = readMatchQuery(value);
   if (query === undefined) return undefined;
   const { clock, rules } = deps;
   const timeout = new AbortController();
@@ -77,12 +77,12 @@ export async function matchFiles(value: Uint8Array, deps: MatchDeps): Promise<st
   }
   deps.signal.throwIfAborted();
   const text = JSON.stringify({ matches });
-  if (Buffer.byteLength(text) <= QUESTION_BYTES_MAX) return text;
+  if (Buffer.byteLength(text) <= QUERY_BYTES_MAX) return text;
   return JSON.stringify({ matches: matches.map((one) => ({ ...one, names: [] })) });
 }
 
 /** After a timeout, returns what was counted so far. */
-async function matchesInTime(requested: AskedEntry, context: MatchContext): Promise<Matches> {
+async function matchesInTime(requested: QueryEntry, context: MatchContext): Promise<Matches> {
   const { signal, clock, mounts } = context;
   const tally = new Tally();
   try {
@@ -104,7 +104,7 @@ async function matchesInTime(requested: AskedEntry, context: MatchContext): Prom
 }
 
 /** The entry with its variables filled in, or undefined if the agent would reject it. */
-function acceptedEntry(requested: AskedEntry, rules: ListRules): Entry | undefined {
+function acceptedEntry(requested: QueryEntry, rules: ListRules): Entry | undefined {
   const entry = entrySchema.safeParse({ ...requested, topic: "any" }).data;
   if (entry === undefined || listChecks(rules).some((check) => check(entry).refusal !== undefined))
     return undefined;
@@ -154,7 +154,7 @@ class Tally {
     else if (found !== undefined && !this.#files.has(fileKeyOf(found))) {
       this.#files.add(fileKeyOf(found));
       this.#bytes = Math.min(this.#bytes + Number(found.size), Number.MAX_SAFE_INTEGER);
-      if (this.#names.length < ANSWER_NAMES_MAX) this.#names.push(path);
+      if (this.#names.length < RESPONSE_NAMES_MAX) this.#names.push(path);
     }
   }
 

@@ -2,9 +2,9 @@ import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import {
   TASK_FILES_MAX,
   TASK_ROTATED_MAX,
-  TASKS_ANSWER_BYTES_MAX,
-  type TaskFigures,
-  type TasksAnswer,
+  TASKS_RESPONSE_BYTES_MAX,
+  type TaskProgress,
+  type TasksResponse,
 } from "../../../conf/fleet/tasks-query.ts";
 import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/port.ts";
@@ -19,7 +19,7 @@ const FRAME_BYTES = 128;
 export function tasksResponse(
   tasks: readonly Pick<InputTask, "status" | "files" | "rotatedFiles">[],
   { sink, atMs }: { readonly sink: Pick<Sink, "topic">; readonly atMs: number },
-): TasksAnswer {
+): TasksResponse {
   const worstFirst = tasks
     .map((task) => {
       const { status } = task;
@@ -30,7 +30,7 @@ export function tasksResponse(
         Math.sign(b.problems.length) - Math.sign(a.problems.length) ||
         b.status.bytesBehind - a.status.bytesBehind,
     );
-  const included: TaskFigures[] = [];
+  const included: TaskProgress[] = [];
   let bytes = FRAME_BYTES;
   for (const { task, status, problems } of worstFirst) {
     const files = (task.files?.() ?? []).toSorted((a, b) => b.size - b.offset - (a.size - a.offset));
@@ -40,7 +40,7 @@ export function tasksResponse(
       files: files.slice(0, TASK_FILES_MAX),
     };
     bytes += bytesOf(stats);
-    if (bytes > TASKS_ANSWER_BYTES_MAX) break;
+    if (bytes > TASKS_RESPONSE_BYTES_MAX) break;
     included.push(stats);
   }
   // Rotated files only get the remaining space, so they never displace a task.
@@ -49,7 +49,7 @@ export function tasksResponse(
     if (files.length === 0) continue;
     const rotated = { count: files.length, newest: files.slice(0, TASK_ROTATED_MAX) };
     bytes += bytesOf({ rotated });
-    if (bytes > TASKS_ANSWER_BYTES_MAX) break;
+    if (bytes > TASKS_RESPONSE_BYTES_MAX) break;
     included[index] = { ...stats, rotated };
   }
   return { atMs, tasks: included, leftOut: tasks.length - included.length };
@@ -60,7 +60,7 @@ function bytesOf(part: object): number {
   return Buffer.byteLength(JSON.stringify(part)) + 1;
 }
 
-function statsOf(status: TaskStatus): Omit<TaskFigures, "problems" | "files"> {
+function statsOf(status: TaskStatus): Omit<TaskProgress, "problems" | "files"> {
   const { path, topic, state, bytesBehind, linesAcked, linesDropped, linesRejected } = status;
   return {
     path,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { systemRandom } from "../../../base/random.ts";
-import { TASKS_QUESTION } from "../../../conf/fleet/tasks-query.ts";
+import { TASKS_QUERY } from "../../../conf/fleet/tasks-query.ts";
 import { AgentQueryClient } from "../../../console/server/host/agent-query.ts";
 import type { RequestContext } from "../../../console/server/http/module.ts";
 import { checkQuota, MEASURE_EVERY_MS } from "../../../console/server/http/store-quota.ts";
@@ -39,7 +39,7 @@ test("Asker.ask() asks again when an answer was lost, and keeps one question in 
   await using queries = new AgentQueryClient(context, "a");
   const heard: string[] = [];
   const listening = (async () => {
-    for await (const value of queries.send(TASKS_QUESTION, call.signal))
+    for await (const value of queries.send(TASKS_QUERY, call.signal))
       if (heard.push(String(value)) === 2) return;
   })();
   const keys = new Set<string>();
@@ -71,7 +71,7 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
     clock.advance(5_000);
     assert.equal(grants.callCount(), 2);
   }, PATIENT);
-  const answers = queries.send(TASKS_QUESTION, call.signal);
+  const answers = queries.send(TASKS_QUERY, call.signal);
   const first = answers.next();
   mayGrant.resolve();
   assert.equal(String((await Promise.all([first, answer("c")]))[0].value), "an answer");
@@ -93,12 +93,12 @@ test("Asker.ask() asks for no figures while half of the store's quota is in use,
   };
   for (let count = 0; count < 6; count++) await client.put("history", "x".repeat(QUOTA_BYTES / 10), call);
   await hasRoom(false);
-  await assert.rejects(firstAnswer(TASKS_QUESTION), /uses [56]\d% of its quota.*--auto-compaction-retention/);
+  await assert.rejects(firstAnswer(TASKS_QUERY), /uses [56]\d% of its quota.*--auto-compaction-retention/);
   assert.deepEqual(await questions("b"), []);
   assert.equal((await Promise.all([firstAnswer("a live tail"), answer("b")]))[0], "an answer");
 
   const { header } = await client.put("history", "", call);
   await client.compact(header.revision, { ...call, physical: true });
   await hasRoom(true);
-  assert.equal((await Promise.all([firstAnswer(TASKS_QUESTION), answer("b")]))[0], "an answer");
+  assert.equal((await Promise.all([firstAnswer(TASKS_QUERY), answer("b")]))[0], "an answer");
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { z } from "zod";
-import { readAnswer } from "../../../conf/fleet/query.ts";
+import { readMatchResponse } from "../../../conf/fleet/query.ts";
 import { readUntrusted, UNTRUSTED_CHARACTERS_MAX } from "../../../conf/fleet/untrusted-json.ts";
 import { hostRow } from "../../../console/server/fleet/host-table.ts";
 import { hostView } from "../../../console/server/host/host-view.ts";
@@ -81,8 +81,8 @@ test("the limits hold for a field without limits of its own, and for answers", (
     assert.ok("problem" in read(added));
   const answer = (notes: readonly string[]) =>
     bytesOf({ matches: [{ files: 0, bytes: 0, names: [], notes }] });
-  assert.notEqual(readAnswer(answer(["a"])), undefined);
-  assert.equal(readAnswer(answer(Array(1_001).fill("a"))), undefined);
+  assert.notEqual(readMatchResponse(answer(["a"])), undefined);
+  assert.equal(readMatchResponse(answer(Array(1_001).fill("a"))), undefined);
 });
 
 test("an allow pattern and a variable that force backtracking get an answer", () => {

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { linesRightKey } from "../../../conf/fleet/tail-query.ts";
+import { tailPermissionKey } from "../../../conf/fleet/tail-query.ts";
 import type { HostView, TailMessage } from "../../../console/protocol/host.ts";
 import { FleetCaches } from "../../../console/server/fleet/fleet-cache.ts";
 import { fleetModule } from "../../../console/server/fleet/fleet-module.ts";
@@ -33,7 +33,7 @@ const below = (type: Permission["type"], folder: string) => {
 };
 const LINES: Permission = {
   type: "READ",
-  key: Buffer.from(linesRightKey(PREFIX, "web")),
+  key: Buffer.from(tailPermissionKey(PREFIX, "web")),
   rangeEnd: Buffer.alloc(0),
 };
 
@@ -101,12 +101,12 @@ await put("old/collect_config", [{ path: slow, topic: "slow" }]);
 await put("old/status", statusOf({ ip: "old" }));
 
 const caches = new FleetCaches();
-const { topics = {}, agentEndpoints = {} } = hostModule(caches);
+const { feeds = {}, agentEndpoints = {} } = hostModule(caches);
 const door = stack.use(await serve((request, response) => void agentEndpoints.lines?.(request, response)));
 const as = (client = root, advertisedUrl = door.url) => ({ client, advertisedUrl });
-const host = (id: string, who = as()) => new Viewer<HostView>(topics.host ?? assert.fail(), who, id);
+const host = (id: string, who = as()) => new Viewer<HostView>(feeds.host ?? assert.fail(), who, id);
 const tail = (id: string, task: string, who = as()) =>
-  new Viewer<TailMessage>(topics.tail ?? assert.fail(), who, id, { path: task });
+  new Viewer<TailMessage>(feeds.tail ?? assert.fail(), who, id, { path: task });
 
 const itemsOf = ({ messages }: Viewer<TailMessage>) => messages.flatMap(({ items }) => items);
 const textsOf = (viewer: Viewer<TailMessage>) =>
@@ -115,7 +115,7 @@ const isLive = ({ state }: TailMessage) => assert.deepEqual(state, { kind: "live
 const isStuck = (words: RegExp) => (message: TailMessage) =>
   assert.match(JSON.stringify(message.state), words);
 const questions = async () =>
-  (await root.range(hostKeys(PREFIX, "web").questions, { ...call, prefix: true })).kvs;
+  (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs;
 
 suite("hostTopic()", { concurrency: true }, () => {
   test("names a rate limit and a wrong path as causes, each with its list, and tells how far a file is", async () => {
@@ -172,7 +172,7 @@ suite("hostTopic()", { concurrency: true }, () => {
 
   test("says at once that a host is gone which Fleet remembers as down", async () => {
     await put("short/status", statusOf({ ip: "short", instance: { id: "b2", host: "short", pid: 7 } }));
-    await using fleet = new Viewer(fleetModule(caches).topics?.fleet ?? assert.fail(), as(), "");
+    await using fleet = new Viewer(fleetModule(caches).feeds?.fleet ?? assert.fail(), as(), "");
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"short"/));
     await root.delete(`${PREFIX}/short/status`, call);
     await fleet.until(() => assert.match(JSON.stringify(fleet.messages), /"id":"short"[^}]*"isGone":true/));
@@ -182,7 +182,7 @@ suite("hostTopic()", { concurrency: true }, () => {
 
   test("shows a host when the console has no room for one more fleet", async () => {
     const fleet = () => Promise.reject(new ApiError("busy", "Too many users look at this console."));
-    const crowded: Feed = (context, params) => (topics.host ?? assert.fail())({ ...context, fleet }, params);
+    const crowded: Feed = (context, params) => (feeds.host ?? assert.fail())({ ...context, fleet }, params);
     await using viewer = new Viewer<HostView>(crowded, as(), "web");
     await viewer.until(({ figures }) => assert.equal(figures, "live"));
     assert.doesNotMatch(JSON.stringify(viewer.messages), /clean stop|"rotated"/);

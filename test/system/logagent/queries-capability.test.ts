@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { readAnswer } from "../../../conf/fleet/query.ts";
+import { readMatchResponse } from "../../../conf/fleet/query.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 
 const ASK = `
@@ -25,7 +25,7 @@ test("matchFiles() counts a file that only a capability lets the agent read", as
       { cwd },
     );
     assert.equal(code, 0, stderr);
-    return readAnswer(Buffer.from(stdout))?.matches?.[0]?.files;
+    return readMatchResponse(Buffer.from(stdout))?.matches?.[0]?.files;
   };
   assert.equal(await filesWith("--keep-caps"), 1);
   assert.equal(await filesWith(), 0);

@@ -127,7 +127,7 @@ export function requiredPermissions(
     ...own,
     read(keys.groups, true),
     read(groups, true),
-    write(keys.questions, true),
+    write(keys.queries, true),
     write(seenKey(keys.groups), false),
     write(seenKey(groups), true),
   ];

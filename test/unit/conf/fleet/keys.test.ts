@@ -28,7 +28,7 @@ suite("the keys of a fleet", () => {
   }
 
   test("settingOfKey() takes no other key for a setting", () => {
-    const { list, questions } = hostKeys("/p", "a");
+    const { list, queries: questions } = hostKeys("/p", "a");
     const others = [switchKey("/p"), seenKey(list), stagedKey(stagedKey(list)), `${questions}collect_config`];
     others.push("/p/a/status", "/p2/a/groups", "/p//groups", "/p/groups", "/p/groups/a/b/collect_config");
     for (const key of others) assert.equal(settingOfKey("/p", key), undefined, key);

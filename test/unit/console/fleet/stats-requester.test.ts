@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { figuresKey } from "../../../../conf/fleet/keys.ts";
+import { statsRequestKey } from "../../../../conf/fleet/keys.ts";
 import { StatsRequester } from "../../../../console/server/fleet/stats-requester.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../../store/client/types.ts";
@@ -49,7 +49,7 @@ suite("WishKeeper.keep()", () => {
     await look(new StatsRequester(), 5);
     await look(keeper, 5);
     assert.equal(calls.length, 1);
-    keys.delete(figuresKey("/p"));
+    keys.delete(statsRequestKey("/p"));
     await look(keeper, 5);
     assert.equal(calls.length, 2);
   });

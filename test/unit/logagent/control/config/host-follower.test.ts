@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { EventEmitter, on } from "node:events";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
-import { figuresKey, groupListKey, hostKeys, stagedKey, switchKey } from "../../../../../conf/fleet/keys.ts";
+import {
+  groupListKey,
+  hostKeys,
+  stagedKey,
+  statsRequestKey,
+  switchKey,
+} from "../../../../../conf/fleet/keys.ts";
 import { rolloutPercentile } from "../../../../../conf/fleet/staging.ts";
 import { HostFollower, type HostRead } from "../../../../../logagent/control/config/host-follower.ts";
 import { LastGoodWriter } from "../../../../../logagent/control/config/last-good.ts";
@@ -95,7 +101,7 @@ async function withFollower(
 suite("HostFollower", () => {
   test("tells of a console's wish without a read, and passes over an event that a read has overtaken", () =>
     withFollower(async (store, reads, wishes) => {
-      const key = figuresKey("/logagent");
+      const key = statsRequestKey("/logagent");
       await store.tell(store.change(key, '{"everyMs":1}'));
       await store.tell(store.change(key));
       assert.deepEqual([wishes, reads.length, store.transactions], [[undefined, 10_000, undefined], 0, 1]);

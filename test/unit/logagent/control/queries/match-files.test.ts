@@ -4,7 +4,7 @@ import { linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import type { Clock } from "../../../../../base/async/clock.ts";
-import { type AskedEntry, QUESTION_BYTES_MAX, readAnswer } from "../../../../../conf/fleet/query.ts";
+import { QUERY_BYTES_MAX, type QueryEntry, readMatchResponse } from "../../../../../conf/fleet/query.ts";
 import { type MatchDeps, matchFiles } from "../../../../../logagent/control/queries/match-files.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 
@@ -26,9 +26,9 @@ const clock: Clock = {
 const rules = { allow: [`${logs}/**`], variables: new Map([["app", "b"]]) };
 const deps: MatchDeps = { rules, clock, signal: new AbortController().signal };
 
-async function ask(match: readonly AskedEntry[], more: Partial<MatchDeps> = {}) {
+async function ask(match: readonly QueryEntry[], more: Partial<MatchDeps> = {}) {
   const text = await matchFiles(Buffer.from(JSON.stringify({ match })), { ...deps, ...more });
-  return readAnswer(Buffer.from(text ?? ""))?.matches;
+  return readMatchResponse(Buffer.from(text ?? ""))?.matches;
 }
 
 const nothing = (...notes: string[]) => ({ files: 0, bytes: 0, names: [], notes });
@@ -89,7 +89,7 @@ suite("matchFiles()", () => {
   });
 
   test("has no answer to what is no question", async () => {
-    const large = JSON.stringify({ match: [{ path: "/".repeat(QUESTION_BYTES_MAX) }] });
+    const large = JSON.stringify({ match: [{ path: "/".repeat(QUERY_BYTES_MAX) }] });
     for (const value of ["", "{", '{"matches":[]}', large])
       assert.equal(await matchFiles(Buffer.from(value), deps), undefined);
   });

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../base/random.ts";
-import { encodeWish, figuresEveryMs, wishedEveryMs } from "../../../../../conf/fleet/stats-request.ts";
+import {
+  encodeStatsRequest,
+  requestedStatsIntervalMs,
+  statsIntervalMs,
+} from "../../../../../conf/fleet/stats-request.ts";
 import { LineRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
 
 test("LineRate.look() tells the recent rate, forgets a burst, and is not misled by a task that ends", () => {
@@ -14,7 +18,7 @@ test("LineRate.look() tells the recent rate, forgets a burst, and is not misled 
 });
 
 test("WishedTurns spread 10,000 agents, which then write 20 statuses a second", () => {
-  const [random, everyMs] = [seededRandom(1), figuresEveryMs(10_000)];
+  const [random, everyMs] = [seededRandom(1), statsIntervalMs(10_000)];
   const writes = Array.from({ length: (2 * everyMs) / 1000 }, () => 0);
   for (let agent = 0; agent < 10_000; agent += 1) {
     const turns = new RequestedSchedule(random);
@@ -33,7 +37,7 @@ test("WishedTurns spread 10,000 agents, which then write 20 statuses a second", 
 
 test("wishedEveryMs() passes over a key that has no lease, or cannot be read", () => {
   const kv = (value: string, lease: bigint) => ({ value: Buffer.from(value), lease });
-  assert.equal(wishedEveryMs(kv(encodeWish(20_000), 1n)), 20_000);
-  assert.equal(wishedEveryMs(kv(encodeWish(20_000), 0n)), undefined);
-  assert.equal(wishedEveryMs(kv("soon", 1n)), undefined);
+  assert.equal(requestedStatsIntervalMs(kv(encodeStatsRequest(20_000), 1n)), 20_000);
+  assert.equal(requestedStatsIntervalMs(kv(encodeStatsRequest(20_000), 0n)), undefined);
+  assert.equal(requestedStatsIntervalMs(kv("soon", 1n)), undefined);
 });
