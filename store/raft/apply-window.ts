@@ -1,5 +1,5 @@
 import { invariant } from "../../base/invariant.ts";
-import { bytesOf } from "./entry-bytes.ts";
+import { payloadSize } from "./entry-bytes.ts";
 import type { Entry } from "./types.ts";
 
 /** Flow control for applying: tracks the committed entries that were returned in a Ready but are not applied yet. */
@@ -27,18 +27,18 @@ export class ApplyWindow {
     return this.#applying;
   }
 
-  get roomBytes(): number {
+  get availableBytes(): number {
     return this.#bytesMax - this.#bytes;
   }
 
   /** Whether any entry up to index `last` can be released now. */
-  hasRoomFor(last: number): boolean {
+  canReleaseUpTo(last: number): boolean {
     return !this.#isPaused && this.#applying < last;
   }
 
-  handedOut(entries: readonly Entry[], last: number): void {
+  acceptApplying(entries: readonly Entry[], last: number): void {
     this.#applying += entries.length;
-    this.#bytes += bytesOf(entries);
+    this.#bytes += payloadSize(entries);
     this.#isPaused = this.#bytes >= this.#bytesMax || this.#applying < last;
   }
 

@@ -61,7 +61,9 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   const { transition, changes, context } = change;
   if (leavesJoint(change) && context.length === 0) return new Uint8Array(0);
   if (changes.length > CHANGES_MAX)
-    throw refusal(`Cannot encode a configuration change: ${changes.length} changes, at most ${CHANGES_MAX}`);
+    throw confChangeError(
+      `Cannot encode a configuration change: ${changes.length} changes, at most ${CHANGES_MAX}`,
+    );
   const bytes = new Uint8Array(HEADER_BYTES + changes.length * CHANGE_BYTES + context.length);
   const view = new DataView(bytes.buffer);
   view.setUint8(0, VERSION);
@@ -86,31 +88,35 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   if (data.length === 0) return { transition: "auto", changes: [], context: data };
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   if (view.getUint8(0) !== VERSION)
-    throw refusal(`Cannot read a configuration change: version ${view.getUint8(0)}, expected ${VERSION}`);
+    throw confChangeError(
+      `Cannot read a configuration change: version ${view.getUint8(0)}, expected ${VERSION}`,
+    );
   const count = data.length < HEADER_BYTES ? 0 : view.getUint16(2, true);
   const end = HEADER_BYTES + count * CHANGE_BYTES;
   if (data.length < end)
-    throw refusal(`Cannot read a configuration change: ${data.length} bytes, expected ${end} or more`);
+    throw confChangeError(
+      `Cannot read a configuration change: ${data.length} bytes, expected ${end} or more`,
+    );
   const changes = Array.from({ length: count }, (_, i) => {
     const at = HEADER_BYTES + i * CHANGE_BYTES;
-    return { kind: named(KINDS, view.getUint8(at), "kind"), id: view.getBigUint64(at + 1, true) };
+    return { kind: decodeEnum(KINDS, view.getUint8(at), "kind"), id: view.getBigUint64(at + 1, true) };
   });
   return {
-    transition: named(TRANSITIONS, view.getUint8(1), "transition"),
+    transition: decodeEnum(TRANSITIONS, view.getUint8(1), "transition"),
     changes,
     context: data.subarray(end),
   };
 }
 
-function named<Name extends string>(names: readonly Name[], number: number, what: string): Name {
+function decodeEnum<Name extends string>(names: readonly Name[], number: number, what: string): Name {
   const name = names[number];
   if (name === undefined)
-    throw refusal(
+    throw confChangeError(
       `Cannot read a configuration change: ${what} ${number}, expected at most ${names.length - 1}`,
     );
   return name;
 }
 
-function refusal(message: string): CodedError<ConfChangeErrorCode> {
+function confChangeError(message: string): CodedError<ConfChangeErrorCode> {
   return new CodedError("ECONFCHANGE", message);
 }

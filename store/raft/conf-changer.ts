@@ -26,11 +26,11 @@ export interface FreshProgress {
 /** Applies changes without joint consensus. In total they may add or remove at most one voter (thesis §4.1). */
 export function simpleChange(base: ChangeBase, changes: readonly SingleChange[]): TrackerState {
   const draft = draftOf(base);
-  if (isJoint(draft)) throw refusal("can't apply simple config change in joint config");
-  makeChanges(draft, changes, base.fresh);
+  if (isJoint(draft)) throw confChangeError("can't apply simple config change in joint config");
+  applyChanges(draft, changes, base.fresh);
   if (base.config.voters.incoming.symmetricDifference(draft.incoming).size > 1)
-    throw refusal("more than one voter changed without entering joint config");
-  return finished(draft, { autoLeave: false });
+    throw confChangeError("more than one voter changed without entering joint config");
+  return finalize(draft, { autoLeave: false });
 }
 
 /** Enters joint consensus (thesis §4.3): copies the voters to the outgoing set, then changes the incoming set. */
@@ -40,17 +40,17 @@ export function enterJoint(
   changes: readonly SingleChange[],
 ): TrackerState {
   const draft = draftOf(base);
-  if (isJoint(draft)) throw refusal("config is already joint");
-  if (draft.incoming.size === 0) throw refusal("can't make a zero-voter config joint");
+  if (isJoint(draft)) throw confChangeError("config is already joint");
+  if (draft.incoming.size === 0) throw confChangeError("can't make a zero-voter config joint");
   draft.outgoing = new Set(draft.incoming);
-  makeChanges(draft, changes, base.fresh);
-  return finished(draft, { autoLeave });
+  applyChanges(draft, changes, base.fresh);
+  return finalize(draft, { autoLeave });
 }
 
 /** Leaves joint consensus: drops the outgoing set, and turns demoted voters into learners. */
 export function leaveJoint(base: Pick<ChangeBase, "config" | "progress">): TrackerState {
   const draft = draftOf(base);
-  if (!isJoint(draft)) throw refusal("can't leave a non-joint config");
+  if (!isJoint(draft)) throw confChangeError("can't leave a non-joint config");
   for (const id of draft.learnersNext) {
     draft.learners.add(id);
     setRole(draft, id, "learner");
@@ -59,7 +59,7 @@ export function leaveJoint(base: Pick<ChangeBase, "config" | "progress">): Track
   for (const id of draft.outgoing)
     if (!draft.incoming.has(id) && !draft.learners.has(id)) draft.progress.delete(id);
   draft.outgoing.clear();
-  return finished(draft, { autoLeave: false });
+  return finalize(draft, { autoLeave: false });
 }
 
 /** Builds the configuration that `confState` describes, with fresh Progress (etcd confchange.Restore). */
@@ -71,9 +71,9 @@ export function restoreConfig(confState: ConfState, fresh: FreshProgress): Track
     ...changesTo("addLearner", learners),
     ...changesTo("addLearner", learnersNext),
   ];
-  const one = (base: TrackerState, change: SingleChange) => simpleChange({ ...base, fresh }, [change]);
-  if (votersOutgoing.length === 0) return incoming.reduce(one, emptyTrackerState());
-  const outgoing = changesTo("addVoter", votersOutgoing).reduce(one, emptyTrackerState());
+  const applyOne = (base: TrackerState, change: SingleChange) => simpleChange({ ...base, fresh }, [change]);
+  if (votersOutgoing.length === 0) return incoming.reduce(applyOne, emptyTrackerState());
+  const outgoing = changesTo("addVoter", votersOutgoing).reduce(applyOne, emptyTrackerState());
   return enterJoint({ ...outgoing, fresh }, { autoLeave }, incoming);
 }
 
@@ -93,12 +93,12 @@ function draftOf({ config, progress }: Pick<ChangeBase, "config" | "progress">):
     learnersNext: new Set(config.learnersNext),
     progress: new Map(progress),
   };
-  check(draft, config);
+  checkInvariants(draft, config);
   return draft;
 }
 
-function finished(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): TrackerState {
-  check(draft, { autoLeave });
+function finalize(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): TrackerState {
+  checkInvariants(draft, { autoLeave });
   const { incoming, outgoing, learners, learnersNext, progress } = draft;
   return { config: { voters: { incoming, outgoing }, learners, learnersNext, autoLeave }, progress };
 }
@@ -107,7 +107,7 @@ function isJoint({ outgoing }: Draft): boolean {
   return outgoing.size > 0;
 }
 
-function makeChanges(draft: Draft, changes: readonly SingleChange[], fresh: FreshProgress): void {
+function applyChanges(draft: Draft, changes: readonly SingleChange[], fresh: FreshProgress): void {
   for (const { kind, id } of changes) {
     // The application may cancel a change by zeroing its id.
     if (id === 0n) continue;
@@ -116,7 +116,7 @@ function makeChanges(draft: Draft, changes: readonly SingleChange[], fresh: Fres
     else if (kind === "remove") remove(draft, id);
     else kind satisfies "update";
   }
-  if (draft.incoming.size === 0) throw refusal("removed all voters");
+  if (draft.incoming.size === 0) throw confChangeError("removed all voters");
 }
 
 function makeVoter(draft: Draft, id: bigint, fresh: FreshProgress): void {
@@ -156,7 +156,7 @@ function remove(draft: Draft, id: bigint): void {
 
 function setRole(draft: Draft, id: bigint, role: "voter" | "learner"): void {
   const progress = draft.progress.get(id);
-  if (progress === undefined) throw refusal(`no progress for ${id}`);
+  if (progress === undefined) throw confChangeError(`no progress for ${id}`);
   if (progress.isLearner !== (role === "learner")) draft.progress.set(id, progress.as(role));
 }
 
@@ -171,29 +171,30 @@ function newProgress(role: "voter" | "learner", { lastIndex, inflights }: FreshP
 }
 
 /** Verifies that the configuration and the Progress map are consistent. */
-function check(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): void {
+function checkInvariants(draft: Draft, { autoLeave }: { readonly autoLeave: boolean }): void {
   const { incoming, outgoing, learners, learnersNext, progress } = draft;
   for (const ids of [incoming, outgoing, learners, learnersNext])
-    for (const id of ids) if (!progress.has(id)) throw refusal(`no progress for ${id}`);
+    for (const id of ids) if (!progress.has(id)) throw confChangeError(`no progress for ${id}`);
   for (const id of learnersNext) {
-    if (!outgoing.has(id)) throw refusal(`${id} is in LearnersNext, but not Voters[1]`);
+    if (!outgoing.has(id)) throw confChangeError(`${id} is in LearnersNext, but not Voters[1]`);
     if (progress.get(id)?.isLearner)
-      throw refusal(`${id} is in LearnersNext, but is already marked as learner`);
+      throw confChangeError(`${id} is in LearnersNext, but is already marked as learner`);
   }
   for (const id of learners) {
-    if (outgoing.has(id)) throw refusal(`${id} is in Learners and Voters[1]`);
-    if (incoming.has(id)) throw refusal(`${id} is in Learners and Voters[0]`);
-    if (!progress.get(id)?.isLearner) throw refusal(`${id} is in Learners, but is not marked as learner`);
+    if (outgoing.has(id)) throw confChangeError(`${id} is in Learners and Voters[1]`);
+    if (incoming.has(id)) throw confChangeError(`${id} is in Learners and Voters[0]`);
+    if (!progress.get(id)?.isLearner)
+      throw confChangeError(`${id} is in Learners, but is not marked as learner`);
   }
   if (isJoint(draft)) return;
-  if (learnersNext.size > 0) throw refusal("cfg.LearnersNext must be nil when not joint");
-  if (autoLeave) throw refusal("AutoLeave must be false when not joint");
+  if (learnersNext.size > 0) throw confChangeError("cfg.LearnersNext must be nil when not joint");
+  if (autoLeave) throw confChangeError("AutoLeave must be false when not joint");
 }
 
 function changesTo(kind: SingleChange["kind"], ids: readonly bigint[]): SingleChange[] {
   return ids.map((id) => ({ kind, id }));
 }
 
-function refusal(message: string): CodedError<ConfChangeErrorCode> {
+function confChangeError(message: string): CodedError<ConfChangeErrorCode> {
   return new CodedError("ECONFCHANGE", message);
 }

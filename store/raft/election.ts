@@ -1,87 +1,87 @@
-import { appendOwn } from "./leader.ts";
+import { appendEntry } from "./leader.ts";
 import type { VoteMessage, VoteResponse } from "./message.ts";
 import type { RaftNode } from "./raft-node.ts";
 import { broadcastAppend } from "./replication.ts";
 import { NONE } from "./types.ts";
 
-type Campaign = "preElection" | "election" | "transfer";
+type CampaignKind = "preElection" | "election" | "transfer";
 
 /** The tick of followers and candidates. */
-export function tickElection(node: RaftNode): void {
-  node.electionElapsed += 1;
-  if (!node.isPromotable) return;
+export function tickElection(raft: RaftNode): void {
+  raft.electionElapsed += 1;
+  if (!raft.isPromotable) return;
   // A sole voter has no leader to wait for, so it skips the election timeout.
-  const isAlone = node.role === "follower" && node.tracker.isSingleton;
-  if (!isAlone && node.electionElapsed < node.electionTimeout) return;
-  if (isOwnVoteUnwritten(node)) return;
-  node.electionElapsed = 0;
-  campaign(node);
+  const isSoleVoter = raft.role === "follower" && raft.tracker.isSingleton;
+  if (!isSoleVoter && raft.electionElapsed < raft.randomizedElectionTimeout) return;
+  if (isOwnVoteUnpersisted(raft)) return;
+  raft.electionElapsed = 0;
+  campaign(raft);
 }
 
 /** Starts an election, with a PreVote phase if enabled. A no-op if this member can't campaign. */
-export function campaign(node: RaftNode): void {
-  hup(node, node.options.policy.preVote ? "preElection" : "election");
+export function campaign(raft: RaftNode): void {
+  hup(raft, raft.options.policy.preVote ? "preElection" : "election");
 }
 
 /** Leadership transfer (thesis §3.10). Skips PreVote, because the leader itself requested the election. */
-export function handleTimeoutNow(node: RaftNode): void {
-  hup(node, "transfer");
+export function handleTimeoutNow(raft: RaftNode): void {
+  hup(raft, "transfer");
 }
 
 /** Handles RequestVote or PreVote (Raft §5.2, §5.4.1). The message's term is at least the current term. */
-export function handleVote(node: RaftNode, message: VoteMessage): void {
+export function handleVote(raft: RaftNode, message: VoteMessage): void {
   const { from, last, kind } = message;
-  const isFuture = kind === "preVote" && message.term > node.term;
-  const isFree = node.vote === NONE && node.leader === NONE;
+  const isFuturePreVote = kind === "preVote" && message.term > raft.term;
+  const isUndecided = raft.vote === NONE && raft.leader === NONE;
   const response = kind === "vote" ? "voteResponse" : "preVoteResponse";
   // Learners vote too: a learner may have been promoted without having applied that change yet.
-  if ((node.vote === from || isFree || isFuture) && node.log.isUpToDate(last)) {
+  if ((raft.vote === from || isUndecided || isFuturePreVote) && raft.log.isUpToDate(last)) {
     // Use the request's term. A pre-candidate would drop a response with an older term as stale.
-    node.respond({ kind: response, to: from, reject: false }, message.term);
+    raft.sendAfterPersist({ kind: response, to: from, reject: false }, message.term);
     if (kind === "preVote") return;
-    node.electionElapsed = 0;
-    node.vote = from;
+    raft.electionElapsed = 0;
+    raft.vote = from;
   } else {
-    node.respond({ kind: response, to: from, reject: true });
+    raft.sendAfterPersist({ kind: response, to: from, reject: true });
   }
 }
 
-export function handleVoteResponse(node: RaftNode, message: VoteResponse): void {
-  const expected = node.role === "preCandidate" ? "preVoteResponse" : "voteResponse";
+export function handleVoteResponse(raft: RaftNode, message: VoteResponse): void {
+  const expected = raft.role === "preCandidate" ? "preVoteResponse" : "voteResponse";
   if (message.kind !== expected) return;
-  node.tracker.recordVote(message.from, !message.reject);
-  switch (node.tracker.tally().result) {
+  raft.tracker.recordVote(message.from, !message.reject);
+  switch (raft.tracker.tallyVotes().result) {
     case "won":
-      if (node.role === "preCandidate") stand(node, "election");
-      else becomeLeader(node);
+      if (raft.role === "preCandidate") startElection(raft, "election");
+      else becomeLeader(raft);
       break;
     case "lost":
-      node.becomeFollower(node.term, NONE);
+      raft.becomeFollower(raft.term, NONE);
       break;
     case "pending":
   }
 }
 
-function hup(node: RaftNode, kind: Campaign): void {
-  if (node.role === "leader" || !node.isPromotable) return;
+function hup(raft: RaftNode, kind: CampaignKind): void {
+  if (raft.role === "leader" || !raft.isPromotable) return;
   // A committed but unapplied configuration change may have changed the quorum.
-  if (node.log.hasUnapplied("confChange")) return;
-  stand(node, kind);
+  if (raft.log.hasUnapplied("confChange")) return;
+  startElection(raft, kind);
 }
 
-function stand(node: RaftNode, kind: Campaign): void {
-  if (kind === "preElection") askForPreVotes(node);
-  else askForVotes(node, { isTransfer: kind === "transfer" });
+function startElection(raft: RaftNode, kind: CampaignKind): void {
+  if (kind === "preElection") requestPreVotes(raft);
+  else requestVotes(raft, { isTransfer: kind === "transfer" });
 }
 
 /** Requests pre-votes for term + 1 without incrementing the current term (thesis §9.6). */
-function askForPreVotes(node: RaftNode): void {
-  becomePreCandidate(node);
-  const term = node.term + 1;
-  const { last } = node.log;
-  for (const to of node.tracker.voterIds()) {
-    if (to === node.id) node.respond({ kind: "preVoteResponse", to, reject: false }, term);
-    else node.send({ kind: "preVote", to, last, isTransfer: false }, term);
+function requestPreVotes(raft: RaftNode): void {
+  becomePreCandidate(raft);
+  const term = raft.term + 1;
+  const { last } = raft.log;
+  for (const to of raft.tracker.voterIds()) {
+    if (to === raft.id) raft.sendAfterPersist({ kind: "preVoteResponse", to, reject: false }, term);
+    else raft.send({ kind: "preVote", to, last, isTransfer: false }, term);
   }
 }
 
@@ -90,45 +90,45 @@ function askForPreVotes(node: RaftNode): void {
  * campaign in the same term again: with a shorter log but the votes granted to the longer one, or to lead a term in
  * which it has already sent entries.
  */
-function askForVotes(node: RaftNode, { isTransfer }: { readonly isTransfer: boolean }): void {
-  becomeCandidate(node);
-  const { last } = node.log;
-  for (const to of node.tracker.voterIds()) {
-    if (to === node.id) node.respond({ kind: "voteResponse", to, reject: false });
-    else node.respond({ kind: "vote", to, last, isTransfer });
+function requestVotes(raft: RaftNode, { isTransfer }: { readonly isTransfer: boolean }): void {
+  becomeCandidate(raft);
+  const { last } = raft.log;
+  for (const to of raft.tracker.voterIds()) {
+    if (to === raft.id) raft.sendAfterPersist({ kind: "voteResponse", to, reject: false });
+    else raft.sendAfterPersist({ kind: "vote", to, last, isTransfer });
   }
 }
 
-function becomePreCandidate(node: RaftNode): void {
-  node.tracker.resetVotes();
-  node.role = "preCandidate";
-  node.leader = NONE;
+function becomePreCandidate(raft: RaftNode): void {
+  raft.tracker.resetVotes();
+  raft.role = "preCandidate";
+  raft.leader = NONE;
 }
 
-function becomeCandidate(node: RaftNode): void {
-  node.reset(node.term + 1);
-  node.role = "candidate";
-  node.vote = node.id;
+function becomeCandidate(raft: RaftNode): void {
+  raft.reset(raft.term + 1);
+  raft.role = "candidate";
+  raft.vote = raft.id;
 }
 
-function becomeLeader(node: RaftNode): void {
-  node.reset(node.term);
-  node.role = "leader";
-  node.leader = node.id;
-  const own = node.tracker.progress.get(node.id);
+function becomeLeader(raft: RaftNode): void {
+  raft.reset(raft.term);
+  raft.role = "leader";
+  raft.leader = raft.id;
+  const own = raft.tracker.progress.get(raft.id);
   own?.becomeReplicate();
   if (own !== undefined) own.recentActive = true;
   // The uncommitted tail may hold a configuration change. Assume that it does, which is cheaper than a scan.
-  node.pendingConfIndex = node.log.lastIndex;
+  raft.pendingConfIndex = raft.log.lastIndex;
   // Append a no-op: entries of earlier terms commit only through an entry of the current term (Raft §5.4.2).
-  appendOwn(node, { kind: "normal", data: new Uint8Array(0) });
-  broadcastAppend(node);
+  appendEntry(raft, { kind: "normal", data: new Uint8Array(0) });
+  broadcastAppend(raft);
 }
 
 /**
  * True while a candidate waits for its disk. If the disk is slower than the election timeout, restarting the election
  * would only increment the term forever.
  */
-function isOwnVoteUnwritten(node: RaftNode): boolean {
-  return (node.role === "candidate" || node.role === "preCandidate") && !node.tracker.votes.has(node.id);
+function isOwnVoteUnpersisted(raft: RaftNode): boolean {
+  return (raft.role === "candidate" || raft.role === "preCandidate") && !raft.tracker.votes.has(raft.id);
 }

@@ -79,7 +79,7 @@ export class RaftLog {
     return this.#entries[index - this.#compacted.index - 1]?.term;
   }
 
-  holds(entry: EntryId): boolean {
+  matchTerm(entry: EntryId): boolean {
     return this.term(entry.index) === entry.term;
   }
 
@@ -116,11 +116,11 @@ export class RaftLog {
    * The receiver side of AppendEntries (Raft figure 2). Returns the last index known to match the leader's log, or
    * undefined if the consistency check on `prev` fails.
    */
-  appendBehind(prev: EntryId, entries: readonly Entry[]): number | undefined {
-    if (!this.holds(prev)) return undefined;
+  maybeAppend(prev: EntryId, entries: readonly Entry[]): number | undefined {
+    if (!this.matchTerm(prev)) return undefined;
     // Skip entries that already match, so that a delayed message doesn't truncate newer entries.
-    const news = entries.findIndex((entry) => !this.holds(entry));
-    if (news !== -1) this.append(entries.slice(news));
+    const conflict = entries.findIndex((entry) => !this.matchTerm(entry));
+    if (conflict !== -1) this.append(entries.slice(conflict));
     return prev.index + entries.length;
   }
 
@@ -128,7 +128,7 @@ export class RaftLog {
    * Finds the last possible match with a log that has `term` at `index`: the highest index ≤ `index` whose term is ≤
    * `term`. The returned term is 0 if it is unknown.
    */
-  lastPossibleMatch(index: number, term: number): EntryId {
+  findConflictByTerm(index: number, term: number): EntryId {
     for (let at = index; at > 0; at -= 1) {
       const own = this.term(at);
       if (own === undefined) return { index: at, term: 0 };
@@ -179,14 +179,14 @@ export class RaftLog {
   /** Releases the next entries to apply: committed, persisted locally, and within the byte limit. */
   takeCommitted(): readonly Entry[] {
     if (!this.hasCommitted) return [];
-    const last = this.#applicable();
-    const taken = this.#slice(this.#window.applying, last, this.#window.roomBytes);
-    this.#window.handedOut(taken, last);
+    const last = this.#maxAppliableIndex();
+    const taken = this.#slice(this.#window.applying, last, this.#window.availableBytes);
+    this.#window.acceptApplying(taken, last);
     return taken;
   }
 
   get hasCommitted(): boolean {
-    return this.#snapshot === undefined && this.#window.hasRoomFor(this.#applicable());
+    return this.#snapshot === undefined && this.#window.canReleaseUpTo(this.#maxAppliableIndex());
   }
 
   appliedTo(index: number): void {
@@ -259,7 +259,7 @@ export class RaftLog {
     return bytes;
   }
 
-  #applicable(): number {
+  #maxAppliableIndex(): number {
     return Math.min(this.#committed, this.#stable);
   }
 

@@ -8,14 +8,14 @@ import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 const SEEN_PROPOSALS_MAX = 16_384;
 
 /** Appends the entry on the leader. A follower forwards it, and the leader may still drop it. */
-export function propose(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
-  if (node.role === "leader") {
+export function propose(raft: RaftNode, entry: ProposedEntry): ProposeOutcome {
+  if (raft.role === "leader") {
     return entry.kind === "confChange"
-      ? proposeConfChangeAsLeader(node, entry)
-      : proposeAsLeader(node, entry);
+      ? proposeConfChangeAsLeader(raft, entry)
+      : proposeAsLeader(raft, entry);
   }
-  if (node.role !== "follower" || node.leader === NONE) return "noLeader";
-  node.send({ kind: "propose", to: node.leader, id: node.options.random.uint64(), entry });
+  if (raft.role !== "follower" || raft.leader === NONE) return "noLeader";
+  raft.send({ kind: "propose", to: raft.leader, id: raft.options.random.uint64(), entry });
   return "accepted";
 }
 
@@ -23,12 +23,12 @@ export function propose(node: RaftNode, entry: ProposedEntry): ProposeOutcome {
  * Appends a forwarded proposal at most once. Deduplicating per term is enough: step() drops proposals of earlier terms,
  * and a member becomes leader at most once in a term.
  */
-export function handlePropose(node: RaftNode, { id, entry }: ProposeMessage): void {
-  if (node.seenProposals.has(id) || propose(node, entry) !== "accepted") return;
-  node.seenProposals.add(id);
-  if (node.seenProposals.size <= SEEN_PROPOSALS_MAX) return;
-  for (const oldest of node.seenProposals) {
-    node.seenProposals.delete(oldest);
+export function handlePropose(raft: RaftNode, { id, entry }: ProposeMessage): void {
+  if (raft.seenProposals.has(id) || propose(raft, entry) !== "accepted") return;
+  raft.seenProposals.add(id);
+  if (raft.seenProposals.size <= SEEN_PROPOSALS_MAX) return;
+  for (const oldest of raft.seenProposals) {
+    raft.seenProposals.delete(oldest);
     return;
   }
 }

@@ -17,7 +17,7 @@ import {
 type WithoutSender<Kind extends Message> = Kind extends Message ? Omit<Kind, "from" | "term"> : never;
 
 /** A message without `from` and `term`, which are filled in when it is sent. */
-export type Draft = WithoutSender<Message>;
+export type OutgoingMessage = WithoutSender<Message>;
 
 /**
  * The Raft state of one member (figure 2 of the paper; etcd's `raft` struct) and its outgoing messages. The functions
@@ -42,7 +42,7 @@ export class RaftNode {
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** In ticks, in [electionTicks, 2 * electionTicks). Redrawn by every reset(). */
-  electionTimeout = 0;
+  randomizedElectionTimeout = 0;
 
   /** The target of the leadership transfer in progress. */
   transferee = NONE;
@@ -51,7 +51,7 @@ export class RaftNode {
   /** Payload bytes that this leader has appended but not yet committed. */
   uncommittedBytes = 0;
   /** Whether the leader has appended proposals that it hasn't broadcast yet. */
-  hasGathered = false;
+  hasBatchedProposals = false;
   /** Ids of the forwarded proposals appended in this term, oldest first. */
   readonly seenProposals = new Set<bigint>();
 
@@ -59,7 +59,7 @@ export class RaftNode {
   /** Can be sent immediately. */
   messages: Message[] = [];
   /** Can be sent only after the current state is persisted (etcd msgsAfterAppend). */
-  responses: Message[] = [];
+  messagesAfterPersist: Message[] = [];
 
   constructor(start: RaftStart, options: RaftOptions) {
     const { limits } = options;
@@ -70,7 +70,7 @@ export class RaftNode {
     this.log = new RaftLog({ ...start, commit: start.hardState.commit, applyingBytes: limits.applyingBytes });
     this.reads = new ReadIndexQueue(limits.pendingReads);
     this.tracker = new ProgressTracker();
-    this.resetElectionTimer();
+    this.resetRandomizedElectionTimeout();
   }
 
   get softState(): SoftState {
@@ -89,19 +89,19 @@ export class RaftNode {
   }
 
   /** The commit index, or undefined until an entry of this term commits. Before that it may be stale (thesis §6.4). */
-  get knownCommit(): number | undefined {
+  get commitInCurrentTerm(): number | undefined {
     const { committed } = this.log;
     return this.log.term(committed) === this.term ? committed : undefined;
   }
 
   /** Queues a message for the next Ready. Only PreVote requests override `term`. */
-  send(draft: Draft, term = this.term): void {
-    this.messages.push({ ...draft, from: this.id, term } as Message);
+  send(message: OutgoingMessage, term = this.term): void {
+    this.messages.push({ ...message, from: this.id, term } as Message);
   }
 
   /** Queues a message that depends on the current hard state and log being durable, such as a vote or an ack. */
-  respond(draft: Draft, term = this.term): void {
-    this.responses.push({ ...draft, from: this.id, term } as Message);
+  sendAfterPersist(message: OutgoingMessage, term = this.term): void {
+    this.messagesAfterPersist.push({ ...message, from: this.id, term } as Message);
   }
 
   becomeFollower(term: number, leader: bigint): void {
@@ -119,11 +119,11 @@ export class RaftNode {
     this.leader = NONE;
     this.electionElapsed = 0;
     this.heartbeatElapsed = 0;
-    this.resetElectionTimer();
+    this.resetRandomizedElectionTimeout();
     this.transferee = NONE;
     this.pendingConfIndex = 0;
     this.uncommittedBytes = 0;
-    this.hasGathered = false;
+    this.hasBatchedProposals = false;
     this.seenProposals.clear();
     this.reads.clear();
     this.tracker.resetVotes();
@@ -145,8 +145,8 @@ export class RaftNode {
   }
 
   /** Randomized timeouts make split votes rare (Raft §5.2). */
-  resetElectionTimer(): void {
+  resetRandomizedElectionTimeout(): void {
     const { electionTicks } = this.options.limits;
-    this.electionTimeout = electionTicks + Math.floor(this.options.random.next() * electionTicks);
+    this.randomizedElectionTimeout = electionTicks + Math.floor(this.options.random.next() * electionTicks);
   }
 }

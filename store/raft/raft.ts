@@ -3,7 +3,7 @@ import { type ConfChange, encodeConfChange } from "./conf-change.ts";
 import { campaign, tickElection } from "./election.ts";
 import { restoreConfState } from "./follower.ts";
 import {
-  announceGathered,
+  flushProposals,
   handleSnapshotReport,
   handleTransferLeader,
   handleUnreachable,
@@ -13,8 +13,8 @@ import type { Message } from "./message.ts";
 import type { ProgressView } from "./progress.ts";
 import { propose } from "./proposals.ts";
 import { RaftNode } from "./raft-node.ts";
-import { askAsLeader } from "./reads.ts";
-import { applyConfChange, leaveJointIfDue } from "./reconfiguration.ts";
+import { addReadRequest } from "./reads.ts";
+import { applyConfChange, maybeLeaveJoint } from "./reconfiguration.ts";
 import { step } from "./step.ts";
 import {
   type ConfState,
@@ -36,162 +36,163 @@ import {
  * the driver feeds it ticks, messages and proposals, and carries out the work that {@link ready} returns. A member's
  * own vote or acknowledgement counts only after it is persisted.
  */
-export class Raft implements RaftCore {
-  readonly #node: RaftNode;
+export class RawNode implements RaftCore {
+  readonly #raft: RaftNode;
   /** The last hard state submitted to storage. */
-  #handedOut: HardState;
+  #prevHardState: HardState;
   readonly #outstanding: Write[] = [];
-  #reportedSoftState: SoftState;
+  #prevSoftState: SoftState;
 
   constructor(start: RaftStart, options: RaftOptions) {
-    const node = new RaftNode(start, options);
-    this.#node = node;
-    restoreConfState(node, start.confState);
-    this.#handedOut = start.hardState;
-    this.#reportedSoftState = node.softState;
+    const raft = new RaftNode(start, options);
+    this.#raft = raft;
+    restoreConfState(raft, start.confState);
+    this.#prevHardState = start.hardState;
+    this.#prevSoftState = raft.softState;
     // Check only entries, not the compacted term: a member restored from a snapshot without a log starts at term 0.
     const last = start.entries.at(-1)?.term ?? 0;
-    invariant(last <= node.term, `last entry's term ${last} ≤ own ${node.term}`);
+    invariant(last <= raft.term, `last entry's term ${last} ≤ own ${raft.term}`);
   }
 
   tick(): void {
-    if (this.#node.role === "leader") {
-      tickHeartbeat(this.#node);
+    if (this.#raft.role === "leader") {
+      tickHeartbeat(this.#raft);
       // Retry: an aborted leadership transfer may have blocked this, and no further entry may come to trigger it.
-      leaveJointIfDue(this.#node);
+      maybeLeaveJoint(this.#raft);
     } else {
-      tickElection(this.#node);
+      tickElection(this.#raft);
     }
   }
 
   step(message: Message): void {
-    step(this.#node, message);
+    step(this.#raft, message);
   }
 
   campaign(): void {
-    campaign(this.#node);
+    campaign(this.#raft);
   }
 
   propose(data: Uint8Array): ProposeOutcome {
-    return propose(this.#node, { kind: "normal", data });
+    return propose(this.#raft, { kind: "normal", data });
   }
 
   proposeConfChange(change: ConfChange): ProposeOutcome {
-    return propose(this.#node, { kind: "confChange", data: encodeConfChange(change) });
+    return propose(this.#raft, { kind: "confChange", data: encodeConfChange(change) });
   }
 
   applyConfChange(change: ConfChange): ConfState {
-    return applyConfChange(this.#node, change);
+    return applyConfChange(this.#raft, change);
   }
 
   readIndex(context: bigint): "accepted" | "noLeader" | "tooMany" {
-    const node = this.#node;
-    if (node.role === "leader") return askAsLeader(node, { from: node.id, context }) ? "accepted" : "tooMany";
-    if (node.leader === NONE) return "noLeader";
-    node.send({ kind: "readIndex", to: node.leader, context });
+    const raft = this.#raft;
+    if (raft.role === "leader")
+      return addReadRequest(raft, { from: raft.id, context }) ? "accepted" : "tooMany";
+    if (raft.leader === NONE) return "noLeader";
+    raft.send({ kind: "readIndex", to: raft.leader, context });
     return "accepted";
   }
 
   transferLeader(transferee: bigint): void {
-    const node = this.#node;
-    if (node.role === "leader") handleTransferLeader(node, transferee);
-    else if (node.leader !== NONE) node.send({ kind: "transferLeader", to: node.leader, transferee });
+    const raft = this.#raft;
+    if (raft.role === "leader") handleTransferLeader(raft, transferee);
+    else if (raft.leader !== NONE) raft.send({ kind: "transferLeader", to: raft.leader, transferee });
   }
 
   reportUnreachable(id: bigint): void {
-    if (this.#node.role === "leader") handleUnreachable(this.#node, id);
+    if (this.#raft.role === "leader") handleUnreachable(this.#raft, id);
   }
 
   reportSnapshot(id: bigint, outcome: "delivered" | "failed"): void {
-    if (this.#node.role === "leader") handleSnapshotReport(this.#node, id, outcome);
+    if (this.#raft.role === "leader") handleSnapshotReport(this.#raft, id, outcome);
   }
 
   ready(): Ready | undefined {
-    const node = this.#node;
-    announceGathered(node);
-    const soft = node.softState;
-    const softState = isSameSoftState(soft, this.#reportedSoftState) ? undefined : soft;
+    const raft = this.#raft;
+    flushProposals(raft);
+    const soft = raft.softState;
+    const softState = isSameSoftState(soft, this.#prevSoftState) ? undefined : soft;
     const write = this.#takeWrite();
-    const { messages, readStates } = node;
-    const committed = node.log.takeCommitted();
+    const { messages, readStates } = raft;
+    const committed = raft.log.takeCommitted();
     const isEmpty = messages.length + readStates.length + committed.length === 0;
     if (isEmpty && write === undefined && softState === undefined) return undefined;
-    node.messages = [];
-    node.readStates = [];
-    this.#reportedSoftState = soft;
+    raft.messages = [];
+    raft.readStates = [];
+    this.#prevSoftState = soft;
     return { write, messages, committed, readStates, softState };
   }
 
   persisted(write: Write): void {
-    const { log, term } = this.#node;
+    const { log, term } = this.#raft;
     invariant(this.#outstanding.shift() === write, "the oldest outstanding write is reported first");
     // Ignore `upTo` from an earlier term, to avoid an ABA problem: queued writes may overwrite these entries and then
     // restore them. The write with the current term's hard state covers the whole log.
     if (write.term === term && write.upTo !== undefined) log.stableTo(write.upTo);
     if (write.snapshot !== undefined) {
       log.snapshotInstalled(write.snapshot.index);
-      leaveJointIfDue(this.#node);
+      maybeLeaveJoint(this.#raft);
     }
   }
 
   applied(index: number): void {
-    this.#node.log.appliedTo(index);
-    leaveJointIfDue(this.#node);
+    this.#raft.log.appliedTo(index);
+    maybeLeaveJoint(this.#raft);
   }
 
   compact(index: number, keep: KeptEntries): number {
-    return this.#node.log.compactTo(index, keep);
+    return this.#raft.log.compactTo(index, keep);
   }
 
   get status(): RaftStatus {
-    const { id, vote, log, isLearner, transferee, role, leader, term } = this.#node;
+    const { id, vote, log, isLearner, transferee, role, leader, term } = this.#raft;
     const { committed: commit, applied, lastIndex } = log;
     return { role, leader, term, id, vote, commit, applied, lastIndex, isLearner, transferee };
   }
 
   get term(): number {
-    return this.#node.term;
+    return this.#raft.term;
   }
 
   get leader(): bigint {
-    return this.#node.leader;
+    return this.#raft.leader;
   }
 
   get unappliedEntries(): number {
-    return this.#node.log.committed - this.#node.log.applied;
+    return this.#raft.log.committed - this.#raft.log.applied;
   }
 
   get confState(): ConfState {
-    return this.#node.tracker.confState();
+    return this.#raft.tracker.confState();
   }
 
   progress(): ReadonlyMap<bigint, ProgressView> {
-    const { role, tracker } = this.#node;
+    const { role, tracker } = this.#raft;
     if (role !== "leader") return new Map();
     return new Map(tracker.ids().map((id) => [id, tracker.progress.get(id) as ProgressView]));
   }
 
   #takeWrite(): Write | undefined {
-    const node = this.#node;
-    const { log, term, vote } = node;
+    const raft = this.#raft;
+    const { log, term, vote } = raft;
     const entries = log.takeUnwritten();
     const snapshot = log.takeSnapshot();
     const hardState = { term, vote, commit: log.committed };
-    const isTermOrVoteNew = term !== this.#handedOut.term || vote !== this.#handedOut.vote;
-    const isNew = isTermOrVoteNew || hardState.commit !== this.#handedOut.commit;
-    const mustSync = isTermOrVoteNew || entries.length > 0 || snapshot !== undefined;
-    if (!mustSync && !isNew && node.responses.length === 0) return undefined;
+    const isTermOrVoteChanged = term !== this.#prevHardState.term || vote !== this.#prevHardState.vote;
+    const isHardStateChanged = isTermOrVoteChanged || hardState.commit !== this.#prevHardState.commit;
+    const mustSync = isTermOrVoteChanged || entries.length > 0 || snapshot !== undefined;
+    if (!mustSync && !isHardStateChanged && raft.messagesAfterPersist.length === 0) return undefined;
     const write: Write = {
-      hardState: isNew ? hardState : undefined,
+      hardState: isHardStateChanged ? hardState : undefined,
       entries,
       snapshot,
       mustSync,
-      responses: node.responses,
+      responses: raft.messagesAfterPersist,
       upTo: log.isStable ? undefined : log.last,
       term,
     };
-    node.responses = [];
-    this.#handedOut = hardState;
+    raft.messagesAfterPersist = [];
+    this.#prevHardState = hardState;
     this.#outstanding.push(write);
     return write;
   }

@@ -6,7 +6,7 @@ export interface ReadRequest {
   readonly context: bigint;
 }
 
-export interface AnsweredRead extends ReadRequest {
+export interface IndexedRead extends ReadRequest {
   /** The leader's commit index when it accepted the request. */
   readonly index: number;
 }
@@ -22,7 +22,7 @@ export class ReadIndexQueue {
   readonly #limit: number;
   /** Requests received before the first commit in this term. */
   #postponed: ReadRequest[] = [];
-  #unconfirmed: AnsweredRead[] = [];
+  #unconfirmed: IndexedRead[] = [];
   /** Position of the last confirmed request. #unconfirmed[0] has the next position. */
   #confirmed = 0;
   readonly #acked = new Map<bigint, number>();
@@ -63,7 +63,7 @@ export class ReadIndexQueue {
   }
 
   /** Removes and returns the requests that a quorum has confirmed, oldest first. */
-  takeConfirmed(voters: JointVoters): readonly AnsweredRead[] {
+  takeConfirmed(voters: JointVoters): readonly IndexedRead[] {
     if (this.#unconfirmed.length === 0) return [];
     const confirmed = committedIndex(voters, (id) => this.#acked.get(id));
     if (confirmed <= this.#confirmed) return [];

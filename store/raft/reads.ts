@@ -1,42 +1,42 @@
 import type { ReadIndexMessage } from "./message.ts";
 import type { RaftNode } from "./raft-node.ts";
-import type { AnsweredRead, ReadRequest } from "./read-index.ts";
+import type { IndexedRead, ReadRequest } from "./read-index.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
 /** Queues a ReadIndex request on the leader (thesis §6.4). Returns false if the queue is full. */
-export function askAsLeader(node: RaftNode, request: ReadRequest): boolean {
-  if (node.reads.isFull) return false;
-  const commit = node.knownCommit;
-  node.reads.add(request, commit);
-  if (commit !== undefined) confirmReads(node);
+export function addReadRequest(raft: RaftNode, request: ReadRequest): boolean {
+  if (raft.reads.isFull) return false;
+  const commit = raft.commitInCurrentTerm;
+  raft.reads.add(request, commit);
+  if (commit !== undefined) confirmReads(raft);
   return true;
 }
 
 /** Drops the request if the queue is full. The follower retries. */
-export function handleReadIndex(node: RaftNode, { from, context }: ReadIndexMessage): void {
-  askAsLeader(node, { from, context });
+export function handleReadIndex(raft: RaftNode, { from, context }: ReadIndexMessage): void {
+  addReadRequest(raft, { from, context });
 }
 
 /** Starts confirming the reads that were waiting for the first commit in this term. */
-export function releasePostponedReads(node: RaftNode): void {
-  const commit = node.knownCommit;
-  if (commit === undefined || !node.reads.hasPostponed) return;
-  node.reads.releasePostponed(commit);
-  confirmReads(node);
+export function releasePostponedReads(raft: RaftNode): void {
+  const commit = raft.commitInCurrentTerm;
+  if (commit === undefined || !raft.reads.hasPostponed) return;
+  raft.reads.releasePostponed(commit);
+  confirmReads(raft);
 }
 
-export function answerConfirmed(node: RaftNode): void {
-  for (const read of node.reads.takeConfirmed(node.tracker.config.voters)) answer(node, read);
+export function respondToConfirmedReads(raft: RaftNode): void {
+  for (const read of raft.reads.takeConfirmed(raft.tracker.config.voters)) respondToRead(raft, read);
 }
 
 /** Counts the leader's own acknowledgement, and sends heartbeats unless that is already a quorum. */
-function confirmReads(node: RaftNode): void {
-  node.reads.acknowledge(node.id, node.reads.position);
-  answerConfirmed(node);
-  if (node.reads.position > 0) broadcastHeartbeat(node);
+function confirmReads(raft: RaftNode): void {
+  raft.reads.acknowledge(raft.id, raft.reads.position);
+  respondToConfirmedReads(raft);
+  if (raft.reads.position > 0) broadcastHeartbeat(raft);
 }
 
-function answer(node: RaftNode, { from, context, index }: AnsweredRead): void {
-  if (from === node.id) node.readStates.push({ index, context });
-  else node.send({ kind: "readIndexResponse", to: from, context, index });
+function respondToRead(raft: RaftNode, { from, context, index }: IndexedRead): void {
+  if (from === raft.id) raft.readStates.push({ index, context });
+  else raft.send({ kind: "readIndexResponse", to: from, context, index });
 }

@@ -1,59 +1,59 @@
-import { bytesOf } from "./entry-bytes.ts";
+import { payloadSize } from "./entry-bytes.ts";
 import type { RaftNode } from "./raft-node.ts";
 
 /** Sends an append, possibly empty, to every follower that isn't paused. */
-export function broadcastAppend(node: RaftNode): void {
-  const { progress } = node.tracker;
-  if (progress.size === 1 && progress.has(node.id)) return;
-  for (const id of node.tracker.ids()) if (id !== node.id) sendAppend(node, id);
+export function broadcastAppend(raft: RaftNode): void {
+  const { progress } = raft.tracker;
+  if (progress.size === 1 && progress.has(raft.id)) return;
+  for (const id of raft.tracker.ids()) if (id !== raft.id) sendAppend(raft, id);
 }
 
 /** Like broadcastAppend, but skips followers that have no entries to receive. */
-export function broadcastNews(node: RaftNode): void {
-  for (const id of node.tracker.ids()) if (id !== node.id) sendAppend(node, id, { evenIfEmpty: false });
+export function broadcastPendingEntries(raft: RaftNode): void {
+  for (const id of raft.tracker.ids()) if (id !== raft.id) sendAppend(raft, id, { sendIfEmpty: false });
 }
 
-export function broadcastHeartbeat(node: RaftNode): void {
-  for (const id of node.tracker.ids()) if (id !== node.id) sendHeartbeat(node, id);
+export function broadcastHeartbeat(raft: RaftNode): void {
+  for (const id of raft.tracker.ids()) if (id !== raft.id) sendHeartbeat(raft, id);
 }
 
 /**
  * Sends the entries starting at the follower's `next`, or a snapshot if they are compacted. Returns whether a message
  * was sent.
  */
-export function sendAppend(node: RaftNode, to: bigint, { evenIfEmpty } = { evenIfEmpty: true }): boolean {
-  const progress = node.tracker.progress.get(to);
+export function sendAppend(raft: RaftNode, to: bigint, { sendIfEmpty } = { sendIfEmpty: true }): boolean {
+  const progress = raft.tracker.progress.get(to);
   if (progress === undefined || progress.isPaused) return false;
-  const { log } = node;
+  const { log } = raft;
   const previous = progress.next - 1;
   const term = log.term(previous);
-  if (term === undefined) return sendSnapshot(node, to);
+  if (term === undefined) return sendSnapshot(raft, to);
   // Send an empty append even if the window is full. Otherwise losing all in-flight appends would stall replication.
   const isFull = progress.state === "replicate" && progress.inflights.isFull;
-  const entries = isFull ? [] : log.entriesFrom(progress.next, node.options.limits.appendBytes);
-  if (entries.length === 0 && !evenIfEmpty) return false;
-  node.send({ kind: "append", to, prev: { term, index: previous }, entries, commit: log.committed });
-  progress.sentEntries(entries.length, bytesOf(entries));
+  const entries = isFull ? [] : log.entriesFrom(progress.next, raft.options.limits.appendBytes);
+  if (entries.length === 0 && !sendIfEmpty) return false;
+  raft.send({ kind: "append", to, prev: { term, index: previous }, entries, commit: log.committed });
+  progress.sentEntries(entries.length, payloadSize(entries));
   progress.sentCommit(log.committed);
   return true;
 }
 
 /** Skips inactive followers, because snapshots are expensive. */
-function sendSnapshot(node: RaftNode, to: bigint): boolean {
-  const progress = node.tracker.progress.get(to);
+function sendSnapshot(raft: RaftNode, to: bigint): boolean {
+  const progress = raft.tracker.progress.get(to);
   if (progress === undefined || !progress.recentActive) return false;
-  const snapshot = node.options.snapshot();
+  const snapshot = raft.options.snapshot();
   if (snapshot === undefined) return false;
   progress.becomeSnapshot(snapshot.index);
-  node.send({ kind: "snapshot", to, snapshot });
+  raft.send({ kind: "snapshot", to, snapshot });
   return true;
 }
 
 /** Caps the commit index at `match`, because the follower's log may diverge after that. */
-function sendHeartbeat(node: RaftNode, to: bigint): void {
-  const progress = node.tracker.progress.get(to);
+function sendHeartbeat(raft: RaftNode, to: bigint): void {
+  const progress = raft.tracker.progress.get(to);
   if (progress === undefined) return;
-  const commit = Math.min(progress.match, node.log.committed);
-  node.send({ kind: "heartbeat", to, commit, readPosition: node.reads.position });
+  const commit = Math.min(progress.match, raft.log.committed);
+  raft.send({ kind: "heartbeat", to, commit, readPosition: raft.reads.position });
   progress.sentCommit(commit);
 }

@@ -1,5 +1,5 @@
 import { handleTimeoutNow, handleVote, handleVoteResponse } from "./election.ts";
-import { handleAppend, handleHeartbeat, handleSnapshot, hearLeader } from "./follower.ts";
+import { acceptLeader, handleAppendEntries, handleHeartbeat, handleSnapshot } from "./follower.ts";
 import { handleAppendResponse, handleHeartbeatResponse, handleTransferLeader } from "./leader.ts";
 import type { AppendMessage, HeartbeatMessage, Message, SnapshotMessage } from "./message.ts";
 import { handlePropose } from "./proposals.ts";
@@ -8,12 +8,12 @@ import { handleReadIndex } from "./reads.ts";
 import { NONE } from "./types.ts";
 
 /** Handles an incoming message: first its term (Raft §5.1), then its kind. */
-export function step(node: RaftNode, message: Message): void {
+export function step(raft: RaftNode, message: Message): void {
   // Drop responses from non-members, whose term could depose the leader. Accept their requests, because the local
   // configuration may be the outdated one.
-  if (isResponse(message) && !node.tracker.progress.has(message.from)) return;
-  if (message.term < node.term) answerPast(node, message);
-  else if (message.term === node.term || adopts(node, message)) take(node, message);
+  if (isResponse(message) && !raft.tracker.progress.has(message.from)) return;
+  if (message.term < raft.term) handleStaleTerm(raft, message);
+  else if (message.term === raft.term || handleHigherTerm(raft, message)) dispatch(raft, message);
 }
 
 function isResponse({ kind }: Message): boolean {
@@ -30,80 +30,83 @@ function isResponse({ kind }: Message): boolean {
 }
 
 /** Ignores a message from an earlier term, except where the sender needs to learn the current term. */
-function answerPast(node: RaftNode, message: Message): void {
-  const { preVote, checkQuorum } = node.options.policy;
+function handleStaleTerm(raft: RaftNode, message: Message): void {
+  const { preVote, checkQuorum } = raft.options.policy;
   if (message.kind === "append" || message.kind === "heartbeat") {
     // With PreVote or CheckQuorum, this member's vote requests don't advance the others' terms, so it would be stuck
     // ahead of the leader. Respond with the higher term to make the leader step down.
     if (!preVote && !checkQuorum) return;
-    node.respond({ kind: "appendResponse", to: message.from, reject: false, index: 0 });
+    raft.sendAfterPersist({ kind: "appendResponse", to: message.from, reject: false, index: 0 });
   } else if (message.kind === "preVote") {
     // Reject explicitly. Otherwise a member with the longer log and one with the higher term would deadlock.
-    node.respond({ kind: "preVoteResponse", to: message.from, reject: true });
+    raft.sendAfterPersist({ kind: "preVoteResponse", to: message.from, reject: true });
   }
 }
 
 /** Becomes a follower in the message's term, with the exceptions below. Returns false to drop the message. */
-function adopts(node: RaftNode, message: Message): boolean {
+function handleHigherTerm(raft: RaftNode, message: Message): boolean {
   const { kind, from, term } = message;
   if (kind === "vote" || kind === "preVote") {
     // Ignore vote requests while the leader is live, so a removed member can't disrupt it (thesis §4.2.3).
-    const hearsLeader = node.leader !== NONE && node.electionElapsed < node.options.limits.electionTicks;
-    if (node.options.policy.checkQuorum && hearsLeader && !message.isTransfer) return false;
+    const inLease = raft.leader !== NONE && raft.electionElapsed < raft.options.limits.electionTicks;
+    if (raft.options.policy.checkQuorum && inLease && !message.isTransfer) return false;
   }
   // PreVote requests and grants don't advance the term (thesis §9.6). A rejection carries the voter's real term.
   if (kind === "preVote" || (kind === "preVoteResponse" && !message.reject)) return true;
   const isFromLeader = kind === "append" || kind === "heartbeat" || kind === "snapshot";
-  node.becomeFollower(term, isFromLeader ? from : NONE);
+  raft.becomeFollower(term, isFromLeader ? from : NONE);
   return true;
 }
 
-function take(node: RaftNode, message: Message): void {
+function dispatch(raft: RaftNode, message: Message): void {
   const { kind } = message;
   switch (kind) {
     case "vote":
     case "preVote":
-      handleVote(node, message);
+      handleVote(raft, message);
       break;
     case "voteResponse":
     case "preVoteResponse":
-      if (node.role === "candidate" || node.role === "preCandidate") handleVoteResponse(node, message);
+      if (raft.role === "candidate" || raft.role === "preCandidate") handleVoteResponse(raft, message);
       break;
     case "append":
     case "heartbeat":
     case "snapshot":
       // There is at most one leader per term (Raft §5.2), so a leader ignores these.
-      if (node.role !== "leader") takeFromLeader(node, message);
+      if (raft.role !== "leader") handleLeaderMessage(raft, message);
       break;
     case "timeoutNow":
-      if (node.role === "follower") handleTimeoutNow(node);
+      if (raft.role === "follower") handleTimeoutNow(raft);
       break;
     case "readIndexResponse":
-      if (node.role !== "leader") node.readStates.push({ index: message.index, context: message.context });
+      if (raft.role !== "leader") raft.readStates.push({ index: message.index, context: message.context });
       break;
     case "appendResponse":
-      if (node.role === "leader") handleAppendResponse(node, message);
+      if (raft.role === "leader") handleAppendResponse(raft, message);
       break;
     case "heartbeatResponse":
-      if (node.role === "leader") handleHeartbeatResponse(node, message);
+      if (raft.role === "leader") handleHeartbeatResponse(raft, message);
       break;
     case "propose":
-      if (node.role === "leader") handlePropose(node, message);
+      if (raft.role === "leader") handlePropose(raft, message);
       break;
     case "readIndex":
-      if (node.role === "leader") handleReadIndex(node, message);
+      if (raft.role === "leader") handleReadIndex(raft, message);
       break;
     case "transferLeader":
-      if (node.role === "leader") handleTransferLeader(node, message.transferee);
+      if (raft.role === "leader") handleTransferLeader(raft, message.transferee);
       break;
     default:
       kind satisfies never;
   }
 }
 
-function takeFromLeader(node: RaftNode, message: AppendMessage | HeartbeatMessage | SnapshotMessage): void {
-  hearLeader(node, message.from);
-  if (message.kind === "append") handleAppend(node, message);
-  else if (message.kind === "heartbeat") handleHeartbeat(node, message);
-  else handleSnapshot(node, message);
+function handleLeaderMessage(
+  raft: RaftNode,
+  message: AppendMessage | HeartbeatMessage | SnapshotMessage,
+): void {
+  acceptLeader(raft, message.from);
+  if (message.kind === "append") handleAppendEntries(raft, message);
+  else if (message.kind === "heartbeat") handleHeartbeat(raft, message);
+  else handleSnapshot(raft, message);
 }

@@ -94,7 +94,7 @@ export class ProgressTracker {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
-  tally(): VoteTally {
+  tallyVotes(): VoteTally {
     let granted = 0;
     let rejected = 0;
     for (const [id, progress] of this.progress) {

@@ -219,7 +219,7 @@ export interface RaftPolicy {
   /** Check configuration changes when they are proposed. */
   readonly validateConfChanges: boolean;
   /** Not in etcd: all proposals in one Ready share an append and an acknowledgement. */
-  readonly gatherProposals?: boolean;
+  readonly batchProposals?: boolean;
 }
 
 export interface RaftStatus extends SoftState {

@@ -6,7 +6,7 @@ import type { Random } from "../../base/random.ts";
 import type { PeerHandler, PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";
 import { idText } from "../raft/id-text.ts";
-import { Raft } from "../raft/raft.ts";
+import { RawNode } from "../raft/raft.ts";
 import {
   type Entry,
   NONE,
@@ -31,7 +31,7 @@ const POLICY: RaftPolicy = {
   checkQuorum: true,
   stepDownOnRemoval: false,
   validateConfChanges: true,
-  gatherProposals: true,
+  batchProposals: true,
 };
 
 export interface ReplicaOptions<State extends DrivenState> {
@@ -72,7 +72,7 @@ export interface ReplicaOptions<State extends DrivenState> {
 
 export type CreateCore = (start: RaftStart, options: RaftOptions) => RaftCore;
 
-const createRaft: CreateCore = (start, options) => new Raft(start, options);
+const createRaft: CreateCore = (start, options) => new RawNode(start, options);
 
 /**
  * Opens the WAL and starts a member. For a sole voter, waits until it is the leader and has applied its whole log. With

@@ -1,6 +1,6 @@
 import { decodeConfChange } from "../../store/raft/conf-change.ts";
 import type { Message } from "../../store/raft/message.ts";
-import { Raft } from "../../store/raft/raft.ts";
+import { RawNode } from "../../store/raft/raft.ts";
 import type {
   ConfState,
   Entry,
@@ -37,7 +37,7 @@ export class RaftMember {
   readonly id: bigint;
   readonly disk: MemberDisk;
   readonly readStates: ReadState[] = [];
-  core: Raft;
+  core: RawNode;
   /** Writes wait for {@link flush}. */
   isDiskSlow = false;
   /** Committed entries wait for {@link applyAll}. */
@@ -111,8 +111,8 @@ export class RaftMember {
     return this.disk.entries.map(({ term }) => term);
   }
 
-  #start(): Raft {
-    return new Raft({ id: this.id, ...this.disk, entries: [...this.disk.entries] }, this.#options);
+  #start(): RawNode {
+    return new RawNode({ id: this.id, ...this.disk, entries: [...this.disk.entries] }, this.#options);
   }
 
   #persist(write: Write): void {

@@ -1,7 +1,7 @@
 import { errorCode } from "../../../base/errors.ts";
 import { decodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { Message } from "../../../store/raft/message.ts";
-import { Raft } from "../../../store/raft/raft.ts";
+import { RawNode } from "../../../store/raft/raft.ts";
 import type {
   ConfState,
   Entry,
@@ -62,14 +62,14 @@ export class CoreMember {
     this.#values = [...disk.snapshot.values];
     this.#applied = disk.snapshot.meta;
     const start = disk.start(id);
-    const raft = new Raft(start, {
+    const raft = new RawNode(start, {
       limits: options.limits,
       policy: {
         preVote: true,
         checkQuorum: true,
         stepDownOnRemoval: false,
         validateConfChanges: true,
-        gatherProposals: true,
+        batchProposals: true,
       },
       random: chance.fork(),
       snapshot: () => this.disk.snapshot.meta,

@@ -37,7 +37,7 @@ export const MUTATIONS = {
 
 /** A core hides its node. Each leader shows it by `respond()`, when it acknowledges the entry that opens its term. */
 function countsReplicasOfAnyTerm(): Disposable {
-  const { respond } = RaftNode.prototype;
+  const { sendAfterPersist: respond } = RaftNode.prototype;
   return replaceMethod(RaftNode.prototype, "respond", function (this: RaftNode, message) {
     this.tracker.committed = () => {
       const index = ProgressTracker.prototype.committed.call(this.tracker);

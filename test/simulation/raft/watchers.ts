@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import type { Applied, OpenedStateMachine, StateMachine } from "../../../store/apply/types.ts";
 import type { Backend } from "../../../store/backend/port.ts";
-import { Raft } from "../../../store/raft/raft.ts";
+import { RawNode } from "../../../store/raft/raft.ts";
 import type { Entry, RaftCore } from "../../../store/raft/types.ts";
 import type { CreateCore } from "../../../store/replica/open-replica.ts";
 import type { WatchHub, WatchOutput } from "../../../store/watch/types.ts";
@@ -56,7 +56,7 @@ export class Watchers {
 
   readonly createCore: CreateCore = (start, options) => {
     const { invariants, mutation } = this.#parts;
-    const raft = new Raft(start, options);
+    const raft = new RawNode(start, options);
     return new ObservedCore(mutation.core?.(raft) ?? raft, start, invariants);
   };
 

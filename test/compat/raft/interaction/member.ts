@@ -1,7 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import { decodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Message } from "../../../../store/raft/message.ts";
-import { Raft } from "../../../../store/raft/raft.ts";
+import { RawNode } from "../../../../store/raft/raft.ts";
 import type {
   Entry,
   HardState,
@@ -65,7 +65,7 @@ export class Member {
     this.#history = [start];
     const { hardState, ...rest } = raftStart(id, start);
     this.#hardState = hardState;
-    this.core = new Raft({ hardState, ...rest }, { ...options, snapshot: () => this.snapshot });
+    this.core = new RawNode({ hardState, ...rest }, { ...options, snapshot: () => this.snapshot });
   }
 
   get snapshot(): SnapshotMeta {

@@ -144,15 +144,15 @@ suite("RaftLog: a leader's entries", () => {
       { index: 2, term: 3 },
     ]) {
       const log = made();
-      assert.equal(log.appendBehind(prev, entries(prev.index + 1, prev.index + 1, 4)), undefined);
+      assert.equal(log.maybeAppend(prev, entries(prev.index + 1, prev.index + 1, 4)), undefined);
       assert.deepEqual(terms(log), [1, 1, 3, 3]);
     }
   });
 
   test("appendBehind() keeps what is there already, and what a late message does not know of", () => {
     const log = made();
-    assert.equal(log.appendBehind({ index: 2, term: 1 }, entries(3, 3, 3)), 3);
-    assert.equal(log.appendBehind({ index: 2, term: 1 }, []), 2);
+    assert.equal(log.maybeAppend({ index: 2, term: 1 }, entries(3, 3, 3)), 3);
+    assert.equal(log.maybeAppend({ index: 2, term: 1 }, []), 2);
     assert.deepEqual(terms(log), [1, 1, 3, 3]);
     assert.deepEqual(log.takeUnwritten(), [], "nothing is written again");
   });
@@ -160,17 +160,17 @@ suite("RaftLog: a leader's entries", () => {
   test("appendBehind() writes from the first entry on that differs", () => {
     const log = made();
     const news = [entry(3, 3), entry(4, 4), entry(5, 4)];
-    assert.equal(log.appendBehind({ index: 2, term: 1 }, news), 5);
+    assert.equal(log.maybeAppend({ index: 2, term: 1 }, news), 5);
     assert.deepEqual(terms(log), [1, 1, 3, 4, 4]);
     assert.deepEqual(indexes(log.takeUnwritten()), [4, 5]);
   });
 
   test("lastPossibleMatch() passes over entries of terms that are too new", () => {
     const log = appliedLog([entry(1, 1), entry(2, 2), ...entries(3, 5, 5), entry(6, 6)], 0);
-    assert.deepEqual(log.lastPossibleMatch(6, 9), { index: 6, term: 6 });
-    assert.deepEqual(log.lastPossibleMatch(6, 5), { index: 5, term: 5 });
-    assert.deepEqual(log.lastPossibleMatch(6, 4), { index: 2, term: 2 });
-    assert.deepEqual(log.lastPossibleMatch(1, 0), { index: 0, term: 0 });
+    assert.deepEqual(log.findConflictByTerm(6, 9), { index: 6, term: 6 });
+    assert.deepEqual(log.findConflictByTerm(6, 5), { index: 5, term: 5 });
+    assert.deepEqual(log.findConflictByTerm(6, 4), { index: 2, term: 2 });
+    assert.deepEqual(log.findConflictByTerm(1, 0), { index: 0, term: 0 });
   });
 
   test("lastPossibleMatch() ends where the log is forgotten", () => {
@@ -180,7 +180,7 @@ suite("RaftLog: a leader's entries", () => {
       compacted: { index: 3, term: 7 },
       applied: 3,
     });
-    assert.deepEqual(log.lastPossibleMatch(5, 2), { index: 2, term: 0 });
+    assert.deepEqual(log.findConflictByTerm(5, 2), { index: 2, term: 0 });
   });
 
   test("isUpToDate() compares last terms, then lengths (Raft §5.4.1)", () => {

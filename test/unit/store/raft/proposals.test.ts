@@ -170,7 +170,7 @@ suite("Raft: gathered proposals", () => {
   const TEXTS = ["aaaa", "bbbb", "cccc"];
 
   function gathered(limits: Partial<RaftLimits> = {}): RaftNetwork {
-    const network = new RaftNetwork({ voters: THREE, limits, policy: { gatherProposals: true } });
+    const network = new RaftNetwork({ voters: THREE, limits, policy: { batchProposals: true } });
     network.elect(1n);
     network.settle();
     for (const text of TEXTS) network.member(1n).core.propose(Buffer.from(text));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import type { Message } from "../../../../store/raft/message.ts";
-import { Raft } from "../../../../store/raft/raft.ts";
+import { RawNode } from "../../../../store/raft/raft.ts";
 import type { RaftLimits, RaftStart, Ready, Write } from "../../../../store/raft/types.ts";
 import { entriesOf, LIMITS } from "../../../support/raft-network.ts";
 
@@ -25,8 +25,8 @@ const NEW: RaftStart = {
 
 const POLICY = { preVote: false, checkQuorum: true, stepDownOnRemoval: true, validateConfChanges: true };
 
-function raft(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}): Raft {
-  return new Raft(
+function raft(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}): RawNode {
+  return new RawNode(
     { ...NEW, ...start },
     {
       limits: { ...LIMITS, ...limits },
@@ -38,31 +38,31 @@ function raft(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}):
 }
 
 /** One of three, with entries of these terms. */
-function follower(terms: readonly number[], start: Partial<RaftStart> = {}): Raft {
+function follower(terms: readonly number[], start: Partial<RaftStart> = {}): RawNode {
   const hardState = { term: terms.at(-1) ?? 0, vote: 0n, commit: 0 };
   return raft({ confState: confStateOf([1n, 2n, 3n]), entries: entriesOf(terms), hardState, ...start });
 }
 
-function take(core: Raft): Ready {
+function take(core: RawNode): Ready {
   const ready = core.ready();
   assert.ok(ready !== undefined, "there is work");
   return ready;
 }
 
-function takeWrite(core: Raft): Ready & { readonly write: Write } {
+function takeWrite(core: RawNode): Ready & { readonly write: Write } {
   const ready = take(core);
   assert.ok(ready.write !== undefined, "there is something to write");
   return { ...ready, write: ready.write };
 }
 
 /** As a driver does whose disk has it now. */
-function persist(core: Raft, write: Write): void {
+function persist(core: RawNode, write: Write): void {
   for (const message of write.responses) if (message.to === core.status.id) core.step(message);
   core.persisted(write);
 }
 
 /** Does all the work there is, with an instant disk. Returns the indexes applied. */
-function settle(core: Raft): number[] {
+function settle(core: RawNode): number[] {
   const applied: number[] = [];
   for (let ready = core.ready(); ready !== undefined; ready = core.ready()) {
     if (ready.write !== undefined) persist(core, ready.write);
@@ -74,7 +74,7 @@ function settle(core: Raft): number[] {
   return applied;
 }
 
-function leader(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}): Raft {
+function leader(start: Partial<RaftStart> = {}, limits: Partial<RaftLimits> = {}): RawNode {
   const core = raft(start, limits);
   core.tick();
   settle(core);

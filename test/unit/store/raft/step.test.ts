@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import { Raft } from "../../../../store/raft/raft.ts";
+import { RawNode } from "../../../../store/raft/raft.ts";
 
 const STRANGER = 9n;
 
-function loneLeader(): Raft {
-  const core = new Raft(
+function loneLeader(): RawNode {
+  const core = new RawNode(
     {
       id: 1n,
       confState: { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },

@@ -85,20 +85,20 @@ suite("ProgressTracker", () => {
     tracker.recordVote(1n, true);
     tracker.recordVote(1n, false);
     tracker.recordVote(2n, false);
-    assert.deepEqual(tracker.tally(), { granted: 1, rejected: 1, result: "pending" });
+    assert.deepEqual(tracker.tallyVotes(), { granted: 1, rejected: 1, result: "pending" });
     tracker.recordVote(3n, true);
-    assert.deepEqual(tracker.tally(), { granted: 2, rejected: 1, result: "won" });
+    assert.deepEqual(tracker.tallyVotes(), { granted: 2, rejected: 1, result: "won" });
     assert.deepEqual([...tracker.votes.keys()], [1n, 2n, 3n]);
     tracker.resetVotes();
-    assert.deepEqual(tracker.tally(), { granted: 0, rejected: 0, result: "pending" });
+    assert.deepEqual(tracker.tallyVotes(), { granted: 0, rejected: 0, result: "pending" });
   });
 
   test("tally() counts no answers of learners and strangers", () => {
     const tracker = trackerOf({ voters: [1n], learners: [2n] });
     tracker.recordVote(2n, true);
     tracker.recordVote(7n, true);
-    assert.deepEqual(tracker.tally(), { granted: 0, rejected: 0, result: "pending" });
+    assert.deepEqual(tracker.tallyVotes(), { granted: 0, rejected: 0, result: "pending" });
     tracker.recordVote(1n, false);
-    assert.deepEqual(tracker.tally(), { granted: 0, rejected: 1, result: "lost" });
+    assert.deepEqual(tracker.tallyVotes(), { granted: 0, rejected: 1, result: "lost" });
   });
 });
