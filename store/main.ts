@@ -17,7 +17,7 @@ import { NONE } from "./raft/types.ts";
 import type { ConsoleChildOptions } from "./server/console/console-child.ts";
 import { StoreServer } from "./server/store-server.ts";
 import type { BoundAddress } from "./server/transport/client-listeners.ts";
-import { warnIfOpenToAll } from "./server/transport/insecure-warning.ts";
+import { warnIfInsecure } from "./server/transport/insecure-warning.ts";
 import { ETCD_API_VERSION } from "./server/version.ts";
 import { YoungGeneration } from "./server/young-generation.ts";
 
@@ -63,7 +63,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
   const stopping = new AbortController();
   void stop.then(() => stopping.abort());
   const removed = Promise.withResolvers<void>();
-  const onFatal = (error: unknown) => dieOf(error, logger);
+  const onFatal = (error: unknown) => exitOnFatal(error, logger);
   process.once("uncaughtException", onFatal);
   const ended = new AbortController();
   const young = new YoungGeneration({
@@ -93,7 +93,7 @@ async function run({ settings, warnings }: Run): Promise<number> {
     void readyWithoutLeader(systemd, server, ended.signal);
     const isReady = await Promise.race([end, server.serving().then(() => true as const)]);
     if (isReady === true) {
-      warnIfOpenToAll(settings, { hasLogins: server.replica.state.auth.isEnabled, logger });
+      warnIfInsecure(settings, { hasLogins: server.replica.state.auth.isEnabled, logger });
       logReady(logger, bound, server);
       systemd.ready(() => statusLine(server));
     }
@@ -162,7 +162,7 @@ function stopRequest(logger: Logger): Promise<void> {
 }
 
 /** Exits without flushing: acknowledged writes are already durable, and the in-memory state can't be trusted. */
-function dieOf(error: unknown, logger: Logger): never {
+function exitOnFatal(error: unknown, logger: Logger): never {
   const stack = error instanceof Error ? error.stack : undefined;
   logger.fatal({ reason: errorMessage(error), stack }, "ending: a write to the disk failed, or a bug");
   process.exit(1);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Session } from "../cli/session.ts";
-import { DEFAULT_TTL_SECONDS, holdUntilStopped, takeTurn } from "../concurrency/acquire.ts";
+import { DEFAULT_TTL_SECONDS, holdUntilStopped, withAcquired } from "../concurrency/acquire.ts";
 import { leaders } from "../concurrency/queue.ts";
 import { UsageError } from "../errors.ts";
 
@@ -24,7 +24,7 @@ export function addElect(program: Command, session: Session): void {
     if (proposal !== undefined && listen) throw new UsageError("proposal given but -l is set");
     if (proposal === undefined) return observe(session, name);
     const write = session.writer("get");
-    await takeTurn(
+    await withAcquired(
       session,
       { name, value: proposal, ttlSeconds: DEFAULT_TTL_SECONDS, whenLost: EXPIRED },
       (turn) => {

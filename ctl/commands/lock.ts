@@ -1,7 +1,12 @@
 import type { Command } from "commander";
 import { countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { DEFAULT_TTL_SECONDS, holdUntilStopped, type Turn, takeTurn } from "../concurrency/acquire.ts";
+import {
+  type Acquired,
+  DEFAULT_TTL_SECONDS,
+  holdUntilStopped,
+  withAcquired,
+} from "../concurrency/acquire.ts";
 import { runCommand } from "../concurrency/run-command.ts";
 import { UsageError } from "../errors.ts";
 
@@ -27,9 +32,10 @@ export function addLock(program: Command, session: Session): void {
     const { ttl } = command.opts<{ readonly ttl: number }>();
     const ttlSeconds = ttl > 0 ? ttl : DEFAULT_TTL_SECONDS;
     const candidate = { name, value: "", ttlSeconds, whenLost: "mutex: session is expired" };
-    if (words.length > 0) return takeTurn(session, candidate, (turn) => runWhileHeld(session, turn, words));
+    if (words.length > 0)
+      return withAcquired(session, candidate, (turn) => runWhileHeld(session, turn, words));
     const write = session.writer("get");
-    await takeTurn(session, candidate, (turn) => {
+    await withAcquired(session, candidate, (turn) => {
       write(turn.own, { valueOnly: false });
       return holdUntilStopped(session, turn, EXPIRED);
     });
@@ -37,7 +43,11 @@ export function addLock(program: Command, session: Session): void {
 }
 
 /** Keeps waiting after a signal to logctl, because the lock must outlast the command. */
-async function runWhileHeld(session: Session, { own, lost }: Turn, words: readonly string[]): Promise<void> {
+async function runWhileHeld(
+  session: Session,
+  { own, lost }: Acquired,
+  words: readonly string[],
+): Promise<void> {
   const env = {
     ...session.io.env,
     ETCD_LOCK_KEY: own.kvs[0]?.key.toString(),

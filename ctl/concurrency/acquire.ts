@@ -3,8 +3,8 @@ import { systemClock } from "../../base/async/clock.ts";
 import type { RangeResult } from "../../store/client/types.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, printedError } from "../errors.ts";
-import { KeptLease } from "./lease-session.ts";
-import { waitForTurn } from "./queue.ts";
+import { LeaseSession } from "./lease-session.ts";
+import { acquire } from "./queue.ts";
 
 /** The default session TTL of etcd's clients. */
 export const DEFAULT_TTL_SECONDS = 60;
@@ -17,7 +17,7 @@ export interface Candidate {
   readonly whenLost: string;
 }
 
-export interface Turn {
+export interface Acquired {
   /** Our key, as read on acquisition. */
   readonly own: RangeResult;
   /** Aborted when the lease is lost, so that someone else may be the owner. */
@@ -25,18 +25,21 @@ export interface Turn {
 }
 
 /** Acquires a lock or wins an election, runs `act`, and always releases afterwards. */
-export async function takeTurn(
+export async function withAcquired(
   session: Session,
   candidate: Candidate,
-  act: (turn: Turn) => Promise<void>,
+  act: (acquired: Acquired) => Promise<void>,
 ): Promise<void> {
   const { name, value, ttlSeconds } = candidate;
   const client = await session.client();
-  const lease = await KeptLease.grant({ client, clock: systemClock }, { ttlSeconds, signal: session.signal });
+  const lease = await LeaseSession.grant(
+    { client, clock: systemClock },
+    { ttlSeconds, signal: session.signal },
+  );
   const { lost } = lease;
   try {
     const signal = AbortSignal.any([session.signal, lost]);
-    const own = await waitForTurn({ client, name }, { lease: lease.id, value, signal }).catch((error) => {
+    const own = await acquire({ client, name }, { lease: lease.id, value, signal }).catch((error) => {
       if (!signal.aborted) throw error;
     });
     if (own === undefined && session.signal.aborted) {
@@ -58,7 +61,11 @@ export async function takeTurn(
 }
 
 /** Resolves when the command is interrupted. Throws CommandFailed with `whenLost` if the lease is lost first. */
-export async function holdUntilStopped(session: Session, { lost }: Turn, whenLost: string): Promise<void> {
+export async function holdUntilStopped(
+  session: Session,
+  { lost }: Acquired,
+  whenLost: string,
+): Promise<void> {
   const either = AbortSignal.any([session.signal, lost]);
   if (!either.aborted) await once(either, "abort");
   if (!session.signal.aborted) throw new CommandFailed(whenLost);

@@ -15,7 +15,7 @@ const RETRY_MS = 200;
  * A lease that is renewed every third of its TTL, like etcd's concurrency.Session. It is lost when the store says so,
  * or when no renewal is confirmed for a full TTL, because someone else may hold the lock by then.
  */
-export class KeptLease {
+export class LeaseSession {
   readonly id: bigint;
   readonly #deps: Deps;
   readonly #lost = new AbortController();
@@ -26,11 +26,14 @@ export class KeptLease {
     this.id = id;
   }
 
-  static async grant(deps: Deps, options: CallOptions & { readonly ttlSeconds: number }): Promise<KeptLease> {
+  static async grant(
+    deps: Deps,
+    options: CallOptions & { readonly ttlSeconds: number },
+  ): Promise<LeaseSession> {
     const sentAtMs = deps.clock.monotonicMs();
     const { id, ttlSeconds } = await deps.client.leaseGrant(options.ttlSeconds, { signal: options.signal });
-    const lease = new KeptLease(deps, id);
-    lease.#keep({ ttlMs: ttlSeconds * 1000, sentAtMs }).catch((error) => lease.#lost.abort(error));
+    const lease = new LeaseSession(deps, id);
+    lease.#keepAlive({ ttlMs: ttlSeconds * 1000, sentAtMs }).catch((error) => lease.#lost.abort(error));
     return lease;
   }
 
@@ -51,7 +54,7 @@ export class KeptLease {
   }
 
   /** Measures the TTL from when a renewal was sent, the earliest time the store could have received it. */
-  async #keep(grant: { readonly ttlMs: number; readonly sentAtMs: number }): Promise<void> {
+  async #keepAlive(grant: { readonly ttlMs: number; readonly sentAtMs: number }): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#released;
     let sentAtMs: number | undefined = grant.sentAtMs;

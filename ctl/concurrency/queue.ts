@@ -12,7 +12,7 @@ export interface Queue {
 }
 
 /** Enqueues the caller and waits for all earlier waiters. Returns its key, or an empty range if the lease was lost. */
-export async function waitForTurn(
+export async function acquire(
   { client, name }: Queue,
   { lease, value, signal }: CallOptions & { readonly lease: bigint; readonly value: string },
 ): Promise<RangeResult> {

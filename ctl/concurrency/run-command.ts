@@ -9,7 +9,7 @@ export interface CommandFailure {
 
 /** etcdctl's exit code when a signal kills the command. */
 const SIGNALED = 255;
-const SIGNAL_WORDS: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
+const SIGNAL_DESCRIPTIONS: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
   SIGHUP: "hangup",
   SIGINT: "interrupt",
   SIGQUIT: "quit",
@@ -20,7 +20,7 @@ const SIGNAL_WORDS: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
   SIGALRM: "alarm clock",
   SIGTERM: "terminated",
 };
-const START_WORDS: Readonly<Record<string, string>> = {
+const ERRNO_DESCRIPTIONS: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",
   EACCES: "permission denied",
 };
@@ -41,15 +41,15 @@ export function runCommand(
     child.once("error", (error) => resolve({ exitCode: 1, message: startProblem(command, error) }));
     child.once("exit", (code, signal) => {
       if (signal !== null)
-        resolve({ exitCode: SIGNALED, message: `signal: ${SIGNAL_WORDS[signal] ?? signal}` });
+        resolve({ exitCode: SIGNALED, message: `signal: ${SIGNAL_DESCRIPTIONS[signal] ?? signal}` });
       else resolve(code === 0 ? undefined : { exitCode: code ?? 1, message: `exit status ${code}` });
     });
   }).finally(() => stop.removeEventListener("abort", terminate));
 }
 
 function startProblem(command: string, error: Error): string {
-  const words = START_WORDS[errorCode(error) ?? ""];
-  if (words !== undefined && !command.includes("/"))
+  const description = ERRNO_DESCRIPTIONS[errorCode(error) ?? ""];
+  if (description !== undefined && !command.includes("/"))
     return `exec: ${JSON.stringify(command)}: executable file not found in $PATH`;
-  return `fork/exec ${command}: ${words ?? error.message}`;
+  return `fork/exec ${command}: ${description ?? error.message}`;
 }

@@ -204,7 +204,7 @@ export class Sender implements StreamOwner {
     this.#isBlocked ||= stream.unsentBytes > 0;
     if (stream.unsentBytes === 0) {
       stream.body = undefined;
-      stream.listener?.onRoom();
+      stream.listener?.onDrain();
     } else if (this.#window === 0) {
       this.#starved ??= new Set();
       this.#starved.add(stream);

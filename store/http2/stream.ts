@@ -8,7 +8,7 @@ export interface StreamListener {
   /** Receives part of the request body. The buffer is never overwritten. */
   onData(data: Span, isLast: boolean): void;
   /** Called when all written data has been handed to the socket. */
-  onRoom(): void;
+  onDrain(): void;
   /** Called at server shutdown. The response should end soon. */
   onStop(): void;
   /** Called when the response has been sent or the stream was aborted. This is the last callback. */

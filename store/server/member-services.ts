@@ -5,9 +5,9 @@ import type { StateMachine } from "../apply/types.ts";
 import type { MemberAttributes } from "../membership/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import { MemberPromoteRequest, RangeRequest } from "../proto/gen/rpc.ts";
-import { requireRights } from "./auth/access-rules.ts";
+import { requirePermissions } from "./auth/access-rules.ts";
 import { authService } from "./auth/auth-service.ts";
-import { type AuthSetup, DEFAULT_AUTH_SETUP, memberTokens } from "./auth/auth-setup.ts";
+import { type AuthSetup, createTokenProvider, DEFAULT_AUTH_SETUP } from "./auth/auth-setup.ts";
 import { Callers } from "./auth/callers.ts";
 import { WatchGuard } from "./auth/watch-guard.ts";
 import type { OpenedMember } from "./bootstrap/open-member.ts";
@@ -17,10 +17,10 @@ import { publishAttributes } from "./cluster/publish-attributes.ts";
 import { concurrencyServices } from "./concurrency/services.ts";
 import { CompactionHashCheck } from "./corruption/compact-hash-check.ts";
 import { KvHashes } from "./corruption/kv-hashes.ts";
-import { checkCorruption, runAtLeader } from "./corruption/periodic-check.ts";
+import { checkCorruption, runOnLeader } from "./corruption/periodic-check.ts";
 import { healthService, ServingState } from "./health/health-service.ts";
 import { kvService } from "./kv/kv-service.ts";
-import { LeasesAtLeader } from "./lease/leader-leases.ts";
+import { LeaderLeases } from "./lease/leader-leases.ts";
 import { LeaseExpiry } from "./lease/lease-expiry.ts";
 import { LeaseRenewals } from "./lease/lease-renewals.ts";
 import { leaseService } from "./lease/lease-service.ts";
@@ -33,7 +33,7 @@ import { refuseLearner } from "./rpc/refuse-learner.ts";
 import { LeaderLoss, requireLeader } from "./rpc/require-leader.ts";
 import { ResponseHeaders } from "./rpc/response-header.ts";
 import type { ServiceTable } from "./rpc/service.ts";
-import { Turns } from "./rpc/time-slicer.ts";
+import { TimeSlicer } from "./rpc/time-slicer.ts";
 import { StepPump } from "./watch/step-pump.ts";
 import { watchService } from "./watch/watch-service.ts";
 
@@ -89,7 +89,7 @@ export class MemberServices implements AsyncDisposable {
   readonly calls: PeerCalls;
   readonly #catchUp: StepPump;
   readonly #state: StateMachine;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #stopping = new AbortController();
   readonly #leaderLoss: LeaderLoss;
   readonly #renewals: LeaseRenewals;
@@ -102,11 +102,11 @@ export class MemberServices implements AsyncDisposable {
     const { replica, watchHub, lessor, backend } = member;
     const { state } = replica;
     const headers = new ResponseHeaders(replica);
-    const turns = new Turns(clock, options.later);
+    const slicer = new TimeSlicer(clock, options.later);
     this.#state = state;
-    this.#turns = turns;
+    this.#slicer = slicer;
     const { signal } = this.#stopping;
-    const tokens = memberTokens(authSetup, { ...options, replica, proposals: () => this.proposals });
+    const tokens = createTokenProvider(authSetup, { ...options, replica, proposals: () => this.proposals });
     const callers = new Callers({ auth: state.auth, lessor, tokens });
     this.proposals = new Proposals({
       callers,
@@ -115,12 +115,12 @@ export class MemberServices implements AsyncDisposable {
       requestBytesMax,
       ...(options.onProposalFailed && { onFailure: options.onProposalFailed }),
     });
-    this.#catchUp = new StepPump({ turns, onError: options.onFatal, step: () => watchHub.catchUpStep() });
+    this.#catchUp = new StepPump({ slicer, onError: options.onFatal, step: () => watchHub.catchUpStep() });
     watchHub.onBehind(() => this.#catchUp.kick());
     this.calls = options.calls ?? new PeerCalls();
     const timeoutMs = options.requestTimeoutMs;
     const callLeader = createCallLeader({ ...options, replica, handle: this.calls.handle, timeoutMs });
-    const leases = new LeasesAtLeader({ replica, lessor, clock });
+    const leases = new LeaderLeases({ replica, lessor, clock });
     const queryLeader = createQueryLeader({ ...options, replica, timeoutMs });
     this.#renewals = new LeaseRenewals({ queryLeader, leases, clock, timeoutMs });
     const common = {
@@ -128,13 +128,13 @@ export class MemberServices implements AsyncDisposable {
       replica,
       lessor,
       headers,
-      turns,
+      slicer,
       askLeader: callLeader,
       callers,
       proposals: this.proposals,
     };
     const changes = new MemberChanges(common);
-    const hashes = new KvHashes(state, turns);
+    const hashes = new KvHashes(state, slicer);
     this.calls.serve({ replica, changes, leases, hashes });
     const services: ServiceTable = new Map([
       ...kvService(common),
@@ -150,7 +150,7 @@ export class MemberServices implements AsyncDisposable {
       ...clusterService({
         ...common,
         changes,
-        promoteAtLeader: (ID, promoting) =>
+        forwardPromote: (ID, promoting) =>
           callLeader({ method: PROMOTE_CALL, body: MemberPromoteRequest.encode({ ID }).finish() }, promoting),
       }),
       ...maintenanceService({
@@ -163,7 +163,7 @@ export class MemberServices implements AsyncDisposable {
       ...healthService(this.serving),
     ]);
     this.#leaderLoss = new LeaderLoss(common);
-    const checked = requireRights(services, callers);
+    const checked = requirePermissions(services, callers);
     this.table = refuseLearner(requireLeader(checked, { replica, leaderLoss: this.#leaderLoss }), replica);
     this.#expiry = new LeaseExpiry({ ...common, pauseMs: options.electionMs });
     this.#publishing = publishAttributes({ ...common, signal }).catch(options.onFatal);
@@ -171,8 +171,8 @@ export class MemberServices implements AsyncDisposable {
     const checks = { ...common, hashes, signal };
     const compactions = new CompactionHashCheck();
     this.#checking = Promise.all([
-      runAtLeader({ ...checks, periodMs: corruptCheckMs }, checkCorruption),
-      runAtLeader({ ...checks, periodMs: compactHashCheckMs }, (check) => compactions.check(check)),
+      runOnLeader({ ...checks, periodMs: corruptCheckMs }, checkCorruption),
+      runOnLeader({ ...checks, periodMs: compactHashCheckMs }, (check) => compactions.check(check)),
     ]);
   }
 
@@ -184,7 +184,7 @@ export class MemberServices implements AsyncDisposable {
     const request = RangeRequest.fromPartial({ key: FIRST_KEY, rangeEnd: FIRST_KEY, countOnly: true });
     const { signal } = new AbortController();
     try {
-      return (await this.#turns.run(this.#state.range(request), { signal })).count;
+      return (await this.#slicer.run(this.#state.range(request), { signal })).count;
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;

@@ -9,7 +9,7 @@ import { StoreError } from "../proto/errors.ts";
 import { type AuthSetup, readAuthSetup } from "./auth/auth-setup.ts";
 import { withAuthSupportCall } from "./auth/legacy-members.ts";
 import { bootstrapConfig, memberPlan } from "./bootstrap/bootstrap-config.ts";
-import { withQuickWrites } from "./bootstrap/inline-writes.ts";
+import { withInlineWrites } from "./bootstrap/inline-writes.ts";
 import { type MemberTls, openMemberTls } from "./bootstrap/member-tls.ts";
 import { type OpenedMember, openMember } from "./bootstrap/open-member.ts";
 import { checkInitialCorruption } from "./corruption/initial-check.ts";
@@ -20,7 +20,7 @@ import { StoreMetrics } from "./metrics/store-metrics.ts";
 import { type CallMember, callMember as callPlainMember } from "./peers/call-member.ts";
 import { fetchMembers, PeerCalls } from "./peers/peer-calls.ts";
 import { type BoundAddress, bind } from "./transport/client-listeners.ts";
-import { type ClientSide, clientSide } from "./transport/frontend.ts";
+import { createFrontend, type Frontend } from "./transport/frontend.ts";
 import { OwnAdapter } from "./transport/grpc/own-adapter.ts";
 import type { GrpcAdapterClass } from "./transport/grpc-adapter.ts";
 
@@ -57,7 +57,7 @@ export class StoreServer implements AsyncDisposable {
   readonly #member: OpenedMember;
   readonly #clock: Clock;
   readonly #services: MemberServices;
-  readonly #clients: ClientSide;
+  readonly #clients: Frontend;
   readonly #stopping = new AbortController();
   readonly #compacting: Promise<void>;
   #closed: Promise<void> | undefined;
@@ -99,7 +99,7 @@ export class StoreServer implements AsyncDisposable {
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
     });
-    this.#clients = clientSide({
+    this.#clients = createFrontend({
       ...options,
       flags,
       services: this.#services.table,
@@ -135,7 +135,7 @@ export class StoreServer implements AsyncDisposable {
     const bootstrap = bootstrapConfig(settings);
     const tickMs = flags["heartbeat-interval"];
     let server: StoreServer | undefined;
-    const disk = withQuickWrites(options.disk, {
+    const disk = withInlineWrites(options.disk, {
       clock,
       isAlone: () => server?.replica.state.members.length === 1,
     });

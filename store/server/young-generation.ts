@@ -1,7 +1,7 @@
 import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 
 /** This many new watch streams per period count as a connection burst. */
-const CROWD_MIN = 50;
+const BURST_STREAMS_MIN = 50;
 const PERIOD_MS = 2_000;
 
 /**
@@ -28,15 +28,15 @@ export class YoungGeneration {
   watchOpened(): void {
     this.#arrivals += 1;
     // V8 rereads this flag at every collection.
-    if (this.#arrivals === CROWD_MIN) this.#setFlag("--semi-space-growth-factor=1");
+    if (this.#arrivals === BURST_STREAMS_MIN) this.#setFlag("--semi-space-growth-factor=1");
     if (!this.#isCounting) void this.#count();
   }
 
   async #count(): Promise<void> {
     this.#isCounting = true;
-    for (let isCrowd = true; isCrowd; this.#arrivals = 0) {
+    for (let isBurst = true; isBurst; this.#arrivals = 0) {
       await sleepUnlessAborted(this.#clock, PERIOD_MS, { signal: this.#signal });
-      isCrowd = this.#arrivals >= CROWD_MIN;
+      isBurst = this.#arrivals >= BURST_STREAMS_MIN;
     }
     this.#setFlag("--semi-space-growth-factor=2");
     this.#isCounting = false;

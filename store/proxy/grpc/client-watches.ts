@@ -68,7 +68,7 @@ export class ClientWatches implements WatchClient {
         return Promise.resolve();
       },
       bytesMax: PROXY_LIMITS.clientQueueBytes,
-      onRoom: () => this.#resume(),
+      onDrain: () => this.#resume(),
     });
   }
 
@@ -111,7 +111,7 @@ export class ClientWatches implements WatchClient {
   async #read(requests: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const bytes of requests) {
       // Stop reading from a client that doesn't read its responses.
-      await this.#queue.room();
+      await this.#queue.waitForCapacity();
       if (this.#ended.signal.aborted) return;
       // Watch keys are long-lived, so copy them to avoid pinning a whole socket chunk.
       const request = decodeRequest(WatchRequest, new Uint8Array(bytes)).requestUnion;

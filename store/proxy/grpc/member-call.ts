@@ -3,7 +3,7 @@ import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { unescape as percentDecoded } from "node:querystring";
 import { GRPC_CODE, type GrpcCode } from "../../proto/errors.ts";
 import { CallError } from "../../server/rpc/service.ts";
-import { Inbox } from "../../server/transport/grpc/receive-buffer.ts";
+import { ReceiveBuffer } from "../../server/transport/grpc/receive-buffer.ts";
 import { prefixOf } from "../../server/transport/grpc/wire.ts";
 import type { Translation } from "./namespace.ts";
 
@@ -56,7 +56,7 @@ export class MemberCall {
   }
 
   /** Resolves when more can be sent or the call has ended. */
-  async room(): Promise<void> {
+  async waitForCapacity(): Promise<void> {
     if (!this.#stream.writableNeedDrain) return;
     await once(this.#stream, "drain", { signal: this.#reset.signal }).catch(() => undefined);
   }
@@ -84,18 +84,22 @@ export class MemberCall {
   /** Yields responses with backpressure. Throws CallError unless the call ends with OK. */
   async *responses(): AsyncGenerator<Uint8Array, void> {
     const { translation, responseBytesMax, onHeard } = this.#options;
-    const inbox = new Inbox({ unreadBytes: 0 });
+    const receiveBuffer = new ReceiveBuffer({ unreadBytes: 0 });
     try {
       for await (const bytes of this.#chunks()) {
         onHeard();
-        inbox.add({ bytes, start: 0, end: bytes.length });
-        while (inbox.messageBytes <= responseBytesMax && inbox.hasMessage && this.#failure === undefined) {
-          const message = inbox.take();
+        receiveBuffer.add({ bytes, start: 0, end: bytes.length });
+        while (
+          receiveBuffer.messageBytes <= responseBytesMax &&
+          receiveBuffer.hasMessage &&
+          this.#failure === undefined
+        ) {
+          const message = receiveBuffer.take();
           yield translation?.response(message) ?? message;
         }
-        if (inbox.messageBytes > responseBytesMax)
-          throw tooLarge("answer", inbox.messageBytes, responseBytesMax);
-        inbox.keep();
+        if (receiveBuffer.messageBytes > responseBytesMax)
+          throw tooLarge("answer", receiveBuffer.messageBytes, responseBytesMax);
+        receiveBuffer.keep();
       }
       const failure = this.#failure ?? failureOf(this.#status);
       if (failure !== undefined) throw failure;

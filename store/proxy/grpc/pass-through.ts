@@ -58,7 +58,7 @@ async function sendAll(
 ): Promise<void> {
   for await (const request of requests) {
     checkSize(request, limits);
-    await call.room();
+    await call.waitForCapacity();
     call.send(request);
   }
   call.endRequests();

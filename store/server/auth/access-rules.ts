@@ -14,8 +14,8 @@ import type { Callers } from "./callers.ts";
  * - calls: the handler makes local calls on the caller's behalf, and each is checked (rpc/local-calls.ts).
  * - root: the root role.
  */
-type Need = "anyone" | "token" | "user" | "keys" | "watch" | "calls" | "root";
-type Rule = Need | ((request: Uint8Array) => Need);
+type Requirement = "anyone" | "token" | "user" | "keys" | "watch" | "calls" | "root";
+type Rule = Requirement | ((request: Uint8Array) => Requirement);
 
 /** By service and method. Startup fails if a method has no rule. */
 const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
@@ -85,7 +85,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
 };
 
 /** Interceptor that enforces {@link RULES} on every call. Throws InvariantError for a method without a rule. */
-export function requireRights(table: ServiceTable, callers: Callers): ServiceTable {
+export function requirePermissions(table: ServiceTable, callers: Callers): ServiceTable {
   return new Map([...table].map(([path, handler]) => [path, checked(handler, ruleOf(path), callers)]));
 }
 
@@ -125,7 +125,7 @@ function checked(handler: Handler, rule: Rule, callers: Callers): Handler {
 interface AccessCheck {
   readonly callers: Callers;
   readonly context: CallContext;
-  readonly need: () => Need;
+  readonly need: () => Requirement;
 }
 
 /** Starts `run` in the same tick as the check, so permissions can't change in between. */

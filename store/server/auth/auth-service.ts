@@ -29,9 +29,9 @@ import type { Proposals } from "../rpc/proposals.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import type { CallContext, Handler, ServiceTable, UnaryHandler } from "../rpc/service.ts";
 import { decodeRequest } from "../rpc/service.ts";
-import { Logins, type LoginsOptions } from "./authenticator.ts";
+import { Authenticator, type AuthenticatorOptions } from "./authenticator.ts";
 import type { Callers } from "./callers.ts";
-import { refuseWithOldMembers } from "./legacy-members.ts";
+import { checkMembersSupportAuth } from "./legacy-members.ts";
 
 /** The permission that RoleGet reports for the root role, regardless of its grants. */
 const EVERYTHING: Permission = {
@@ -40,7 +40,7 @@ const EVERYTHING: Permission = {
   rangeEnd: Buffer.from([0]),
 };
 
-export interface AuthServiceOptions extends Omit<LoginsOptions, "passwords"> {
+export interface AuthServiceOptions extends Omit<AuthenticatorOptions, "passwords"> {
   readonly headers: ResponseHeaders;
   readonly proposals: Proposals;
   readonly callers: Callers;
@@ -58,15 +58,15 @@ export function authService(options: AuthServiceOptions): ServiceTable {
     AuthStatus: (_, context) => service.read(context, status),
     UserAdd: (bytes, context) => service.addUser(bytes, context),
     UserChangePassword: (bytes, context) => service.changePassword(bytes, context),
-    UserDelete: service.changing("authUserDelete", AuthUserDeleteRequest),
-    UserGrantRole: service.changing("authUserGrantRole", AuthUserGrantRoleRequest),
-    UserRevokeRole: service.changing("authUserRevokeRole", AuthUserRevokeRoleRequest),
+    UserDelete: service.changeHandler("authUserDelete", AuthUserDeleteRequest),
+    UserGrantRole: service.changeHandler("authUserGrantRole", AuthUserGrantRoleRequest),
+    UserRevokeRole: service.changeHandler("authUserRevokeRole", AuthUserRevokeRoleRequest),
     UserGet: (bytes, context) => service.getUser(bytes, context),
     UserList: (_, context) => service.list(context, userList),
-    RoleAdd: service.changing("authRoleAdd", AuthRoleAddRequest),
-    RoleDelete: service.changing("authRoleDelete", AuthRoleDeleteRequest),
-    RoleGrantPermission: service.changing("authRoleGrantPermission", AuthRoleGrantPermissionRequest),
-    RoleRevokePermission: service.changing("authRoleRevokePermission", AuthRoleRevokePermissionRequest),
+    RoleAdd: service.changeHandler("authRoleAdd", AuthRoleAddRequest),
+    RoleDelete: service.changeHandler("authRoleDelete", AuthRoleDeleteRequest),
+    RoleGrantPermission: service.changeHandler("authRoleGrantPermission", AuthRoleGrantPermissionRequest),
+    RoleRevokePermission: service.changeHandler("authRoleRevokePermission", AuthRoleRevokePermissionRequest),
     RoleGet: (bytes, context) => service.getRole(bytes, context),
     RoleList: (_, context) => service.list(context, roleList),
   };
@@ -82,18 +82,18 @@ type Reader = (auth: AuthView) => Buffer;
 class AuthService {
   readonly #options: AuthServiceOptions;
   readonly #passwords: Passwords;
-  readonly #logins: Logins;
+  readonly #authenticator: Authenticator;
 
   constructor(options: AuthServiceOptions) {
     this.#options = options;
     this.#passwords = new Passwords(options.bcryptCost);
-    this.#logins = new Logins({ ...options, passwords: this.#passwords });
+    this.#authenticator = new Authenticator({ ...options, passwords: this.#passwords });
   }
 
   async authenticate(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const { headers, replica } = this.#options;
-    const token = await this.#logins.logIn(decodeRequest(AuthenticateRequest, bytes), context);
-    return headers.before(
+    const token = await this.#authenticator.logIn(decodeRequest(AuthenticateRequest, bytes), context);
+    return headers.prepend(
       replica.state.revision,
       AuthenticateResponse.encode({ header: undefined, token }).finish(),
     );
@@ -102,14 +102,14 @@ class AuthService {
   /** Flushes the backend before responding. Otherwise a crash would restore the old permissions until the log is replayed. */
   async change(kind: ChangeKind, request: Uint8Array, context: CallContext): Promise<Buffer> {
     const { proposals, replica } = this.#options;
-    await refuseWithOldMembers(this.#options, context);
+    await checkMembersSupportAuth(this.#options, context);
     const response = await proposals.proposeForClient(kind, request, context);
     await replica.state.flush();
     return response;
   }
 
   /** Decodes the request first, to keep malformed bytes out of the Raft log. */
-  changing(kind: ChangeKind, type: { decode(bytes: Uint8Array): unknown }): UnaryHandler {
+  changeHandler(kind: ChangeKind, type: { decode(bytes: Uint8Array): unknown }): UnaryHandler {
     return async (bytes, context) => {
       decodeRequest(type, bytes);
       return this.change(kind, bytes, context);
@@ -176,7 +176,7 @@ class AuthService {
   async read(context: CallContext, reader: Reader): Promise<Buffer> {
     const { replica, headers } = this.#options;
     await replica.readIndex(context);
-    return headers.before(replica.state.revision, reader(replica.state.auth));
+    return headers.prepend(replica.state.revision, reader(replica.state.auth));
   }
 
   async #hash(password: string, context: CallContext): Promise<string> {

@@ -31,7 +31,7 @@ export async function readAuthSetup(flags: StoreFlags, logger: Logger): Promise<
 }
 
 /** Creates the configured token provider: JWT or simple. */
-export function memberTokens(
+export function createTokenProvider(
   { jwt, simpleTokenTtlMs }: AuthSetup,
   member: {
     readonly replica: Replica;

@@ -13,7 +13,7 @@ import type { CallContext } from "../rpc/service.ts";
 /** Failed logins are logged at most once per interval, with a count of the suppressed ones. */
 export const REFUSAL_LOG_INTERVAL_MS = 1_000;
 
-export interface LoginsOptions {
+export interface AuthenticatorOptions {
   readonly replica: Replica;
   readonly passwords: Passwords;
   readonly tokens: Tokens;
@@ -24,15 +24,15 @@ export interface LoginsOptions {
 }
 
 /** Verifies a user name and password, and issues a token. */
-export class Logins {
-  readonly #options: LoginsOptions;
-  readonly #brake: LoginBrake;
+export class Authenticator {
+  readonly #options: AuthenticatorOptions;
+  readonly #throttle: LoginBrake;
   #loggedMs = Number.NEGATIVE_INFINITY;
   #refusals = 0;
 
-  constructor(options: LoginsOptions) {
+  constructor(options: AuthenticatorOptions) {
     this.#options = options;
-    this.#brake = new LoginBrake(options);
+    this.#throttle = new LoginBrake(options);
   }
 
   /** Throws StoreError. */
@@ -45,7 +45,7 @@ export class Logins {
     const check = async () =>
       user !== undefined && !user.options?.noPassword && passwords.matches(password, user.password, context);
     const source = `${context.peer.replace(/:\d+$/, "")} ${name.slice(0, NAME_BYTES_MAX)}`;
-    if (!(await this.#brake.try(source, check, context))) {
+    if (!(await this.#throttle.try(source, check, context))) {
       this.#logRefusal(user, context);
       throw new StoreError(user?.options?.noPassword ? "NoPasswordUser" : "AuthFailed");
     }

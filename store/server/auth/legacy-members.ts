@@ -10,16 +10,16 @@ import type { CallMember } from "../peers/call-member.ts";
 import { CallError } from "../rpc/service.ts";
 
 /** Peer call that checks whether a member can apply auth entries. Request and response are empty. */
-const KNOWS_USERS_CALL = "knows-users";
+const AUTH_SUPPORT_CALL = "knows-users";
 /** The end of the error message with which an older member rejects the call. */
 const UNKNOWN_CALL = "this version does not know it";
 /** A member that doesn't respond within this time is considered offline. */
-export const KNOWS_USERS_TIMEOUT_MS = 2_000;
+export const AUTH_SUPPORT_TIMEOUT_MS = 2_000;
 
 /** Wraps a peer call handler to also advertise auth support. */
 export function withAuthSupportCall(handle: CallHandler): CallHandler {
   return (call, options) =>
-    call.method === KNOWS_USERS_CALL ? Promise.resolve(EMPTY_BYTES) : handle(call, options);
+    call.method === AUTH_SUPPORT_CALL ? Promise.resolve(EMPTY_BYTES) : handle(call, options);
 }
 
 /**
@@ -27,7 +27,7 @@ export function withAuthSupportCall(handle: CallHandler): CallHandler {
  * entry. Offline members are ignored: they aren't part of the quorum, and must be upgraded before they rejoin. Throws
  * CallError.
  */
-export async function refuseWithOldMembers(
+export async function checkMembersSupportAuth(
   { replica, callMember }: { readonly replica: Replica; readonly callMember: CallMember },
   { signal }: { readonly signal: AbortSignal },
 ): Promise<void> {
@@ -36,8 +36,8 @@ export async function refuseWithOldMembers(
   const isOld = (member: Member) =>
     callMember(
       member,
-      { method: KNOWS_USERS_CALL, body: EMPTY_BYTES },
-      { timeoutMs: KNOWS_USERS_TIMEOUT_MS, signal },
+      { method: AUTH_SUPPORT_CALL, body: EMPTY_BYTES },
+      { timeoutMs: AUTH_SUPPORT_TIMEOUT_MS, signal },
     ).then(
       () => false,
       (error: unknown) => errorCode(error) === "EPEERCALL" && errorMessage(error).endsWith(UNKNOWN_CALL),

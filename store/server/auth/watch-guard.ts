@@ -6,7 +6,7 @@ import type { CallContext } from "../rpc/service.ts";
 import { type Callers, commonNameOf, tokenOf } from "./callers.ts";
 
 /** The user who created a watch, and the watched range. */
-export interface WatchClaim {
+export interface WatchOwner {
   readonly username: string;
   readonly hasToken: boolean;
   readonly range: KeyRange;
@@ -15,7 +15,7 @@ export interface WatchClaim {
 /** A watch stream whose permissions are rechecked. */
 export interface GuardedStream {
   /** Cancels each watch for which `reasonOf` returns a reason. */
-  endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void;
+  endWatches(reasonOf: (owner: WatchOwner | undefined) => string | undefined): void;
 }
 
 /**
@@ -45,7 +45,7 @@ export class WatchGuard {
   }
 
   /** Returns the cancel reason if the watch is denied, otherwise its owner (undefined if anonymous). */
-  admit(context: CallContext, { key, rangeEnd }: WatchSpec): WatchClaim | string | undefined {
+  admit(context: CallContext, { key, rangeEnd }: WatchSpec): WatchOwner | string | undefined {
     try {
       const permit = this.#callers.permitOf(context);
       const username = permit?.caller.username ?? commonNameOf(context);
@@ -61,11 +61,11 @@ export class WatchGuard {
 
   #checkAll({ signedOut }: Loss): void {
     const { auth } = this.#callers;
-    const reasonOf = (claim: WatchClaim | undefined) => {
-      if (claim?.hasToken && signedOut.has(claim.username)) return SIGNED_OUT;
+    const reasonOf = (owner: WatchOwner | undefined) => {
+      if (owner?.hasToken && signedOut.has(owner.username)) return SIGNED_OUT;
       if (!auth.isEnabled) return undefined;
-      if (claim === undefined) return NO_NAME;
-      return auth.allows(claim.username, "read", claim.range) ? undefined : DENIED;
+      if (owner === undefined) return NO_NAME;
+      return auth.allows(owner.username, "read", owner.range) ? undefined : DENIED;
     };
     for (const stream of this.#streams) stream.endWatches(reasonOf);
   }

@@ -5,7 +5,7 @@ import { wrappedDisk } from "./wrapped-disk.ts";
 /** A write of this size touches at most two pages of the page cache. */
 const SMALL_WRITE_BYTES_MAX = 4096;
 /** A slower sync or inline write marks the disk as busy for ten times its duration. */
-const QUICK_MS_MAX = 10;
+const FAST_MS_MAX = 10;
 const BUSY_FACTOR = 10;
 
 /**
@@ -13,14 +13,14 @@ const BUSY_FACTOR = 10;
  * file system would then block the event loop, so this applies only while the disk is fast and the member has no peers
  * that expect heartbeats. Syncs always run on the thread pool.
  */
-export function withQuickWrites(
+export function withInlineWrites(
   disk: Disk,
   { clock, isAlone }: { readonly clock: Clock; readonly isAlone: () => boolean },
 ): Disk {
   let busyUntilMs = 0;
   const noteEnd = (startMs: number) => {
     const tookMs = clock.monotonicMs() - startMs;
-    if (tookMs > QUICK_MS_MAX) busyUntilMs = Math.max(busyUntilMs, startMs + tookMs * BUSY_FACTOR);
+    if (tookMs > FAST_MS_MAX) busyUntilMs = Math.max(busyUntilMs, startMs + tookMs * BUSY_FACTOR);
   };
   return wrappedDisk(disk, (file) => ({
     write: async (buffers, position) => {

@@ -78,7 +78,7 @@ export interface MemberOptions {
  * CodedError ELOCKED, EFOLDER, ETAKEOVER, EBOOTSTRAP, or a backend or WAL error.
  */
 export async function openMember(options: MemberOptions): Promise<OpenedMember> {
-  const lock = await takeFolder(options.dataFolder);
+  const lock = await lockDataFolder(options.dataFolder);
   try {
     return await openLocked(options, lock);
   } catch (error) {
@@ -116,14 +116,14 @@ async function openLocked(options: MemberOptions, lock: FolderLock): Promise<Ope
   }
 }
 
-interface Place {
+interface Storage {
   readonly folder: string;
   readonly backend: Backend;
 }
 
 async function startMember(
   options: MemberOptions,
-  { folder, backend }: Place,
+  { folder, backend }: Storage,
 ): Promise<Omit<OpenedMember, "backend" | typeof Symbol.asyncDispose>> {
   const walFolder = join(folder, "wal");
   const snapshotFolder = join(folder, "snap");
@@ -205,7 +205,7 @@ function checkOwner(
   );
 }
 
-async function takeFolder(folder: string): Promise<FolderLock> {
+async function lockDataFolder(folder: string): Promise<FolderLock> {
   try {
     return await lockFolder(folder);
   } catch (error) {

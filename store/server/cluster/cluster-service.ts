@@ -22,13 +22,13 @@ import type { MemberChanges } from "./member-changes.ts";
  * Forwards a learner promotion to the leader. Returns the marshalled response without its header. Rejects with the
  * leader's StoreError, or NoLeader.
  */
-export type PromoteAtLeader = (id: bigint, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
+export type ForwardPromote = (id: bigint, options: { readonly signal: AbortSignal }) => Promise<Uint8Array>;
 
 export interface ClusterServiceOptions {
   readonly replica: Replica;
   readonly headers: ResponseHeaders;
   readonly changes: MemberChanges;
-  readonly promoteAtLeader: PromoteAtLeader;
+  readonly forwardPromote: ForwardPromote;
   readonly clock: Clock;
 }
 
@@ -47,7 +47,7 @@ export function clusterService(options: ClusterServiceOptions): ServiceTable {
       {
         kind: "unary",
         // As in etcd, these responses have revision 0.
-        call: async (bytes, context) => options.headers.before(0, await method(options, bytes, context)),
+        call: async (bytes, context) => options.headers.prepend(0, await method(options, bytes, context)),
       },
     ]),
   );
@@ -75,13 +75,13 @@ const update: Method = async ({ changes }, bytes, context) => {
   return changes.update(ID, checkedUrls(peerURLs), context);
 };
 
-const promote: Method = async ({ changes, promoteAtLeader }, bytes, context) => {
+const promote: Method = async ({ changes, forwardPromote }, bytes, context) => {
   const { ID } = decodeRequest(MemberPromoteRequest, bytes);
   try {
     return await changes.promote(ID, context);
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== "NotLeader") throw error;
-    return promoteAtLeader(ID, context);
+    return forwardPromote(ID, context);
   }
 };
 

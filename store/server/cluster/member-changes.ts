@@ -6,7 +6,7 @@ import { majority } from "../../raft/quorum.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 /** Fraction of the leader's log that a learner needs for promotion (etcd server.go readyPercentThreshold). */
-const LEARNER_READY_PART = 0.9;
+const LEARNER_READY_RATIO = 0.9;
 
 /** How long a member must be connected to count as healthy in a reconfiguration (etcd server.go HealthInterval). */
 const CONNECTED_MS_MIN = 5_000;
@@ -100,7 +100,7 @@ export class MemberChanges {
     if (replica.status.role !== "leader" || leader === undefined) throw new StoreError("NotLeader");
     const learner = progress.get(id);
     if (learner === undefined) throw new StoreError("MemberNotFound");
-    if (learner.match < leader.match * LEARNER_READY_PART) throw new StoreError("LearnerNotReady");
+    if (learner.match < leader.match * LEARNER_READY_RATIO) throw new StoreError("LearnerNotReady");
   }
 
   /** Counts this member and those connected for at least {@link CONNECTED_MS_MIN}. */

@@ -16,6 +16,7 @@ import { ResponseHeader, WatchCreateRequest_FilterType } from "../../proto/gen/r
 import { LocalCalls } from "../rpc/local-calls.ts";
 import { type CallContext, CallError, decodeRequest } from "../rpc/service.ts";
 import {
+  acquire,
   assertNotRefused,
   type ConcurrencyOptions,
   firstOf,
@@ -23,9 +24,8 @@ import {
   leaseOrNew,
   leave,
   type Method,
-  type Place,
   setValue,
-  takeTurn,
+  type Waiter,
 } from "./queue.ts";
 
 /** etcd's error messages, which clients match on. */
@@ -34,33 +34,33 @@ const NO_LEADER = "election: no leader";
 const NO_LEADER_KEY = '"leader" field must be provided';
 
 /** A leader's key, and the header of the response that carried it. */
-interface Seen {
+interface ObservedLeader {
   readonly header: ResponseHeader;
   readonly kv: KeyValue;
 }
 
 export const campaign: Method = async (bytes, context, options) => {
   const request = decodeRequest(CampaignRequest, bytes);
-  const turn = await takeTurn(request, context, options);
+  const acquired = await acquire(request, context, options);
   // Unlike etcd, fail if the lease expired during the wait. Succeeding would allow two leaders.
-  if (turn.header === undefined) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
-  const { header, key, createRevision: rev, lease } = turn.place;
+  if (acquired.header === undefined) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
+  const { header, key, createRevision: rev, lease } = acquired.waiter;
   return CampaignResponse.encode({ header, leader: { name: request.name, key, rev, lease } }).finish();
 };
 
 export const proclaim: Method = async (bytes, context, { table }) => {
   const request = decodeRequest(ProclaimRequest, bytes);
-  const place = placeOf(request.leader);
+  const waiter = waiterOf(request.leader);
   const calls = new LocalCalls(table(), context);
-  const lease = await leaseOrNew(calls, place.lease);
-  const { header, succeeded } = await setValue(calls, { ...place, lease }, request.value);
+  const lease = await leaseOrNew(calls, waiter.lease);
+  const { header, succeeded } = await setValue(calls, { ...waiter, lease }, request.value);
   if (!succeeded) throw new CallError(GRPC_CODE.unknown, NOT_LEADER);
   return ProclaimResponse.encode({ header }).finish();
 };
 
 export const resign: Method = async (bytes, context, { table }) => {
-  const place = placeOf(decodeRequest(ResignRequest, bytes).leader);
-  const { header } = await leave(new LocalCalls(table(), context), place);
+  const waiter = waiterOf(decodeRequest(ResignRequest, bytes).leader);
+  const { header } = await leave(new LocalCalls(table(), context), waiter);
   return ResignResponse.encode({ header }).finish();
 };
 
@@ -94,7 +94,7 @@ export async function observe(
 }
 
 /** The current leader, or the next candidate if there is none. Undefined if the watch was compacted. */
-async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undefined> {
+async function nextLeader(calls: LocalCalls, name: Buffer): Promise<ObservedLeader | undefined> {
   const { header = ResponseHeader.create(), kvs } = await calls.range(firstOf(name));
   if (kvs[0] !== undefined) return { header, kv: kvs[0] };
   const filters = [WatchCreateRequest_FilterType.NODELETE];
@@ -111,7 +111,7 @@ async function nextLeader(calls: LocalCalls, name: Buffer): Promise<Seen | undef
 }
 
 /** Ends when the leader's key is deleted or the watch is compacted. */
-async function* valuesOf(calls: LocalCalls, first: Seen): AsyncGenerator<Seen, void> {
+async function* valuesOf(calls: LocalCalls, first: ObservedLeader): AsyncGenerator<ObservedLeader, void> {
   yield first;
   for await (const response of calls.watch({ key: first.kv.key, startRevision: first.header.revision + 1 })) {
     assertNotRefused(response);
@@ -123,7 +123,7 @@ async function* valuesOf(calls: LocalCalls, first: Seen): AsyncGenerator<Seen, v
   }
 }
 
-function placeOf(leaderKey: LeaderKey | undefined): Place {
+function waiterOf(leaderKey: LeaderKey | undefined): Waiter {
   if (leaderKey === undefined) throw new CallError(GRPC_CODE.unknown, NO_LEADER_KEY);
   return { key: leaderKey.key, createRevision: leaderKey.rev, lease: leaderKey.lease };
 }

@@ -39,18 +39,18 @@ export type Method = (
 ) => Promise<Buffer>;
 
 /** A waiter's key. The create revision distinguishes it from a later key with the same name. */
-export interface Place {
+export interface Waiter {
   readonly key: Buffer;
   readonly createRevision: number;
   readonly lease: bigint;
 }
 
-export interface Joined extends Place {
+export interface JoinedWaiter extends Waiter {
   readonly header: ResponseHeader | undefined;
 }
 
-export interface Turn {
-  readonly place: Joined;
+export interface Acquired {
+  readonly waiter: JoinedWaiter;
   /** Header of the response that confirmed ownership. Undefined if the key was deleted during the wait. */
   readonly header: ResponseHeader | undefined;
 }
@@ -63,11 +63,11 @@ export interface Candidate {
 }
 
 /** Enqueues the caller and waits for all earlier waiters. On cancellation or failure, deletes the caller's key. */
-export async function takeTurn(
+export async function acquire(
   candidate: Candidate,
   context: CallContext,
   options: ConcurrencyOptions,
-): Promise<Turn> {
+): Promise<Acquired> {
   const { callers, table, signal } = options;
   const calls = new LocalCalls(table(), context);
   await callers.prepare(context);
@@ -75,21 +75,21 @@ export async function takeTurn(
   const lease = await leaseOrNew(calls, candidate.lease);
   context.signal.throwIfAborted();
   // A cancelled proposal may still be applied, so wait for the outcome even if the caller cancels.
-  const { place, earlier, isFirst } = await join(calls.withSignal(signal), { ...candidate, lease });
+  const { waiter, earlier, isFirst } = await join(calls.withSignal(signal), { ...candidate, lease });
   try {
     const { value } = candidate;
-    if (value !== undefined && earlier?.value.equals(value) === false) await setValue(calls, place, value);
-    const header = isFirst ? place.header : await waitForEarlier(calls, candidate.name, place);
+    if (value !== undefined && earlier?.value.equals(value) === false) await setValue(calls, waiter, value);
+    const header = isFirst ? waiter.header : await waitForEarlier(calls, candidate.name, waiter);
     context.signal.throwIfAborted();
-    return { place, header };
+    return { waiter, header };
   } catch (error) {
     // An earlier call acquired with this key, and its caller still relies on it.
     if (earlier !== undefined && isFirst) throw error;
     // The token may have expired during the wait, so delete the key as its user, without the token.
     const user = { metadata: new Map(), commonName: username, peer: context.peer, signal };
-    await leave(new LocalCalls(table(), user), place).catch((failure: unknown) =>
+    await leave(new LocalCalls(table(), user), waiter).catch((failure: unknown) =>
       options.logger.warn(
-        { key: place.key.toString(), error: errorMessage(failure) },
+        { key: waiter.key.toString(), error: errorMessage(failure) },
         "the key of a waiter that has left may stay until its lease ends",
       ),
     );
@@ -102,18 +102,18 @@ export async function leaseOrNew(calls: LocalCalls, lease: bigint): Promise<bigi
 }
 
 /** The transaction fails if the key was deleted or recreated. */
-export function setValue(calls: LocalCalls, place: Place, value: Buffer): Promise<TxnResponse> {
-  const { key, lease } = place;
+export function setValue(calls: LocalCalls, waiter: Waiter, value: Buffer): Promise<TxnResponse> {
+  const { key, lease } = waiter;
   return calls.txn({
-    compare: [isCreatedAt(place)],
+    compare: [isCreatedAt(waiter)],
     success: [{ request: { $case: "requestPut", value: { key, value, lease } } }],
   });
 }
 
-export function leave(calls: LocalCalls, place: Place): Promise<TxnResponse> {
+export function leave(calls: LocalCalls, waiter: Waiter): Promise<TxnResponse> {
   return calls.txn({
-    compare: [isCreatedAt(place)],
-    success: [{ request: { $case: "requestDeleteRange", value: { key: place.key } } }],
+    compare: [isCreatedAt(waiter)],
+    success: [{ request: { $case: "requestDeleteRange", value: { key: waiter.key } } }],
   });
 }
 
@@ -137,7 +137,11 @@ export function assertNotRefused({ cancelReason }: WatchResponse): void {
 async function join(
   calls: LocalCalls,
   { name, lease, value = Buffer.alloc(0) }: Candidate,
-): Promise<{ readonly place: Joined; readonly earlier: KeyValue | undefined; readonly isFirst: boolean }> {
+): Promise<{
+  readonly waiter: JoinedWaiter;
+  readonly earlier: KeyValue | undefined;
+  readonly isFirst: boolean;
+}> {
   const key = Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)]);
   const readFirst = { request: { $case: "requestRange", value: firstOf(name) } } as const;
   const { header, responses } = await calls.txn({
@@ -149,20 +153,20 @@ async function join(
   const [earlier, first] = responses.map(foundBy);
   const createRevision = earlier?.createRevision ?? header.revision;
   const isFirst = first?.createRevision === createRevision;
-  return { place: { key, createRevision, lease, header }, earlier, isFirst };
+  return { waiter: { key, createRevision, lease, header }, earlier, isFirst };
 }
 
 /** Checks in one transaction that the key still exists and that no earlier waiter remains. */
-async function waitForEarlier(calls: LocalCalls, name: Buffer, place: Place): Promise<Turn["header"]> {
+async function waitForEarlier(calls: LocalCalls, name: Buffer, waiter: Waiter): Promise<Acquired["header"]> {
   const before = {
     ...firstOf(name),
     sortOrder: RangeRequest_SortOrder.DESCEND,
-    maxCreateRevision: place.createRevision - 1,
+    maxCreateRevision: waiter.createRevision - 1,
     keysOnly: true,
   };
   for (;;) {
     const { header, succeeded, responses } = await calls.txn({
-      compare: [isCreatedAt(place)],
+      compare: [isCreatedAt(waiter)],
       success: [{ request: { $case: "requestRange", value: before } }],
     });
     if (!succeeded) return undefined;
@@ -170,7 +174,7 @@ async function waitForEarlier(calls: LocalCalls, name: Buffer, place: Place): Pr
     const [last] = responses.map(foundBy);
     if (last === undefined) return header;
     // Watch only the predecessor and our own key, to avoid a thundering herd.
-    await untilOneIsDeleted(calls, [last.key, place.key], header.revision + 1);
+    await untilOneIsDeleted(calls, [last.key, waiter.key], header.revision + 1);
   }
 }
 
@@ -191,7 +195,7 @@ async function untilOneIsDeleted(
   await Promise.race(keys.map(untilDeleted)).finally(() => done.abort());
 }
 
-function isCreatedAt({ key, createRevision }: Omit<Place, "lease">) {
+function isCreatedAt({ key, createRevision }: Omit<Waiter, "lease">) {
   const targetUnion = { $case: "createRevision", value: createRevision } as const;
   return { key, target: Compare_CompareTarget.CREATE, targetUnion };
 }

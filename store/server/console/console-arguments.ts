@@ -13,7 +13,7 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
   const { flags, clientTls: tls } = settings;
   const endpoint = ownEndpoint(settings, bound);
   const own = tls?.own;
-  const shown = tls?.requiresCertificate && endpoint.isSecure ? own : undefined;
+  const clientPair = tls?.requiresCertificate && endpoint.isSecure ? own : undefined;
   const values = {
     "of-store": settings.logLevel,
     listen: flags["listen-console-urls"].join(),
@@ -29,8 +29,8 @@ export function consoleArguments(settings: StoreSettings, bound: readonly BoundA
     cacert: endpoint.isSecure ? tls?.ca?.path : undefined,
     // The other members' self-signed certificates can't be verified.
     "insecure-skip-tls-verify": endpoint.isSecure && tls?.selfSigned !== undefined ? true : undefined,
-    cert: shown?.cert.path,
-    key: shown?.key.path,
+    cert: clientPair?.cert.path,
+    key: clientPair?.key.path,
   };
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
   return ["console", "--logins-only", ...given.map(([flag, value]) => `--${flag}=${value}`)];
@@ -55,13 +55,13 @@ function ownEndpoint({ clientAddresses }: StoreSettings, bound: readonly BoundAd
   // The bound address has the actual port if the flag specified 0.
   const address = splitSocketAddress(bound.filter((one) => one.flag === flag)[index]?.address ?? "");
   if ("path" in address) return { isSecure, url };
-  const place = hostPortText({ ...address, host: LOOPBACK_OF[address.host] ?? address.host });
-  return { isSecure, url: `${isSecure ? "https" : "http"}://${place}` };
+  const listenAddress = hostPortText({ ...address, host: LOOPBACK_OF[address.host] ?? address.host });
+  return { isSecure, url: `${isSecure ? "https" : "http"}://${listenAddress}` };
 }
 
 /** Agents connect only to their store's hosts, so a console on a wildcard address advertises a client URL's host. */
 function advertisedUrl({ flags, advertiseClientUrls }: StoreSettings): string | undefined {
-  const place = consoleAddresses(flags["listen-console-urls"], "listen-console-urls").find(
+  const listenAddress = consoleAddresses(flags["listen-console-urls"], "listen-console-urls").find(
     ({ host }) => host in LOOPBACK_OF,
   );
   const hosts = advertiseClientUrls.flatMap(
@@ -69,6 +69,6 @@ function advertisedUrl({ flags, advertiseClientUrls }: StoreSettings): string | 
   );
   const usable = hosts.filter((host) => !["0.0.0.0", "[::]"].includes(host));
   const host = usable.find((one) => !isLoopback(one)) ?? usable[0];
-  if (place === undefined || place.port === 0 || host === undefined) return undefined;
-  return `${place.isSecure ? "https" : "http"}://${host}:${place.port}`;
+  if (listenAddress === undefined || listenAddress.port === 0 || host === undefined) return undefined;
+  return `${listenAddress.isSecure ? "https" : "http"}://${host}:${listenAddress.port}`;
 }

@@ -1,6 +1,6 @@
 import { idText } from "../../raft/id-text.ts";
 import { COMPACTION_HASH_CALL } from "../peers/peer-calls.ts";
-import { fetchPeerHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { fetchPeerHashes, type MemberHash, raiseAlarmOnMismatch } from "./compare-hashes.ts";
 import type { CorruptionCheckOptions } from "./periodic-check.ts";
 
 /** Short, because the peer only looks up a stored hash. */
@@ -21,11 +21,11 @@ export class CompactionHashCheck {
     const others = replica.state.members.filter(({ id }) => id !== replica.memberId);
     for (const { hash, compactRevision, hashRevision: revision } of hashes.compactions) {
       if (revision <= this.#checkedRevision) return;
-      const own: HeldHash = { id: replica.memberId, hash, compactRevision };
+      const own: MemberHash = { id: replica.memberId, hash, compactRevision };
       const callOptions = { ...options, method: COMPACTION_HASH_CALL, timeoutMs: CALL_TIMEOUT_MS };
       const responses = await fetchPeerHashes(others, revision, callOptions);
-      const compared = [own, ...responses].filter((held) => held.compactRevision === compactRevision);
-      if (await raiseForCorrupt(compared, { revision, compactRevision }, options)) return;
+      const compared = [own, ...responses].filter((peerHash) => peerHash.compactRevision === compactRevision);
+      if (await raiseAlarmOnMismatch(compared, { revision, compactRevision }, options)) return;
       const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };
       if (compared.length === others.length + 1) {
         this.#checkedRevision = revision;

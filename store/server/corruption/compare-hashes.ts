@@ -18,7 +18,7 @@ import type { Proposals } from "../rpc/proposals.ts";
 const WHOLE_CLUSTER = 0n;
 
 /** A member's KV hash at one revision. */
-export interface HeldHash {
+export interface MemberHash {
   readonly id: bigint;
   readonly hash: number;
   readonly compactRevision: number;
@@ -32,26 +32,26 @@ export interface RaiseOptions {
 }
 
 /** Raises a CORRUPT alarm for each member that differs from the majority. Returns whether any did. */
-export async function raiseForCorrupt(
-  compared: readonly HeldHash[],
+export async function raiseAlarmOnMismatch(
+  compared: readonly MemberHash[],
   at: { readonly revision: number; readonly compactRevision: number },
   options: RaiseOptions,
 ): Promise<boolean> {
   const corrupt = corruptMembers(compared, options.replica.state.members.length);
   if (corrupt.length === 0) return false;
-  const hashes = Object.fromEntries(compared.map((held) => [idText(held.id), held.hash]));
+  const hashes = Object.fromEntries(compared.map((peerHash) => [idText(peerHash.id), peerHash.hash]));
   options.logger.error({ ...at, hashes, corrupt: corrupt.map(idText) }, "members hold different data");
   for (const id of corrupt) await raiseCorrupt(id, options);
   return true;
 }
 
 /** The members whose hash differs from the quorum's, or {@link WHOLE_CLUSTER} if no quorum agrees. */
-export function corruptMembers(compared: readonly HeldHash[], members: number): readonly bigint[] {
+export function corruptMembers(compared: readonly MemberHash[], members: number): readonly bigint[] {
   const groups = [...Map.groupBy(compared, ({ hash }) => hash).values()];
   if (groups.length <= 1) return [];
-  const right = groups.find((group) => group.length >= majority(members));
-  if (right === undefined) return [WHOLE_CLUSTER];
-  return groups.filter((group) => group !== right).flatMap((group) => group.map(({ id }) => id));
+  const quorum = groups.find((group) => group.length >= majority(members));
+  if (quorum === undefined) return [WHOLE_CLUSTER];
+  return groups.filter((group) => group !== quorum).flatMap((group) => group.map(({ id }) => id));
 }
 
 /** Does nothing if already raised. While the alarm is active, all members reject reads and writes. */
@@ -79,7 +79,7 @@ export async function fetchPeerHashes(
     readonly timeoutMs: number;
     readonly signal: AbortSignal;
   },
-): Promise<readonly (HeldHash & { readonly member: Member })[]> {
+): Promise<readonly (MemberHash & { readonly member: Member })[]> {
   const { method, callMember, logger, signal } = options;
   const body = HashKVRequest.encode({ revision }).finish();
   const fetchHash = async (member: Member) => {
@@ -97,5 +97,5 @@ export async function fetchPeerHashes(
       return undefined;
     }
   };
-  return (await Promise.all(members.map(fetchHash))).filter((held) => held !== undefined);
+  return (await Promise.all(members.map(fetchHash))).filter((peerHash) => peerHash !== undefined);
 }

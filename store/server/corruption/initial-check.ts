@@ -32,13 +32,18 @@ export async function checkInitialCorruption(options: {
   const different = (await fetchPeerHashes(others, revision, callOptions)).filter(
     ({ hash }) => hash !== own.hash,
   );
-  const corrupt = different.filter((held) => held.compactRevision === compactRevision);
-  for (const held of different.filter((one) => !corrupt.includes(one))) {
-    const fields = { member: idText(held.id), revision, compactRevision, theirs: held.compactRevision };
+  const corrupt = different.filter((peerHash) => peerHash.compactRevision === compactRevision);
+  for (const peerHash of different.filter((one) => !corrupt.includes(one))) {
+    const fields = {
+      member: idText(peerHash.id),
+      revision,
+      compactRevision,
+      theirs: peerHash.compactRevision,
+    };
     logger.warn(fields, "found different compact revision values from remote peer");
   }
   if (corrupt.length > 0) {
-    const theirs = corrupt.map((held) => `${nameOf(held)} has ${held.hash}`).join(", ");
+    const theirs = corrupt.map((peerHash) => `${nameOf(peerHash)} has ${peerHash.hash}`).join(", ");
     throw new CodedError(
       "ECORRUPT",
       `${member} found data inconsistency with peers: at revision ${revision}, compacted at ${compactRevision}, ` +

@@ -7,7 +7,7 @@ import type { CallMember } from "../peers/call-member.ts";
 import { confirmedTerm } from "../peers/confirmed-term.ts";
 import { HASH_CALL } from "../peers/peer-calls.ts";
 import type { Proposals } from "../rpc/proposals.ts";
-import { fetchPeerHashes, type HeldHash, raiseForCorrupt } from "./compare-hashes.ts";
+import { fetchPeerHashes, type MemberHash, raiseAlarmOnMismatch } from "./compare-hashes.ts";
 import type { KvHashes } from "./kv-hashes.ts";
 
 /** Generous, because hashing the whole store takes seconds and shares the event loop with other work. */
@@ -26,7 +26,7 @@ export interface CorruptionCheckOptions {
 }
 
 /** Runs `check` periodically while this member leads a multi-member cluster. A period of 0 disables it. */
-export async function runAtLeader(
+export async function runOnLeader(
   options: CorruptionCheckOptions & { readonly periodMs: number; readonly signal: AbortSignal },
   check: (options: CorruptionCheckOptions & { readonly signal: AbortSignal }) => Promise<void>,
 ): Promise<void> {
@@ -55,14 +55,14 @@ export async function checkCorruption(
   const { replica, logger } = options;
   const { state, memberId } = replica;
   const { revision } = state;
-  const { hash, compactRevision } = await options.hashes.now(revision, options);
-  const own: HeldHash = { id: memberId, hash, compactRevision };
+  const { hash, compactRevision } = await options.hashes.compute(revision, options);
+  const own: MemberHash = { id: memberId, hash, compactRevision };
   const others = state.members.filter(({ id }) => id !== memberId);
   const callOptions = { ...options, method: HASH_CALL, timeoutMs: HASH_TIMEOUT_MS };
   const responses = await fetchPeerHashes(others, revision, callOptions);
   // A member at a different compact revision is compared next time.
-  const compared = [own, ...responses].filter((held) => held.compactRevision === compactRevision);
-  if (await raiseForCorrupt(compared, { revision, compactRevision }, options)) return;
+  const compared = [own, ...responses].filter((peerHash) => peerHash.compactRevision === compactRevision);
+  if (await raiseAlarmOnMismatch(compared, { revision, compactRevision }, options)) return;
   const fields = { revision, compactRevision, members: compared.map(({ id }) => idText(id)) };
   if (compared.length === state.members.length) logger.info(fields, "members hold the same data");
   else logger.info(fields, "members that could be compared hold the same data");

@@ -23,7 +23,7 @@ import {
   type Handler,
   type ServiceTable,
 } from "../rpc/service.ts";
-import type { Turns } from "../rpc/time-slicer.ts";
+import type { TimeSlicer } from "../rpc/time-slicer.ts";
 
 /** A RangeStream message ends after the key-value that takes it to this size. */
 const STREAM_PIECE_BYTES = 1024 * 1024;
@@ -35,7 +35,7 @@ export interface KvServiceOptions {
   readonly proposals: Proposals;
   readonly callers: Callers;
   readonly headers: ResponseHeaders;
-  readonly turns: Turns;
+  readonly slicer: TimeSlicer;
   readonly txnOpsMax: number;
 }
 
@@ -73,14 +73,14 @@ class Kv {
   async range(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
     const request = decodeRequest(RangeRequest, bytes);
     checkRange(request);
-    const { replica, turns, callers } = this.#options;
+    const { replica, slicer, callers } = this.#options;
     if (!request.serializable) await replica.readIndex(context);
     // The check and the first step run in one tick, so the permissions match the revision being read.
     callers.permitOf(context)?.checkRead(request);
     const steps = this.#rangeSteps(request);
     // Fast path: most reads finish in one step.
     const first = steps.next();
-    return first.done === true ? first.value : turns.run(steps, context);
+    return first.done === true ? first.value : slicer.run(steps, context);
   }
 
   async rangeStream(
@@ -107,7 +107,7 @@ class Kv {
       pieceBytes = 0;
     }
     const rest = encodeRangeResponse({ kvs: kvs.slice(from), more, count }, undefined);
-    const last = this.#options.headers.before(storeRevision, rest);
+    const last = this.#options.headers.prepend(storeRevision, rest);
     await respond(encodeMessages(RANGE_RESPONSE_TAG, [last]));
   }
 
@@ -120,7 +120,7 @@ class Kv {
       if (request.$case === "put") checkPut(request.value);
       if (replica.state.hasRoom(request)) return proposals.proposeForClient("put", bytes, context);
       return proposals
-        .assertRoom(request, context)
+        .checkQuota(request, context)
         .then(() => proposals.proposeForClient("put", bytes, context));
     } catch (error) {
       return Promise.reject(error);
@@ -137,7 +137,7 @@ class Kv {
     const value = decodeRequest(TxnRequest, bytes);
     checkTxn(value, this.#options.txnOpsMax);
     if (isReadOnly(value)) return this.#readTxn(value, context);
-    await proposals.assertRoom({ $case: "txn", value }, context);
+    await proposals.checkQuota({ $case: "txn", value }, context);
     return proposals.proposeForClient("txn", bytes, context);
   }
 
@@ -150,12 +150,12 @@ class Kv {
       // Otherwise a crash would bring back the compacted revisions.
       await replica.state.flush();
     }
-    return headers.before(revision, response);
+    return headers.prepend(revision, response);
   }
 
   *#rangeSteps(request: RangeRequest): Generator<undefined, Buffer> {
     const { replica, headers } = this.#options;
-    const header = headers.before(replica.state.revision);
+    const header = headers.prepend(replica.state.revision);
     return yield* encodeRangeResponseBehind(header, yield* replica.state.range(request));
   }
 
@@ -163,21 +163,21 @@ class Kv {
     request: RangeRequest,
     context: CallContext,
   ): Promise<{ readonly storeRevision: number; readonly range: EncodedRange }> {
-    const { replica, turns, callers } = this.#options;
+    const { replica, slicer, callers } = this.#options;
     await callers.prepare(context);
     if (!request.serializable) await replica.readIndex(context);
     callers.permitOf(context)?.checkRead(request);
     // Take the revision before the read starts: a client that watches from revision + 1 must not miss events.
     const storeRevision = replica.state.revision;
-    return { storeRevision, range: await turns.run(replica.state.range(request), context) };
+    return { storeRevision, range: await slicer.run(replica.state.range(request), context) };
   }
 
   async #readTxn(request: TxnRequest, context: CallContext): Promise<Buffer> {
-    const { replica, turns, headers, callers } = this.#options;
+    const { replica, slicer, headers, callers } = this.#options;
     if (!isSerializable(request)) await replica.readIndex(context);
     callers.permitOf(context)?.checkTxn(request);
-    const { revision, response } = await turns.run(replica.state.readTxn(request), context);
-    return headers.before(revision, response);
+    const { revision, response } = await slicer.run(replica.state.readTxn(request), context);
+    return headers.prepend(revision, response);
   }
 }
 

@@ -10,17 +10,17 @@ export const LEASE_GONE = 0;
 /** Renewal result for an expired lease whose revocation is pending. A new leader may still extend it. */
 export const LEASE_EXPIRING = -1;
 
-export interface LeasesAtLeaderOptions {
+export interface LeaderLeasesOptions {
   readonly replica: Pick<Replica, "status" | "readIndex">;
   readonly lessor: Pick<Lessor, "lookup" | "renew" | "remainingSeconds">;
   readonly clock: Clock;
 }
 
 /** Lease operations that only the leader can serve. On other members they throw StoreError NotLeader. */
-export class LeasesAtLeader {
-  readonly #options: LeasesAtLeaderOptions;
+export class LeaderLeases {
+  readonly #options: LeaderLeasesOptions;
 
-  constructor(options: LeasesAtLeaderOptions) {
+  constructor(options: LeaderLeasesOptions) {
     this.#options = options;
   }
 

@@ -25,7 +25,7 @@ export interface LeaseExpiryOptions {
 }
 
 /** One term as leader. */
-interface Reign {
+interface Leadership {
   readonly term: number;
   readonly ending: AbortController;
 }
@@ -40,18 +40,18 @@ export class LeaseExpiry implements AsyncDisposable {
   readonly #revoking = new Set<bigint>();
   readonly #running = new Set<Promise<void>>();
   readonly #unsubscribe: () => void;
-  #reign: Reign | undefined;
+  #leadership: Leadership | undefined;
 
   constructor(options: LeaseExpiryOptions) {
     this.#options = options;
-    this.#unsubscribe = options.replica.onLeadership((state) => this.#follow(state));
-    this.#follow(options.replica.status);
+    this.#unsubscribe = options.replica.onLeadership((state) => this.#onRoleChange(state));
+    this.#onRoleChange(options.replica.status);
   }
 
   /** Idempotent. */
   async close(): Promise<void> {
     this.#unsubscribe();
-    this.#reign?.ending.abort();
+    this.#leadership?.ending.abort();
     await Promise.all(this.#running);
   }
 
@@ -59,24 +59,24 @@ export class LeaseExpiry implements AsyncDisposable {
     return this.close();
   }
 
-  #follow({ role, term }: SoftState): void {
+  #onRoleChange({ role, term }: SoftState): void {
     const { lessor, clock } = this.#options;
     const leads = role === "leader";
-    if (this.#reign?.term === term && leads) return;
-    if (this.#reign !== undefined) {
-      this.#reign.ending.abort();
-      this.#reign = undefined;
+    if (this.#leadership?.term === term && leads) return;
+    if (this.#leadership !== undefined) {
+      this.#leadership.ending.abort();
+      this.#leadership = undefined;
       lessor.demote();
     }
     if (!leads) return;
-    const reign = { term, ending: new AbortController() };
-    this.#reign = reign;
+    const leadership = { term, ending: new AbortController() };
+    this.#leadership = leadership;
     lessor.promote(clock.monotonicMs());
-    const running = this.#run(reign).finally(() => this.#running.delete(running));
+    const running = this.#run(leadership).finally(() => this.#running.delete(running));
     this.#running.add(running);
   }
 
-  async #run({ term, ending: { signal } }: Reign): Promise<void> {
+  async #run({ term, ending: { signal } }: Leadership): Promise<void> {
     const { lessor, clock, logger, pauseMs } = this.#options;
     while (!signal.aborted) {
       const beforeMs = clock.monotonicMs();
@@ -117,7 +117,7 @@ export class LeaseExpiry implements AsyncDisposable {
     proposals
       .propose("leaseRevoke", request, { signal, leaderTerm })
       .catch((error: unknown) => {
-        if (signal.aborted || isGone(error)) return;
+        if (signal.aborted || isLeaseNotFound(error)) return;
         logger.warn(
           { leaseId: idText(id), reason: errorMessage(error) },
           "failed to revoke lease, will retry",
@@ -128,6 +128,6 @@ export class LeaseExpiry implements AsyncDisposable {
 }
 
 /** The lease was already revoked, which counts as success. */
-function isGone(error: unknown): boolean {
+function isLeaseNotFound(error: unknown): boolean {
   return error instanceof StoreError && error.code === "LeaseNotFound";
 }

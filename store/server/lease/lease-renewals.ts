@@ -8,7 +8,7 @@ import {
   decodeLeaseSeconds,
   encodeLeaseSeconds,
   LEASE_EXPIRING,
-  type LeasesAtLeader,
+  type LeaderLeases,
 } from "./leader-leases.ts";
 
 /** Leases per peer call, whose request is limited to 16 KiB. */
@@ -16,7 +16,7 @@ const BATCH_MAX = 1_000;
 /** Poll interval for an expired lease that hasn't been revoked yet. */
 const EXPIRING_RETRY_MS = 100;
 
-interface Waiting {
+interface PendingRenewal {
   readonly id: bigint;
   readonly call: PendingCall<number>;
 }
@@ -27,17 +27,17 @@ interface Waiting {
  */
 export class LeaseRenewals {
   readonly #queryLeader: QueryLeader;
-  readonly #leases: Pick<LeasesAtLeader, "renew">;
+  readonly #leases: Pick<LeaderLeases, "renew">;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #stopping = new AbortController();
-  #waiting: Waiting[] = [];
+  #waiting: PendingRenewal[] = [];
   #running: Promise<void> | undefined;
 
   /** `timeoutMs` limits the wait for an expired lease to be revoked. */
   constructor(options: {
     readonly queryLeader: QueryLeader;
-    readonly leases: Pick<LeasesAtLeader, "renew">;
+    readonly leases: Pick<LeaderLeases, "renew">;
     readonly clock: Clock;
     readonly timeoutMs: number;
   }) {
@@ -66,7 +66,7 @@ export class LeaseRenewals {
     await this.#running;
   }
 
-  #add(waiting: Waiting): void {
+  #add(waiting: PendingRenewal): void {
     this.#waiting.push(waiting);
     this.#running ??= this.#run();
   }
@@ -86,7 +86,7 @@ export class LeaseRenewals {
     this.#running = undefined;
   }
 
-  #renewBatch(batch: readonly Waiting[]): Promise<ReadonlyMap<bigint, number>> {
+  #renewBatch(batch: readonly PendingRenewal[]): Promise<ReadonlyMap<bigint, number>> {
     const ids = batch.map(({ id }) => id);
     const call = () => ({ method: RENEW_CALL, body: encodeLeaseSeconds(new Map(ids.map((id) => [id, 0]))) });
     return this.#queryLeader(
@@ -98,7 +98,7 @@ export class LeaseRenewals {
     );
   }
 
-  #settle(batch: readonly Waiting[], seconds: ReadonlyMap<bigint, number>): void {
+  #settle(batch: readonly PendingRenewal[], seconds: ReadonlyMap<bigint, number>): void {
     for (const waiting of batch) {
       const ttl = seconds.get(waiting.id);
       if (ttl === undefined) waiting.call.reject(new StoreError("Timeout"));
@@ -108,7 +108,7 @@ export class LeaseRenewals {
   }
 
   /** Report TTL 0 only after the revocation, because the client then abandons the lease (etcd lessor.go Renew). */
-  async #retryLater(waiting: Waiting): Promise<void> {
+  async #retryLater(waiting: PendingRenewal): Promise<void> {
     try {
       await this.#clock.sleep(EXPIRING_RETRY_MS, this.#stopping);
       if (this.#clock.monotonicMs() > waiting.call.deadlineMs) throw new StoreError("Timeout");

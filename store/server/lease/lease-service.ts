@@ -68,7 +68,7 @@ async function grant(options: LeaseServiceOptions, bytes: Uint8Array, context: C
     ? fleetTtlSeconds({ ttlSeconds: request.TTL, leases: options.lessor.size })
     : request.TTL;
   const value = ID === request.ID && TTL === request.TTL ? request : { ID, TTL };
-  await options.proposals.assertRoom({ $case: "leaseGrant", value }, context);
+  await options.proposals.checkQuota({ $case: "leaseGrant", value }, context);
   const proposal = value === request ? bytes : LeaseGrantRequest.encode(value).finish();
   return options.proposals.proposeForClient("leaseGrant", proposal, context);
 }
@@ -102,7 +102,7 @@ function keepAlive({ renewals, headers, replica, callers }: LeaseServiceOptions)
       const { revision } = replica.state;
       const TTL = await renewals.renew(ID, context);
       await respond(
-        headers.before(revision, LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish()),
+        headers.prepend(revision, LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL }).finish()),
       );
     });
 }
@@ -123,15 +123,15 @@ async function timeToLive(
   permit?.checkLogin();
   if (keys) permit?.checkLease("read", ID);
   const lease = lessor.lookup(ID);
-  const isThere = lease !== undefined && TTL !== -1;
+  const exists = lease !== undefined && TTL !== -1;
   const response = LeaseTimeToLiveResponse.encode({
     header: undefined,
     ID,
-    TTL: isThere ? TTL : -1,
-    grantedTTL: isThere ? lease.grantedTtlSeconds : 0,
-    keys: isThere && keys ? [...lease.keys].map((key) => Buffer.from(key, "latin1")) : [],
+    TTL: exists ? TTL : -1,
+    grantedTTL: exists ? lease.grantedTtlSeconds : 0,
+    keys: exists && keys ? [...lease.keys].map((key) => Buffer.from(key, "latin1")) : [],
   }).finish();
-  return headers.before(replica.state.revision, response);
+  return headers.prepend(replica.state.revision, response);
 }
 
 /** The leader sorts by expiry, as etcd does. Followers don't know the deadlines. */
@@ -145,5 +145,5 @@ async function leases(
   permit?.checkLogin();
   for (const { ID } of statuses) permit?.checkLease("read", ID);
   const body = LeaseLeasesResponse.encode({ header: undefined, leases: statuses }).finish();
-  return headers.before(replica.state.revision, body);
+  return headers.prepend(replica.state.revision, body);
 }

@@ -43,7 +43,7 @@ export async function downgrade(
   // etcd reports success, and only logs that there was nothing to cancel.
   logger.warn({ reason: "etcdserver: no inflight downgrade job" }, "failed to cancel downgrade");
   const body = DowngradeResponse.encode({ header: undefined, version: clusterVersion() }).finish();
-  return headers.before(replica.state.revision, body);
+  return headers.prepend(replica.state.revision, body);
 }
 
 /** Major and minor version, such as "3.7". */

@@ -28,7 +28,7 @@ import {
   type Handler,
   type ServiceTable,
 } from "../rpc/service.ts";
-import type { Turns } from "../rpc/time-slicer.ts";
+import type { TimeSlicer } from "../rpc/time-slicer.ts";
 import { ETCD_API_VERSION, ETCD_MINOR_VERSION } from "../version.ts";
 import { alarmName } from "./alarm-name.ts";
 import { downgrade } from "./downgrade.ts";
@@ -39,7 +39,7 @@ export interface MaintenanceServiceOptions {
   readonly member: { readonly backend: Pick<Backend, "defragment"> };
   readonly proposals: Proposals;
   readonly headers: ResponseHeaders;
-  readonly turns: Turns;
+  readonly slicer: TimeSlicer;
   readonly hashes: KvHashes;
   readonly logger: Logger;
   readonly snapshots: SnapshotSource;
@@ -103,7 +103,7 @@ function status({ replica, headers }: MaintenanceServiceOptions): Buffer {
     dbSizeQuota: quotaBytes,
     downgradeInfo: { enabled: false, targetVersion: "" },
   }).finish();
-  return headers.before(replica.state.revision, body);
+  return headers.prepend(replica.state.revision, body);
 }
 
 /** The protobuf text format that etcd puts in Status. A zero member ID is omitted. */
@@ -119,13 +119,13 @@ async function alarm(
   const { action, alarm: wanted } = decodeRequest(AlarmRequest, bytes);
   if (action !== AlarmRequest_AlarmAction.GET) {
     const { revision, response } = await proposals.propose("alarm", bytes, context);
-    return headers.before(revision, response);
+    return headers.prepend(revision, response);
   }
   const alarms = replica.state.alarms.filter(
     (raised) => wanted === AlarmType.NONE || raised.alarm === wanted,
   );
   const body = AlarmResponse.encode({ header: undefined, alarms: [...alarms] }).finish();
-  return headers.before(replica.state.revision, body);
+  return headers.prepend(replica.state.revision, body);
 }
 
 async function hashKv(
@@ -135,27 +135,27 @@ async function hashKv(
 ): Promise<Buffer> {
   const { revision } = decodeRequest(HashKVRequest, bytes);
   const storeRevision = replica.state.revision;
-  const held = await hashes.at(revision, context);
-  return headers.before(storeRevision, HashKVResponse.encode({ header: undefined, ...held }).finish());
+  const kvHash = await hashes.at(revision, context);
+  return headers.prepend(storeRevision, HashKVResponse.encode({ header: undefined, ...kvHash }).finish());
 }
 
 /** Hashes all replicated state, not only the keys. Comparable across members only while there are no writes. */
 async function hash(
-  { replica, headers, turns }: MaintenanceServiceOptions,
+  { replica, headers, slicer }: MaintenanceServiceOptions,
   context: CallContext,
 ): Promise<Buffer> {
   const { revision } = replica.state;
-  const value = await turns.run(replica.state.hash(), context);
-  return headers.before(revision, HashResponse.encode({ header: undefined, hash: value }).finish());
+  const value = await slicer.run(replica.state.hash(), context);
+  return headers.prepend(revision, HashResponse.encode({ header: undefined, hash: value }).finish());
 }
 
 /** Defragments this member only. As in etcd, the work continues if the client cancels. */
 async function defragment(options: MaintenanceServiceOptions, { signal }: CallContext): Promise<Buffer> {
-  await untilAborted(giveSpaceBack(options), { signal });
+  await untilAborted(runDefragment(options), { signal });
   return Buffer.alloc(0);
 }
 
-async function giveSpaceBack({ replica, member, logger }: MaintenanceServiceOptions): Promise<void> {
+async function runDefragment({ replica, member, logger }: MaintenanceServiceOptions): Promise<void> {
   // Compaction responds before it has deleted the old revisions, so wait for it to free their space.
   await replica.compacted({ signal: new AbortController().signal });
   await replica.state.flush();

@@ -28,7 +28,7 @@ export const SNAPSHOT_LIMITS = {
   stalledMs: 30_000,
 } as const;
 
-const placesOfSources = new WeakMap<SnapshotSource, ByteSemaphore>();
+const slotsBySource = new WeakMap<SnapshotSource, ByteSemaphore>();
 
 type Respond = (message: Uint8Array) => Promise<void>;
 
@@ -50,21 +50,25 @@ export async function streamSnapshot(
   respond: Respond,
   { signal }: CallContext,
 ): Promise<void> {
-  const places = placesOfSources.get(source) ?? new ByteSemaphore(SNAPSHOT_LIMITS.copies);
-  placesOfSources.set(source, places);
-  if (places.waiting >= SNAPSHOT_LIMITS.waiting) {
+  const slots = slotsBySource.get(source) ?? new ByteSemaphore(SNAPSHOT_LIMITS.copies);
+  slotsBySource.set(source, slots);
+  if (slots.waiting >= SNAPSHOT_LIMITS.waiting) {
     throw exhausted(
-      `too many snapshots at once: ${places.heldBytes} are being sent, and ${places.waiting} wait. Try again later`,
+      `too many snapshots at once: ${slots.heldBytes} are being sent, and ${slots.waiting} wait. Try again later`,
     );
   }
-  await places.acquire(1, { signal });
+  await slots.acquire(1, { signal });
   try {
-    await sendCopy(source, (message) => whileTaken(respond(message), source.clock ?? systemClock), signal);
+    await sendCopy(
+      source,
+      (message) => withStallTimeout(respond(message), source.clock ?? systemClock),
+      signal,
+    );
   } catch (error) {
     if (errorCode(error) !== "ENOSPC") throw error;
     throw exhausted("no space left on the member's disk for the copy from which a snapshot is sent");
   } finally {
-    places.release(1);
+    slots.release(1);
   }
 }
 
@@ -77,13 +81,13 @@ export async function removeSnapshotCopies(folder: string): Promise<void> {
 
 async function sendCopy(source: SnapshotSource, respond: Respond, signal: AbortSignal): Promise<void> {
   await source.state.flush();
-  await using held = new AsyncDisposableStack();
+  await using cleanup = new AsyncDisposableStack();
   const folder = await mkdtemp(join(source.folder, COPY_PREFIX));
-  held.defer(() => rm(folder, { recursive: true, force: true }));
+  cleanup.defer(() => rm(folder, { recursive: true, force: true }));
   const path = join(folder, "db");
   await source.backend.copy(path);
   const copy = await source.backend.openCopy(path);
-  held.defer(() => copy.close());
+  cleanup.defer(() => copy.close());
   const buckets = etcdBuckets(copy, ETCD_MINOR_VERSION);
   const layout = await measure(buckets, signal);
   const hash = createHash("sha256");
@@ -99,7 +103,7 @@ async function sendCopy(source: SnapshotSource, respond: Respond, signal: AbortS
 }
 
 /** Waits for the transport to accept more, up to `stalledMs`. */
-async function whileTaken(taken: Promise<void>, clock: Clock): Promise<void> {
+async function withStallTimeout(taken: Promise<void>, clock: Clock): Promise<void> {
   const done = new AbortController();
   const stalled = sleepUnlessAborted(clock, SNAPSHOT_LIMITS.stalledMs, done).then(() => true);
   // An explicit reason avoids allocating an AbortError per message.

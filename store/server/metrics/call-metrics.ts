@@ -15,7 +15,7 @@ const CODE_LABELS = new Map<GrpcCode, string>(
 );
 
 /** All other streams are server-streaming. */
-const TWO_WAY_STREAMS: ReadonlySet<string> = new Set(
+const BIDI_STREAMS: ReadonlySet<string> = new Set(
   ["Watch/Watch", "Lease/LeaseKeepAlive"].map((name) => `/etcdserverpb.${name}`),
 );
 
@@ -174,6 +174,6 @@ function counting(handler: Handler, tally: Tally): Handler {
 
 function labelsOf(path: string, kind: Handler["kind"]): MethodLabels {
   const [, service = "", method = ""] = path.split("/");
-  const streamType = TWO_WAY_STREAMS.has(path) ? "bidi_stream" : "server_stream";
+  const streamType = BIDI_STREAMS.has(path) ? "bidi_stream" : "server_stream";
   return { grpc_type: kind === "unary" ? "unary" : streamType, grpc_service: service, grpc_method: method };
 }

@@ -27,10 +27,10 @@ export async function sampleRoundTrips(
     labelNames: ["To"],
     buckets: BUCKETS_SECONDS,
     registers: [registry],
-    collect: look,
+    collect: sample,
   });
 
-  function look(): void {
+  function sample(): void {
     const peers = transport.counters();
     for (const id of countedMs.keys()) {
       if (peers.has(id)) continue;
@@ -45,7 +45,7 @@ export async function sampleRoundTrips(
   }
 
   while (!signal.aborted) {
-    look();
+    sample();
     await sleepUnlessAborted(clock, PEER_LIMITS.pingIntervalMs, { signal });
   }
 }

@@ -12,7 +12,7 @@ import type { CallMember } from "./call-member.ts";
 const RETRY_MS = 100;
 
 /** Errors that a deposed or not yet ready leader returns. A retry may succeed. */
-const TRY_AGAIN: ReadonlySet<string> = new Set<StoreErrorCode>([
+const RETRYABLE_CODES: ReadonlySet<string> = new Set<StoreErrorCode>([
   "NotLeader",
   "NoLeader",
   "LeaderChanged",
@@ -72,9 +72,9 @@ export function createQueryLeader(options: CallLeaderOptions): QueryLeader {
         if (result !== undefined) return result;
         await clock.sleep(Math.min(RETRY_MS, leftMs), attempt);
       } catch (error) {
-        if (!attempt.isOver) throw error;
+        if (!attempt.hasLeaderChanged) throw error;
       } finally {
-        attempt.forget();
+        attempt.dispose();
       }
     }
     throw new StoreError(replica.status.leader === NONE ? "NoLeader" : "Timeout");
@@ -96,7 +96,7 @@ async function tryOnce<Result>(
   } catch (error) {
     options.signal.throwIfAborted();
     if (!(error instanceof CodedError)) throw error;
-    if (isStoreErrorCode(error.code) && !TRY_AGAIN.has(error.code)) throw new StoreError(error.code);
+    if (isStoreErrorCode(error.code) && !RETRYABLE_CODES.has(error.code)) throw new StoreError(error.code);
     return undefined;
   }
 }
@@ -104,17 +104,17 @@ async function tryOnce<Result>(
 /** One attempt, aborted on a leader change: a paused former leader would never respond. */
 class Attempt {
   readonly #controller = new AbortController();
-  readonly #forget: () => void;
-  #isOver = false;
+  readonly #dispose: () => void;
+  #hasLeaderChanged = false;
 
   constructor(replica: Pick<Replica, "onLeadership">, signal: AbortSignal) {
     const onAbort = () => this.#controller.abort(signal.reason);
     signal.addEventListener("abort", onAbort, { once: true });
     const unsubscribe = replica.onLeadership(() => {
-      if (!this.signal.aborted) this.#isOver = true;
+      if (!this.signal.aborted) this.#hasLeaderChanged = true;
       this.#controller.abort(new StoreError("LeaderChanged"));
     });
-    this.#forget = () => {
+    this.#dispose = () => {
       signal.removeEventListener("abort", onAbort);
       unsubscribe();
     };
@@ -125,11 +125,11 @@ class Attempt {
   }
 
   /** True if a leader change, rather than the caller's signal, aborted the attempt. */
-  get isOver(): boolean {
-    return this.#isOver;
+  get hasLeaderChanged(): boolean {
+    return this.#hasLeaderChanged;
   }
 
-  forget(): void {
-    this.#forget();
+  dispose(): void {
+    this.#dispose();
   }
 }

@@ -15,7 +15,7 @@ import {
 import type { Replica } from "../../replica/replica.ts";
 import type { MemberChanges } from "../cluster/member-changes.ts";
 import type { KvHashes } from "../corruption/kv-hashes.ts";
-import { decodeLeaseSeconds, encodeLeaseSeconds, type LeasesAtLeader } from "../lease/leader-leases.ts";
+import { decodeLeaseSeconds, encodeLeaseSeconds, type LeaderLeases } from "../lease/leader-leases.ts";
 import { decodeRequest } from "../rpc/service.ts";
 
 /**
@@ -30,20 +30,20 @@ export const HASH_CALL = "hash-kv";
 /** The stored hash of the compaction at a revision. etcd has no separate call for this. */
 export const COMPACTION_HASH_CALL = "compaction-hash";
 
-export interface CallsServed {
+export interface PeerServices {
   readonly replica: Pick<Replica, "clusterId" | "memberId" | "status" | "readIndex"> & {
     readonly state: Pick<Replica["state"], "members" | "revision">;
   };
   readonly changes: Pick<MemberChanges, "promote">;
-  readonly leases: Pick<LeasesAtLeader, "renew" | "remainingSeconds">;
+  readonly leases: Pick<LeaderLeases, "renew" | "remainingSeconds">;
   readonly hashes: Pick<KvHashes, "now" | "ofCompaction">;
 }
 
 /** Handles calls from other members. The transport starts before the services, so `serve()` binds them later. */
 export class PeerCalls {
-  #served: CallsServed | undefined;
+  #served: PeerServices | undefined;
 
-  serve(served: CallsServed): void {
+  serve(served: PeerServices): void {
     this.#served = served;
   }
 
@@ -69,13 +69,13 @@ export class PeerCalls {
         const { revision } = decodeRequest(HashKVRequest, body);
         // Let a slightly lagging member catch up to the revision.
         if (revision > replica.state.revision) await replica.readIndex(options);
-        const held = await hashes.now(revision, options);
-        return HashKVResponse.encode({ header: undefined, ...held }).finish();
+        const hash = await hashes.compute(revision, options);
+        return HashKVResponse.encode({ header: undefined, ...hash }).finish();
       }
       case COMPACTION_HASH_CALL: {
         const { revision } = decodeRequest(HashKVRequest, body);
-        const held = hashes.ofCompaction(revision);
-        if (held !== undefined) return HashKVResponse.encode({ header: undefined, ...held }).finish();
+        const hash = hashes.ofCompaction(revision);
+        if (hash !== undefined) return HashKVResponse.encode({ header: undefined, ...hash }).finish();
         throw new CodedError(
           "EPEERCALL",
           `Cannot tell the hash of the compaction at ${revision}: there is none`,

@@ -152,12 +152,12 @@ export async function* responsesOf(
     }
   } finally {
     Cancellation.unlisten(caller, call);
-    call.stop(LEFT);
+    call.stop(CONSUMER_GONE);
     call.close();
   }
 }
 
-const LEFT = new DOMException("Nobody takes the answers any more", "AbortError");
+const CONSUMER_GONE = new DOMException("Nobody takes the answers any more", "AbortError");
 
 /** A request stream with a single message. */
 export async function* only(request: Uint8Array): AsyncGenerator<Uint8Array, void> {

@@ -68,7 +68,7 @@ export class Proposals {
    * If the request would exceed the backend quota, raises the NOSPACE alarm and throws NoSpace. All members then reject
    * writes that grow the store until an operator disarms the alarm.
    */
-  async assertRoom(
+  async checkQuota(
     request: RaftRequest | PlainPut,
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
@@ -113,7 +113,7 @@ export class Proposals {
 
   readonly #toResponse = (outcome: ApplyOutcome): Buffer => {
     const { revision, response } = this.#done(outcome);
-    return this.#headers.before(revision, response);
+    return this.#headers.prepend(revision, response);
   };
 
   readonly #failed = (error: unknown): never => {

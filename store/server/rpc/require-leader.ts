@@ -33,25 +33,25 @@ function checked(handler: Handler, options: RequireLeaderOptions): Handler {
     };
   }
   const { call } = handler;
-  const led = whileLed(call, options);
+  const guarded = stopOnLeaderLoss(call, options);
   return {
     kind: "stream",
     call: (requests, respond, context) =>
-      isRefused(context) ? refuse() : (isRequired(context) ? led : call)(requests, respond, context),
+      isRefused(context) ? refuse() : (isRequired(context) ? guarded : call)(requests, respond, context),
   };
 }
 
-function whileLed(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): StreamHandler {
-  const led: StreamHandler = (requests, respond, context) => {
+function stopOnLeaderLoss(call: StreamHandler, { leaderLoss }: RequireLeaderOptions): StreamHandler {
+  const guarded: StreamHandler = (requests, respond, context) => {
     const running = call(requests, respond, context);
     const forget = leaderLoss.onLost(() => context.stop?.(new StoreError("NoLeader")));
     running.then(forget, forget);
     return running;
   };
   return (requests, respond, context) => {
-    if (context.stop !== undefined) return led(requests, respond, context);
+    if (context.stop !== undefined) return guarded(requests, respond, context);
     const stoppable = new StoppableCall(requests, context);
-    return led(stoppable, respond, stoppable).finally(() => stoppable.close());
+    return guarded(stoppable, respond, stoppable).finally(() => stoppable.close());
   };
 }
 
@@ -75,8 +75,8 @@ export class LeaderLoss implements AsyncDisposable {
   }) {
     this.#clock = options.clock;
     this.#graceMs = ELECTIONS * options.electionMs;
-    this.#unsubscribe = options.replica.onLeadership((state) => this.#see(state));
-    this.#see(options.replica.status);
+    this.#unsubscribe = options.replica.onLeadership((state) => this.#onLeadership(state));
+    this.#onLeadership(options.replica.status);
   }
 
   /** Calls `listener` once when the leader is lost. Returns an unsubscribe function. */
@@ -96,7 +96,7 @@ export class LeaderLoss implements AsyncDisposable {
     return this.close();
   }
 
-  #see({ leader }: Pick<SoftState, "leader">): void {
+  #onLeadership({ leader }: Pick<SoftState, "leader">): void {
     if (leader !== NONE) {
       this.#waiting?.abort();
       this.#waiting = undefined;

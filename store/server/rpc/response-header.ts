@@ -24,7 +24,7 @@ export class ResponseHeaders {
   }
 
   /** Returns a new buffer with the header (`revision` and the current term) followed by `body`. */
-  before(revision: number, body: Uint8Array = EMPTY): Buffer {
+  prepend(revision: number, body: Uint8Array = EMPTY): Buffer {
     const { term } = this.#replica;
     const length =
       this.#ids.length + (revision === 0 ? 0 : 1 + varintBytes(revision)) + 1 + varintBytes(term);
@@ -40,6 +40,6 @@ export class ResponseHeaders {
 
   /** Returns a writer that starts with the header. The caller appends the other fields. */
   begin(revision: number): BinaryWriter {
-    return new BinaryWriter().raw(this.before(revision));
+    return new BinaryWriter().raw(this.prepend(revision));
   }
 }

@@ -9,7 +9,7 @@ const SLICE_MS = 2;
  * Time-slices long-running work. One slice runs per event loop turn, in FIFO order, so a hundred large reads delay a
  * heartbeat no more than one does.
  */
-export class Turns {
+export class TimeSlicer {
   readonly #clock: Clock;
   readonly #later: Later;
   readonly #waiting: (() => void)[] = [];

@@ -14,7 +14,7 @@ import { withBrowserAccess } from "./http/browser-access.ts";
 import { routeHttp } from "./http/routes.ts";
 import { jsonGateway } from "./json/gateway.ts";
 
-export interface ClientSideOptions {
+export interface FrontendOptions {
   readonly flags: StoreFlags;
   readonly services: ServiceTable;
   readonly replica: Replica;
@@ -30,18 +30,18 @@ export interface ClientSideOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-export interface ClientSide {
+export interface Frontend {
   readonly listeners: ClientListeners;
   /** Resolves when background work has ended after the signal aborts. */
   readonly stopped: Promise<void>;
 }
 
 /** Exposes the member's services over gRPC, the JSON gateway and the v2 API, along with health probes and metrics. */
-export function clientSide(options: ClientSideOptions): ClientSide {
+export function createFrontend(options: FrontendOptions): Frontend {
   const { flags, replica, metrics, clock, logger } = options;
   const { calls } = metrics;
   const table = calls.measured(options.services, { level: flags.metrics, clock });
-  const calling = {
+  const callOptions = {
     table,
     logger,
     requestBytesMax: flags["max-request-bytes"],
@@ -49,7 +49,7 @@ export function clientSide(options: ClientSideOptions): ClientSide {
     traffic: calls.traffic,
   };
   const gateway = jsonGateway({
-    ...calling,
+    ...callOptions,
     isEnabled: flags["enable-grpc-gateway"],
     auth: replica.state.auth,
     clock,
@@ -58,7 +58,7 @@ export function clientSide(options: ClientSideOptions): ClientSide {
   const probes = { prefix: "", answer: new HttpEndpoints({ replica, metrics }).handle };
   const httpHandler = withBrowserAccess(routeHttp([...gateway, v2, probes], logger), flags);
   const grpc = new options.Adapter({
-    ...calling,
+    ...callOptions,
     httpHandler,
     concurrentStreamsMax: flags["max-concurrent-streams"],
     keepaliveIntervalMs: flags["grpc-keepalive-interval"],

@@ -4,7 +4,7 @@ import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 
 /** Warns if a non-loopback listener lacks TLS or authentication. */
-export function warnIfOpenToAll(
+export function warnIfInsecure(
   { clientAddresses, httpAddresses, peerAddresses, clientTls, peerTls }: StoreSettings,
   { hasLogins, logger }: { readonly hasLogins: boolean; readonly logger: Pick<Logger, "warn"> },
 ): void {

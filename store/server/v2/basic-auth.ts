@@ -20,7 +20,7 @@ export type AsUser = <Result>(call: (calls: LocalCalls) => Promise<Result>) => P
 
 export type Requester = Pick<HttpRequest, "headers" | "signal" | "peer" | "commonName">;
 
-export interface BasicLoginsOptions {
+export interface BasicAuthOptions {
   readonly table: ServiceTable;
   readonly auth: Pick<AuthView, "isEnabled">;
   /** Aborted when the member shuts down. */
@@ -37,11 +37,11 @@ interface Login {
  * Maps HTTP basic auth to v3 tokens. v2 clients send their password with every request and bcrypt is slow, so tokens
  * are cached per address and user. A different password evicts the entry, so guesses can't bypass the login throttle.
  */
-export class BasicLogins {
-  readonly #options: BasicLoginsOptions;
+export class BasicAuth {
+  readonly #options: BasicAuthOptions;
   readonly #logins = new Map<string, Login>();
 
-  constructor(options: BasicLoginsOptions) {
+  constructor(options: BasicAuthOptions) {
     this.#options = options;
   }
 
@@ -101,7 +101,7 @@ export class BasicLogins {
 }
 
 /** True for authentication and authorization errors. */
-export function isRefusedLogin(error: unknown): boolean {
+export function isAuthError(error: unknown): boolean {
   const codes = [
     "UserEmpty",
     "UserNotFound",

@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type HttpRequest, type HttpResponse, JSON_TYPE, readBody } from "../transport/http/exchange.ts";
-import { isRefusedLogin } from "./basic-auth.ts";
+import { isAuthError } from "./basic-auth.ts";
 import type { Change } from "./core/change.ts";
 import { parseForm } from "./core/form.ts";
 import { changeJson, errorJson, listingJson } from "./core/json.ts";
@@ -11,7 +11,7 @@ import { planWrite } from "./core/plan.ts";
 import { V2_ERRORS, V2Error } from "./core/v2-error.ts";
 import type { Tree } from "./tree.ts";
 import { openWait } from "./wait.ts";
-import type { WriteLines } from "./write-queues.ts";
+import type { WriteQueues } from "./write-queues.ts";
 
 const FORM_TYPE = /^\s*application\/x-www-form-urlencoded\s*(?:;|$)/i;
 /** Percent-encoding triples a byte. */
@@ -22,7 +22,7 @@ export interface KeysOptions {
   readonly clock: Clock;
   readonly requestBytesMax: number;
   readonly requestTimeoutMs: number;
-  readonly lines: WriteLines;
+  readonly lines: WriteQueues;
   readonly tree: Tree;
 }
 
@@ -41,7 +41,7 @@ export async function handleKeys(
 ): Promise<HttpResponse> {
   try {
     const request = parseKeyRequest(method, path, parseForm([await formOf(http, options), query]));
-    const { status, revision, body } = await carryOut(request, http, options);
+    const { status, revision, body } = await execute(request, http, options);
     const { commit, term } = options.replica.status;
     const headers = { "X-Etcd-Index": `${revision}`, "X-Raft-Index": `${commit}`, "X-Raft-Term": `${term}` };
     return { status, type: JSON_TYPE, headers, body };
@@ -61,7 +61,7 @@ async function formOf(http: HttpRequest, { requestBytesMax }: KeysOptions): Prom
   return body.toString("latin1");
 }
 
-async function carryOut(
+async function execute(
   request: KeyRequest,
   http: HttpRequest,
   options: KeysOptions,
@@ -98,7 +98,7 @@ async function write(request: Write, http: HttpRequest, options: KeysOptions): P
 function asV2Error(error: unknown): V2Error {
   if (error instanceof V2Error) return error;
   if (!(error instanceof StoreError)) throw error;
-  if (isRefusedLogin(error)) return new V2Error("Unauthorized", "Insufficient credentials");
+  if (isAuthError(error)) return new V2Error("Unauthorized", "Insufficient credentials");
   const isTooLarge = error.code === "RequestTooLarge" || error.code === "TooManyOps";
   return new V2Error(isTooLarge ? "BadForm" : "Internal", error.message);
 }

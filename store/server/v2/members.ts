@@ -5,7 +5,7 @@ import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ServiceTable } from "../rpc/service.ts";
 import { type HttpResponse, JSON_TYPE } from "../transport/http/exchange.ts";
-import { type AsUser, isRefusedLogin } from "./basic-auth.ts";
+import { type AsUser, isAuthError } from "./basic-auth.ts";
 
 export interface MembersOptions {
   readonly table: ServiceTable;
@@ -27,7 +27,7 @@ export async function handleMembers(
     ));
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    return isRefusedLogin(error) ? refusal(401, "Insufficient credentials") : refusal(500, error.message);
+    return isAuthError(error) ? refusal(401, "Insufficient credentials") : refusal(500, error.message);
   }
   switch (path) {
     case "/v2/machines": {

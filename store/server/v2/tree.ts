@@ -15,7 +15,7 @@ import {
   subtreeSpan,
   type TreeNode,
 } from "./core/layout.ts";
-import { packed, type Read, rangesOf, readTxn } from "./core/operations.ts";
+import { nestOps, type Read, rangesOf, readTxn } from "./core/operations.ts";
 import type { Plan } from "./core/plan.ts";
 import { findNode, type View } from "./core/view.ts";
 
@@ -30,7 +30,7 @@ export interface TreeOptions {
   readonly txnOpsMax: number;
 }
 
-export interface Writing<Result> {
+export interface WriteOptions<Result> {
   readonly path: string;
   readonly needsChildren?: boolean;
   /** If false, the view contains only the node itself. */
@@ -75,14 +75,14 @@ export class Tree {
   }
 
   /** An optimistic read-plan-write loop that retries on conflict until the deadline. */
-  async write<Result>(writing: Writing<Result>): Promise<Result> {
+  async write<Result>(options: WriteOptions<Result>): Promise<Result> {
     const { clock } = this.#options;
-    const { needsChildren = false, needsAncestors = true } = writing;
-    let { path } = writing;
+    const { needsChildren = false, needsAncestors = true } = options;
+    let { path } = options;
     // Retries can read locally: once our transaction is applied, this member has all earlier writes.
-    for (let isLocal = false; clock.monotonicMs() < writing.deadlineMs; isLocal = true) {
+    for (let isLocal = false; clock.monotonicMs() < options.deadlineMs; isLocal = true) {
       const view = await this.#view(path, { isLocal, needsChildren, needsAncestors });
-      const plan = writing.plan(view, clock.wallMs());
+      const plan = options.plan(view, clock.wallMs());
       const response = await this.#commit(plan);
       if (response.succeeded) return plan.resultOf(response);
       path = plan.path;
@@ -90,14 +90,14 @@ export class Tree {
     throw new StoreError("Timeout");
   }
 
-  async #commit({ compare, ops, note }: Plan<unknown>): Promise<TxnResponse> {
+  async #commit({ compare, ops, tombstone }: Plan<unknown>): Promise<TxnResponse> {
     const run = (all: readonly RequestOp[]) =>
       this.asUser((calls) =>
-        calls.txn({ compare: [...compare], success: packed(all, this.#options.txnOpsMax) }),
+        calls.txn({ compare: [...compare], success: nestOps(all, this.#options.txnOpsMax) }),
       );
-    if (note === undefined) return run(ops);
+    if (tombstone === undefined) return run(ops);
     try {
-      return await run([...ops, note]);
+      return await run([...ops, tombstone]);
     } catch (error) {
       if (!(error instanceof StoreError && error.code === "NoSpace")) throw error;
       return run(ops);
@@ -106,7 +106,7 @@ export class Tree {
 
   async #view(
     path: string,
-    options: { readonly isLocal: boolean } & Pick<Writing<unknown>, "needsChildren" | "needsAncestors">,
+    options: { readonly isLocal: boolean } & Pick<WriteOptions<unknown>, "needsChildren" | "needsAncestors">,
   ): Promise<View> {
     const steps = options.needsAncestors === false ? [path] : ["", ...chainOf(path)];
     const chain: Read[] = steps.map((step) => ({ key: nodeKey(step) }));

@@ -5,14 +5,14 @@ import { idText } from "../../raft/id-text.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ServiceTable } from "../rpc/service.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../transport/http/exchange.ts";
-import { BasicLogins } from "./basic-auth.ts";
+import { BasicAuth } from "./basic-auth.ts";
 import { cleanPath, decodePath, encodePath } from "./core/form.ts";
 import type { KeyMethod } from "./core/key-request.ts";
 import { runExpiry } from "./expiry.ts";
 import { handleKeys } from "./keys.ts";
 import { handleMembers } from "./members.ts";
 import { Tree } from "./tree.ts";
-import { WriteLines } from "./write-queues.ts";
+import { WriteQueues } from "./write-queues.ts";
 
 const KEY_METHODS: readonly KeyMethod[] = ["HEAD", "GET", "PUT", "POST", "DELETE"];
 
@@ -38,8 +38,8 @@ export interface V2Api {
 /** Starts the v2 API. It calls the member's v3 services on the caller's behalf, so v3 permissions apply. */
 export function startV2Api(options: V2ApiOptions): V2Api {
   const { replica, signal } = options;
-  const logins = new BasicLogins({ ...options, auth: replica.state.auth });
-  const parts = { ...options, logins, lines: new WriteLines() };
+  const logins = new BasicAuth({ ...options, auth: replica.state.auth });
+  const parts = { ...options, logins, lines: new WriteQueues() };
   // The root user exists whenever auth is enabled.
   const asRoot = logins.userOf({ headers: new Map(), signal, peer: "this member", commonName: ROOT });
   return {
@@ -50,7 +50,7 @@ export function startV2Api(options: V2ApiOptions): V2Api {
 
 async function route(
   request: HttpRequest,
-  parts: V2ApiOptions & { readonly logins: BasicLogins; readonly lines: WriteLines },
+  parts: V2ApiOptions & { readonly logins: BasicAuth; readonly lines: WriteQueues },
 ): Promise<HttpResponse> {
   const [, rawPath = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url) ?? [];
   const path = decodePath(rawPath);

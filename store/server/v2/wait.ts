@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { type Event, Event_EventType } from "../../proto/gen/kv.ts";
-import { type Change, isHiddenFrom, seenRemoval, writeChange } from "./core/change.ts";
+import { type Change, isHiddenFrom, watchedRemoval, writeChange } from "./core/change.ts";
 import { changeJson } from "./core/json.ts";
 import type { Wait } from "./core/key-request.ts";
 import { decodeNode, nodeKey, REMOVAL_KEY, subtreeSpan } from "./core/layout.ts";
@@ -68,7 +68,7 @@ async function changeOf(events: readonly Event[], { tree, clock }: WaitOptions):
     if (type === Event_EventType.DELETE) {
       if (previous === undefined) throw new StoreError("Compacted");
       const { found } = await tree.read([{ key: REMOVAL_KEY, revision }], { isLocal: true });
-      return seenRemoval(previous, { note: found[0]?.[0], revision, nowMs: clock.wallMs() });
+      return watchedRemoval(previous, { tombstone: found[0]?.[0], revision, nowMs: clock.wallMs() });
     }
     const node = decodeNode(kv);
     if (node.event === undefined) continue;

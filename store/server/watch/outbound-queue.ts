@@ -13,21 +13,21 @@ interface Item {
 export class OutboundQueue {
   readonly #respond: (message: Uint8Array) => Promise<void>;
   readonly #bytesMax: number;
-  readonly #onRoom: () => void;
+  readonly #onDrain: () => void;
   #items: Item[] = [];
   #bytes = 0;
   #sending: Promise<void> | undefined;
   #failure: Error | undefined;
-  #room: PromiseWithResolvers<void> | undefined;
+  #drain: PromiseWithResolvers<void> | undefined;
 
   constructor(options: {
     readonly respond: (message: Uint8Array) => Promise<void>;
     readonly bytesMax: number;
-    readonly onRoom: () => void;
+    readonly onDrain: () => void;
   }) {
     this.#respond = options.respond;
     this.#bytesMax = options.bytesMax;
-    this.#onRoom = options.onRoom;
+    this.#onDrain = options.onDrain;
   }
 
   /** Advisory: `put()` still accepts items, so a control message is never dropped. */
@@ -43,10 +43,10 @@ export class OutboundQueue {
   }
 
   /** Resolves when the queue is no longer full, or has failed. */
-  async room(): Promise<void> {
+  async waitForCapacity(): Promise<void> {
     while (this.isFull && this.#failure === undefined) {
-      this.#room ??= Promise.withResolvers();
-      await this.#room.promise;
+      this.#drain ??= Promise.withResolvers();
+      await this.#drain.promise;
     }
   }
 
@@ -71,7 +71,7 @@ export class OutboundQueue {
         for (const message of item.encode()) await this.#respond(message);
         const wasFull = this.isFull;
         this.#bytes -= item.bytes;
-        if (this.#bytes <= this.#bytesMax / 2) this.#onRoom();
+        if (this.#bytes <= this.#bytesMax / 2) this.#onDrain();
         if (wasFull && !this.isFull) this.#wakeWaiters();
       }
     } catch (error) {
@@ -85,7 +85,7 @@ export class OutboundQueue {
   }
 
   #wakeWaiters(): void {
-    this.#room?.resolve();
-    this.#room = undefined;
+    this.#drain?.resolve();
+    this.#drain = undefined;
   }
 }

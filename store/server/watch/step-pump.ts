@@ -1,11 +1,11 @@
-import type { Turns } from "../rpc/time-slicer.ts";
+import type { TimeSlicer } from "../rpc/time-slicer.ts";
 
 /**
  * Runs background work, such as watcher catch-up, in time slices. `kick()` starts it, and it continues until a step
  * reports that nothing remains.
  */
 export class StepPump {
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #step: () => boolean;
   readonly #onError: (error: unknown) => void;
   #running: Promise<void> | undefined;
@@ -14,11 +14,11 @@ export class StepPump {
 
   /** `step` returns true while work remains. If it throws, the pump closes and calls `onError`. */
   constructor(options: {
-    readonly turns: Turns;
+    readonly slicer: TimeSlicer;
     readonly step: () => boolean;
     readonly onError: (error: unknown) => void;
   }) {
-    this.#turns = options.turns;
+    this.#slicer = options.slicer;
     this.#step = options.step;
     this.#onError = options.onError;
   }
@@ -44,10 +44,10 @@ export class StepPump {
   async #run(): Promise<void> {
     const never = new AbortController().signal;
     try {
-      await this.#turns.next();
+      await this.#slicer.next();
       while (this.#kicked && !this.#closed) {
         this.#kicked = false;
-        await this.#turns.run(this.#steps(), { signal: never });
+        await this.#slicer.run(this.#steps(), { signal: never });
       }
     } catch (error) {
       this.#closed = true;

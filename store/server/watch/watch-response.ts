@@ -66,7 +66,7 @@ export interface EventPiece {
  * Splits batches into responses of about `bytesMax`. A revision is split only if `fragment` is set, and a piece has at
  * least one event. The last piece carries the revision `through`, if given.
  */
-export function* cutIntoPieces(
+export function* splitIntoPieces(
   batches: readonly EventBatch[],
   options: { readonly bytesMax: number; readonly fragment: boolean; readonly through?: number | undefined },
 ): Generator<EventPiece> {

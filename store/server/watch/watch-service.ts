@@ -7,18 +7,18 @@ import { COMPLETE_WATCH_KEY } from "../../proto/extensions.ts";
 import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "../../watch/types.ts";
-import type { GuardedStream, WatchClaim, WatchGuard } from "../auth/watch-guard.ts";
+import type { GuardedStream, WatchGuard, WatchOwner } from "../auth/watch-guard.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import { type CallContext, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
 import { OutboundQueue } from "./outbound-queue.ts";
 import type { StepPump } from "./step-pump.ts";
 import {
-  cutIntoPieces,
   DUPLICATE_ID,
   EMPTY_RANGE,
   encodeEvents,
   encodeWatchResponse,
   eventsBytes,
+  splitIntoPieces,
   type WatchNotice,
 } from "./watch-response.ts";
 
@@ -91,7 +91,7 @@ export class WatchStream implements EntryHost, GuardedStream {
     this.#queue = new OutboundQueue({
       respond,
       bytesMax: options.streamBufferBytesMax,
-      onRoom: () => this.#resumeRefused(),
+      onDrain: () => this.#resumeRefused(),
     });
   }
 
@@ -106,7 +106,7 @@ export class WatchStream implements EntryHost, GuardedStream {
         if (next.done === true) return resolve(this.#end(iterator, linger));
         try {
           // Responses to requests are queued too, so stop reading from a client that doesn't read.
-          await this.#queue.room();
+          await this.#queue.waitForCapacity();
           const preparing = this.#options.guard.prepare(this.#context);
           if (preparing !== undefined) await preparing;
           this.#handle(decodeRequest(WatchRequest, next.value));
@@ -119,9 +119,9 @@ export class WatchStream implements EntryHost, GuardedStream {
     });
   }
 
-  endWatches(reasonOf: (claim: WatchClaim | undefined) => string | undefined): void {
-    for (const { watchId, claim, watcher } of this.#entries.values()) {
-      const cancelReason = watcher === undefined ? undefined : reasonOf(claim);
+  endWatches(reasonOf: (owner: WatchOwner | undefined) => string | undefined): void {
+    for (const { watchId, owner, watcher } of this.#entries.values()) {
+      const cancelReason = watcher === undefined ? undefined : reasonOf(owner);
       if (cancelReason !== undefined) this.#cancel(watchId, { cancelReason });
     }
   }
@@ -162,15 +162,15 @@ export class WatchStream implements EntryHost, GuardedStream {
   #create(request: WatchCreateRequest): void {
     const { hub, catchUp, guard } = this.#options;
     const spec = specOf(request);
-    const claim = request.startRevision < 0 ? STORE_ERRORS.Compacted[1] : guard.admit(this.#context, spec);
-    const admitted = typeof claim === "string" ? claim : (this.#refusalOf(request, spec) ?? claim);
+    const owner = request.startRevision < 0 ? STORE_ERRORS.Compacted[1] : guard.admit(this.#context, spec);
+    const admitted = typeof owner === "string" ? owner : (this.#refusalOf(request, spec) ?? owner);
     if (typeof admitted === "string") {
       this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason: admitted });
       return;
     }
     const watchId = request.watchId === 0 ? this.#freeId() : request.watchId;
     const { fragment, progressNotify } = request;
-    const entry = new WatchEntry(this, { watchId, fragment, progressNotify, claim: admitted });
+    const entry = new WatchEntry(this, { watchId, fragment, progressNotify, owner: admitted });
     this.#entries.set(watchId, entry);
     this.#notify({ watchId, created: true, complete: this.#marksComplete });
     entry.watcher = hub.watch(spec, entry);
@@ -239,7 +239,7 @@ export class WatchStream implements EntryHost, GuardedStream {
         encodeEvents(
           headers,
           { watchId, isComplete },
-          cutIntoPieces(batches, { bytesMax: responseBytesMax, fragment, through }),
+          splitIntoPieces(batches, { bytesMax: responseBytesMax, fragment, through }),
         ),
     });
   }
@@ -328,7 +328,7 @@ export class WatchEntry implements WatchOutlet {
   readonly watchId: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
-  readonly claim: WatchClaim | undefined;
+  readonly owner: WatchOwner | undefined;
   /** Undefined after the watch was compacted. */
   watcher: Watcher | undefined;
   /** True if there were no events since the last progress tick. */
@@ -340,7 +340,7 @@ export class WatchEntry implements WatchOutlet {
     this.watchId = watch.watchId;
     this.fragment = watch.fragment;
     this.progressNotify = watch.progressNotify;
-    this.claim = watch.claim;
+    this.owner = watch.owner;
   }
 
   offer(output: WatchOutput): boolean {

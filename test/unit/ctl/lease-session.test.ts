@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { KeptLease } from "../../../ctl/concurrency/lease-session.ts";
+import { LeaseSession } from "../../../ctl/concurrency/lease-session.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
 import type { CallOptions } from "../../../store/client/types.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -31,7 +31,7 @@ async function harness() {
       return { header };
     },
   };
-  const lease = await KeptLease.grant(
+  const lease = await LeaseSession.grant(
     { client, clock },
     { ttlSeconds: 9, signal: new AbortController().signal },
   );

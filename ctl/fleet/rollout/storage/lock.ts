@@ -1,7 +1,7 @@
 import { CodedError, errorCode } from "../../../../base/errors.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
 import type { KeyValue, Operation, OperationResult } from "../../../../store/client/types.ts";
-import { KeptLease } from "../../../concurrency/lease-session.ts";
+import { LeaseSession } from "../../../concurrency/lease-session.ts";
 import { setKey, unchanged, type Writes } from "./batches.ts";
 import { type RolloutContext, timeNow } from "./context.ts";
 import { type Driver, parseDriver, parseState, type RolloutState, rolloutKeys } from "./schema.ts";
@@ -60,7 +60,7 @@ export class RolloutLock implements AsyncDisposable {
   readonly #id: string;
   readonly #since: string;
   #seen: Pick<RolloutSnapshot, "stateRevision" | "lockRevision">;
-  #lease: KeptLease | undefined;
+  #lease: LeaseSession | undefined;
   /** Every lease granted so far. One that was considered lost may still hold the lock. */
   readonly #leaseIds = new Set<bigint | undefined>();
   #note = "";
@@ -140,7 +140,7 @@ export class RolloutLock implements AsyncDisposable {
   async #leaseId(): Promise<bigint> {
     if (this.#lease === undefined || this.#lease.lost.aborted) {
       const { signal } = this.#context;
-      this.#lease = await KeptLease.grant(this.#context, { ttlSeconds: LOCK_TTL_SECONDS, signal });
+      this.#lease = await LeaseSession.grant(this.#context, { ttlSeconds: LOCK_TTL_SECONDS, signal });
       this.#leaseIds.add(this.#lease.id);
     }
     return this.#lease.id;

@@ -32,7 +32,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
   /** Kept for forced shutdown: a session closes its socket only after flushing, which a stalled client prevents. */
   readonly #sockets = new Set<Socket>();
   /** Whether common names identify users. Tracked per server, because grpc-js doesn't expose a call's socket. */
-  #namesUsers = false;
+  #usesCommonNames = false;
   readonly #calls = new Set<AbortController>();
   #stopped: Promise<void> | undefined;
 
@@ -69,7 +69,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
 
   #accept(socket: Socket, commonName: string | undefined): void {
     this.#sockets.add(socket);
-    this.#namesUsers ||= commonName !== undefined;
+    this.#usesCommonNames ||= commonName !== undefined;
     socket.once("close", () => this.#sockets.delete(socket));
     this.#injector.injectConnection(socket);
   }
@@ -95,7 +95,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         this.#calls.delete(controller);
         this.#options.onHandled(path, "unary", code);
       };
-      handle(call.request, contextOf(call, controller.signal, this.#namesUsers)).then(
+      handle(call.request, contextOf(call, controller.signal, this.#usesCommonNames)).then(
         (response) => {
           end(GRPC_CODE.ok);
           respond(null, this.#countSent(response));
@@ -119,7 +119,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
         this.#options.onHandled(path, "stream", code);
       };
       const respond = (message: Uint8Array) => writeMessage(call, this.#countSent(message), signal);
-      handle(incomingMessages(call, signal), respond, contextOf(call, signal, this.#namesUsers)).then(
+      handle(incomingMessages(call, signal), respond, contextOf(call, signal, this.#usesCommonNames)).then(
         () => {
           end(GRPC_CODE.ok);
           call.end();

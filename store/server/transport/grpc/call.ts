@@ -9,24 +9,24 @@ import type { CallContext, Handler } from "../../rpc/service.ts";
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { decompress } from "./decompress.ts";
-import { Inbox } from "./receive-buffer.ts";
+import { ReceiveBuffer } from "./receive-buffer.ts";
 import { OK_TRAILERS, prefixOf, RESPONSE_HEADERS, trailersOf, trailersOnly } from "./wire.ts";
 
 /** State shared by the calls of one connection. */
-export interface Caller {
+export interface ConnectionState {
   readonly options: GrpcAdapterOptions;
   readonly client: Client;
   /** Request bytes that handlers haven't consumed yet. */
   unreadBytes: number;
   /** Decompression is serialized per connection, because it shares the thread pool with the WAL. */
-  unpacking: Promise<void> | undefined;
+  decompressing: Promise<void> | undefined;
 }
 
 /** The behaviour that differs between unary and streaming calls. */
 export interface Exchange {
   /** Called when request bytes arrive or the request ends. */
   onRequestBytes(): void;
-  onRoom?(): void;
+  onDrain?(): void;
   onAbort?(reason: unknown): void;
 }
 
@@ -38,30 +38,30 @@ const CANCELLED = new DOMException("The call is over", "AbortError");
 /** One gRPC call on an HTTP/2 stream: framing, size limits, deadline, cancellation and status. */
 export class Call extends Cancellation implements StreamListener, CallContext {
   readonly stream: Stream;
-  readonly inbox: Inbox;
+  readonly receiveBuffer: ReceiveBuffer;
   readonly metadata: CallContext["metadata"];
   exchange: Exchange | undefined;
-  readonly #caller: Caller;
+  readonly #connection: ConnectionState;
   readonly #path: string;
   #deadline: NodeJS.Timeout | undefined;
   #hasBegun = false;
   #needsAbort = true;
 
-  constructor(stream: Stream, head: RequestHead, caller: Caller) {
+  constructor(stream: Stream, head: RequestHead, connection: ConnectionState) {
     super();
     this.stream = stream;
-    this.inbox = new Inbox(caller);
+    this.receiveBuffer = new ReceiveBuffer(connection);
     this.metadata = head.headers;
-    this.#caller = caller;
+    this.#connection = connection;
     this.#path = head.path;
   }
 
   get peer(): string {
-    return this.#caller.client.peer;
+    return this.#connection.client.peer;
   }
 
   get commonName(): string | undefined {
-    return this.#caller.client.commonName;
+    return this.#connection.client.commonName;
   }
 
   /** True when nothing more can be sent. */
@@ -74,10 +74,10 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   }
 
   onData(data: Span): void {
-    this.inbox.add(data);
+    this.receiveBuffer.add(data);
     this.exchange?.onRequestBytes();
-    this.inbox.keep();
-    if (this.#caller.unreadBytes > UNREAD_BYTES_MAX + this.#messageBytesMax()) {
+    this.receiveBuffer.keep();
+    if (this.#connection.unreadBytes > UNREAD_BYTES_MAX + this.#messageBytesMax()) {
       this.refuse({
         code: GRPC_CODE.resourceExhausted,
         details: "logstore: too many unread requests on this connection",
@@ -85,8 +85,8 @@ export class Call extends Cancellation implements StreamListener, CallContext {
     }
   }
 
-  onRoom(): void {
-    this.exchange?.onRoom?.();
+  onDrain(): void {
+    this.exchange?.onDrain?.();
   }
 
   onStop(): void {
@@ -95,7 +95,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 
   onClose(): void {
     if (this.#deadline !== undefined) clearTimeout(this.#deadline);
-    this.inbox.clear();
+    this.receiveBuffer.clear();
     this.stop(CANCELLED);
   }
 
@@ -108,37 +108,40 @@ export class Call extends Cancellation implements StreamListener, CallContext {
 
   /** Returns true if a complete message is buffered. Otherwise replenishes the window, or rejects the call. */
   wantMessage(): boolean {
-    const { inbox, stream } = this;
-    if (inbox.messageBytes > this.#messageBytesMax()) {
-      const details = `Received message larger than max (${inbox.messageBytes} vs ${this.#messageBytesMax()})`;
+    const { receiveBuffer, stream } = this;
+    if (receiveBuffer.messageBytes > this.#messageBytesMax()) {
+      const details = `Received message larger than max (${receiveBuffer.messageBytes} vs ${this.#messageBytesMax()})`;
       this.refuse({ code: GRPC_CODE.resourceExhausted, details });
-    } else if (inbox.hasMessage) return true;
-    else if (stream.hasRequestEnded && inbox.length > 0) {
+    } else if (receiveBuffer.hasMessage) return true;
+    else if (stream.hasRequestEnded && receiveBuffer.length > 0) {
       this.refuse({ code: GRPC_CODE.internal, details: "logstore: the request ends inside a message" });
     } else stream.replenishWindow();
     return false;
   }
 
   /** Decompresses the next buffered message asynchronously and passes it to `use`, unless the call has ended. */
-  unpack(use: (message: Buffer) => void): void {
+  decompressNext(use: (message: Buffer) => void): void {
     const encoding = this.metadata.get("grpc-encoding") ?? "identity";
-    this.#caller.unpacking = Promise.resolve(this.#caller.unpacking)
+    this.#connection.decompressing = Promise.resolve(this.#connection.decompressing)
       .then(async () => {
         if (this.isOver) return;
-        const message = await decompress(this.inbox.take(), { encoding, bytesMax: this.#messageBytesMax() });
+        const message = await decompress(this.receiveBuffer.take(), {
+          encoding,
+          bytesMax: this.#messageBytesMax(),
+        });
         if (!this.isOver) use(message);
       })
       .catch((error: unknown) => this.refuse(this.#statusOf(error)));
   }
 
   countReceived(message: Uint8Array): void {
-    const { traffic } = this.#caller.options;
+    const { traffic } = this.#connection.options;
     if (traffic !== undefined) traffic.receivedBytes += message.length;
   }
 
   send(message: Uint8Array): void {
     if (this.isOver) return;
-    const { traffic } = this.#caller.options;
+    const { traffic } = this.#connection.options;
     if (traffic !== undefined) traffic.sentBytes += message.length;
     if (!this.#hasBegun) this.stream.begin(RESPONSE_HEADERS);
     this.#hasBegun = true;
@@ -149,14 +152,14 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   succeed(kind: Handler["kind"]): void {
     // A streaming handler may leave a read or write pending. A unary handler leaves nothing to abort.
     if (kind === "unary") this.#needsAbort = false;
-    this.#caller.options.onHandled(this.#path, kind, GRPC_CODE.ok);
+    this.#connection.options.onHandled(this.#path, kind, GRPC_CODE.ok);
     this.#end(OK_TRAILERS);
   }
 
   /** Ends the call with the status for the handler's error. */
   fail(kind: Handler["kind"], error: unknown): void {
     const status = this.#statusOf(error);
-    this.#caller.options.onHandled(this.#path, kind, status.code);
+    this.#connection.options.onHandled(this.#path, kind, status.code);
     if (!this.isOver) this.#end(trailersOf(status));
   }
 
@@ -167,7 +170,7 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   }
 
   #messageBytesMax(): number {
-    return this.#caller.options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
+    return this.#connection.options.requestBytesMax + RECEIVE_OVERHEAD_BYTES;
   }
 
   #expire(): void {
@@ -177,11 +180,11 @@ export class Call extends Cancellation implements StreamListener, CallContext {
   }
 
   #end(trailers: Uint8Array): void {
-    this.inbox.clear();
+    this.receiveBuffer.clear();
     this.stream.end(this.#hasBegun ? trailers : trailersOnly(trailers));
   }
 
   #statusOf(error: unknown): GrpcStatus {
-    return statusOf(error, { path: this.#path, logger: this.#caller.options.logger });
+    return statusOf(error, { path: this.#path, logger: this.#connection.options.logger });
   }
 }

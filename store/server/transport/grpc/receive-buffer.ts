@@ -5,7 +5,7 @@ import { PREFIX_BYTES } from "./wire.ts";
  * Buffers a call's unread request bytes. A message that arrives in one frame and is consumed immediately isn't copied.
  * The buffer grows with the bytes received, not with the length that the prefix claims.
  */
-export class Inbox {
+export class ReceiveBuffer {
   readonly #total: { unreadBytes: number };
   #bytes = NO_BYTES;
   #start = 0;

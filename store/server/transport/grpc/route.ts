@@ -6,18 +6,19 @@ import { GRPC_CODE } from "../../../proto/errors.ts";
 import type { GrpcStatus } from "../../rpc/status.ts";
 import type { GrpcAdapterOptions } from "../grpc-adapter.ts";
 import { Http2Exchange } from "../http/http2-exchange.ts";
-import { Call, type Caller } from "./call.ts";
+import { Call, type ConnectionState } from "./call.ts";
 import { StreamExchange } from "./stream-exchange.ts";
 import { UnaryExchange } from "./unary-exchange.ts";
 import { parseTimeoutMs, trailersOf, trailersOnly } from "./wire.ts";
 
 /** Routes the requests of one connection to gRPC handlers or to the HTTP handler. */
 export function router(options: GrpcAdapterOptions, client: Client): RequestHandler {
-  const caller: Caller = { options, client, unreadBytes: 0, unpacking: undefined };
-  return (stream, head) => (isGrpc(head) ? beginCall(stream, head, caller) : beginHttp(stream, head, caller));
+  const connection: ConnectionState = { options, client, unreadBytes: 0, decompressing: undefined };
+  return (stream, head) =>
+    isGrpc(head) ? beginCall(stream, head, connection) : beginHttp(stream, head, connection);
 }
 
-function beginHttp(stream: Stream, head: RequestHead, { client, options }: Caller): StreamListener {
+function beginHttp(stream: Stream, head: RequestHead, { client, options }: ConnectionState): StreamListener {
   const exchange = new Http2Exchange(stream);
   exchange.run(head, client, options.httpHandler);
   return exchange;
@@ -28,8 +29,12 @@ function isGrpc({ method, headers }: RequestHead): boolean {
   return method === "POST" && (type === "application/grpc" || /^application\/grpc[+;]/.test(type));
 }
 
-function beginCall(stream: Stream, head: RequestHead, caller: Caller): StreamListener | undefined {
-  const handler = caller.options.table.get(head.path);
+function beginCall(
+  stream: Stream,
+  head: RequestHead,
+  connection: ConnectionState,
+): StreamListener | undefined {
+  const handler = connection.options.table.get(head.path);
   if (handler === undefined) {
     return refuse(stream, {
       code: GRPC_CODE.unimplemented,
@@ -40,7 +45,7 @@ function beginCall(stream: Stream, head: RequestHead, caller: Caller): StreamLis
   const timeoutMs = timeout === undefined ? Number.POSITIVE_INFINITY : parseTimeoutMs(timeout);
   if (timeoutMs === undefined)
     return refuse(stream, { code: GRPC_CODE.internal, details: `Invalid grpc-timeout value "${timeout}"` });
-  const call = new Call(stream, head, caller);
+  const call = new Call(stream, head, connection);
   call.expireAfter(timeoutMs);
   if (handler.kind === "unary") {
     call.exchange = new UnaryExchange(call, handler.call);

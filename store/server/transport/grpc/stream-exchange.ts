@@ -3,7 +3,7 @@ import { Cancellation } from "../../../replica/cancellation.ts";
 import type { Requests, StreamHandler } from "../../rpc/service.ts";
 import type { Call, Exchange } from "./call.ts";
 
-const HAS_ROOM = Promise.resolve();
+const WRITABLE = Promise.resolve();
 
 /** A pending read of the next request. */
 interface Reader {
@@ -15,8 +15,8 @@ interface Reader {
 export class StreamExchange implements Exchange, Requests, AsyncIterableIterator<Uint8Array> {
   readonly #call: Call;
   #reader: Reader | undefined;
-  #room: PromiseWithResolvers<void> | undefined;
-  #isUnpacking = false;
+  #drain: PromiseWithResolvers<void> | undefined;
+  #isDecompressing = false;
 
   constructor(call: Call) {
     this.#call = call;
@@ -61,26 +61,26 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
   }
 
   onRequestBytes(): void {
-    if (this.#reader === undefined || this.#isUnpacking) return;
+    if (this.#reader === undefined || this.#isDecompressing) return;
     const call = this.#call;
     if (!call.wantMessage()) {
-      if (call.stream.hasRequestEnded) this.#give({ done: true, value: undefined });
-    } else if (call.inbox.isCompressed) {
-      this.#isUnpacking = true;
-      call.unpack((value) => this.#give({ done: false, value }));
-    } else this.#give({ done: false, value: call.inbox.take() });
+      if (call.stream.hasRequestEnded) this.#resolveRead({ done: true, value: undefined });
+    } else if (call.receiveBuffer.isCompressed) {
+      this.#isDecompressing = true;
+      call.decompressNext((value) => this.#resolveRead({ done: false, value }));
+    } else this.#resolveRead({ done: false, value: call.receiveBuffer.take() });
   }
 
-  onRoom(): void {
-    this.#room?.resolve();
-    this.#room = undefined;
+  onDrain(): void {
+    this.#drain?.resolve();
+    this.#drain = undefined;
   }
 
   onAbort(reason: unknown): void {
     this.#reader?.reject(reason);
-    this.#room?.reject(reason);
+    this.#drain?.reject(reason);
     this.#reader = undefined;
-    this.#room = undefined;
+    this.#drain = undefined;
   }
 
   #read(reader: Reader): void {
@@ -92,11 +92,11 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
     } else reader.reject(reason);
   }
 
-  #give(result: IteratorResult<Uint8Array>): void {
+  #resolveRead(result: IteratorResult<Uint8Array>): void {
     if (result.done !== true) this.#call.countReceived(result.value);
     const reader = this.#reader;
     this.#reader = undefined;
-    this.#isUnpacking = false;
+    this.#isDecompressing = false;
     reader?.resolve(result);
   }
 
@@ -106,8 +106,8 @@ export class StreamExchange implements Exchange, Requests, AsyncIterableIterator
     if (reason !== undefined) return Promise.reject(reason);
     call.send(message);
     // After the call ends, block writers until the abort. Otherwise a write loop would starve the event loop.
-    if (!call.stream.isFull && !call.isOver) return HAS_ROOM;
-    this.#room ??= Promise.withResolvers();
-    return this.#room.promise;
+    if (!call.stream.isFull && !call.isOver) return WRITABLE;
+    this.#drain ??= Promise.withResolvers();
+    return this.#drain.promise;
   }
 }

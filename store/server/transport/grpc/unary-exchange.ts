@@ -20,13 +20,13 @@ export class UnaryExchange implements Exchange {
 
   onRequestBytes(): void {
     const call = this.#call;
-    const { inbox, stream } = call;
+    const { receiveBuffer, stream } = call;
     if (!call.wantMessage()) {
       if (stream.hasRequestEnded) call.refuse(NOT_ONE_MESSAGE);
-    } else if (inbox.length > PREFIX_BYTES + inbox.messageBytes) call.refuse(NOT_ONE_MESSAGE);
+    } else if (receiveBuffer.length > PREFIX_BYTES + receiveBuffer.messageBytes) call.refuse(NOT_ONE_MESSAGE);
     else if (!stream.hasRequestEnded) stream.replenishWindow();
-    else if (inbox.isCompressed) call.unpack((message) => this.#run(message));
-    else this.#run(inbox.take());
+    else if (receiveBuffer.isCompressed) call.decompressNext((message) => this.#run(message));
+    else this.#run(receiveBuffer.take());
   }
 
   #run(request: Buffer): void {

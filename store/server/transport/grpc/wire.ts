@@ -9,8 +9,8 @@ export const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 
 /** Even when percent-encoded, this fits the 8 KiB of trailers that clients accept. */
 const DETAILS_BYTES_MAX = 2048;
-const KEPT_PREFIXES_MAX = 1024;
-const prefixes = new Array<Uint8Array | undefined>(KEPT_PREFIXES_MAX).fill(undefined);
+const CACHED_PREFIXES_MAX = 1024;
+const prefixes = new Array<Uint8Array | undefined>(CACHED_PREFIXES_MAX).fill(undefined);
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -22,7 +22,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 
 /** The prefix of an uncompressed message. The result may be shared, so don't modify it. */
 export function prefixOf(length: number): Uint8Array {
-  if (length >= KEPT_PREFIXES_MAX) return newPrefix(length);
+  if (length >= CACHED_PREFIXES_MAX) return newPrefix(length);
   prefixes[length] ??= newPrefix(length);
   return prefixes[length];
 }

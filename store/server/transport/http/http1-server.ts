@@ -6,7 +6,7 @@ import { StoreError } from "../../../proto/errors.ts";
 import { type HttpHandler, type HttpRequest, type HttpResponse, headersOf } from "./exchange.ts";
 
 /** Idle timeout while we wait for an HTTP/1 client to send or read. Also the total deadline for the headers. */
-export const HTTP1_SILENCE_MS = 60_000;
+export const HTTP1_IDLE_MS = 60_000;
 /** A connection with more pipelined requests is closed. */
 export const PIPELINED_REQUESTS_MAX = 256;
 /** A watch may be idle for days, so TCP keepalive detects dead clients. */
@@ -25,7 +25,7 @@ export class Http1Server {
   #isChecking = false;
   #isDraining = false;
 
-  constructor(handle: HttpHandler, { headersMs = HTTP1_SILENCE_MS }: { readonly headersMs?: number } = {}) {
+  constructor(handle: HttpHandler, { headersMs = HTTP1_IDLE_MS }: { readonly headersMs?: number } = {}) {
     // A watch request's body never ends, so only the headers have a deadline.
     const limits = {
       headersTimeout: headersMs,
@@ -39,8 +39,8 @@ export class Http1Server {
       else exchange(incoming, response, { ...connection, handle }).catch(() => response.destroy());
       response.once("close", () => this.#isDraining && incoming.socket.destroySoon());
     });
-    this.#server.timeout = HTTP1_SILENCE_MS;
-    this.#server.keepAliveTimeout = HTTP1_SILENCE_MS;
+    this.#server.timeout = HTTP1_IDLE_MS;
+    this.#server.keepAliveTimeout = HTTP1_IDLE_MS;
   }
 
   /** `first` holds bytes that were already read from the socket. */

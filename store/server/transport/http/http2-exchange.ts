@@ -44,7 +44,7 @@ export class Http2Exchange implements StreamListener {
     this.#wake();
   }
 
-  onRoom(): void {
+  onDrain(): void {
     this.#wake();
   }
 

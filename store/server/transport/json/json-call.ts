@@ -5,7 +5,7 @@ import { GRPC_CODE } from "../../../proto/errors.ts";
 import { only, responsesOf } from "../../rpc/local-calls.ts";
 import { type CallContext, CallError, type Handler, type StreamHandler } from "../../rpc/service.ts";
 import { type GrpcStatus, statusOf } from "../../rpc/status.ts";
-import type { Turns } from "../../rpc/time-slicer.ts";
+import type { TimeSlicer } from "../../rpc/time-slicer.ts";
 import { parseTimeoutMs } from "../grpc/wire.ts";
 import { type GrpcAdapterOptions, RECEIVE_OVERHEAD_BYTES } from "../grpc-adapter.ts";
 import { type HttpRequest, type HttpResponse, JSON_TYPE, readBody } from "../http/exchange.ts";
@@ -31,7 +31,7 @@ export interface JsonGatewayOptions
   readonly clock: Clock;
 }
 
-type Options = JsonGatewayOptions & { readonly turns: Turns };
+type Options = JsonGatewayOptions & { readonly slicer: TimeSlicer };
 
 /** One gateway call: transcodes the JSON request, invokes the handler, and transcodes the response. */
 export class JsonCall {
@@ -42,7 +42,7 @@ export class JsonCall {
   readonly #messageBytesMax: number;
 
   constructor(request: HttpRequest, method: DescMethod, options: Options) {
-    this.#request = { ...request, body: untilBroken(request.body) };
+    this.#request = { ...request, body: cancelOnError(request.body) };
     this.#method = method;
     this.#options = options;
     this.#path = `/${method.parent.typeName}/${method.name}`;
@@ -124,7 +124,7 @@ export class JsonCall {
   #write(response: Uint8Array, context: CallContext): Promise<string> {
     if (this.#options.traffic !== undefined) this.#options.traffic.sentBytes += response.length;
     if (response.length <= RESPONSE_BYTES_MAX)
-      return this.#options.turns.run(writeResponse(this.#method.output, response), context);
+      return this.#options.slicer.run(writeResponse(this.#method.output, response), context);
     throw new CallError(
       GRPC_CODE.resourceExhausted,
       `logstore: the answer has ${response.length} bytes, and JSON carries ${RESPONSE_BYTES_MAX} at most. Ask for fewer keys, or use gRPC.`,
@@ -150,7 +150,7 @@ export class JsonCall {
 }
 
 /** Treats an interrupted body as a cancelled call rather than an internal error. */
-async function* untilBroken(body: HttpRequest["body"]): AsyncGenerator<Uint8Array, void> {
+async function* cancelOnError(body: HttpRequest["body"]): AsyncGenerator<Uint8Array, void> {
   try {
     yield* body;
   } catch {

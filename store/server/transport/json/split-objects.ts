@@ -8,7 +8,7 @@ const OPEN = 0x7b;
 const CLOSE = 0x7d;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-const BLANKS = [0x20, 0x09, 0x0a, 0x0d];
+const WHITESPACE = [0x20, 0x09, 0x0a, 0x0d];
 
 /**
  * Splits a body into whitespace-separated JSON objects, yielding each as soon as it is complete. Doesn't validate their
@@ -20,20 +20,20 @@ export async function* splitObjects(
 ): AsyncGenerator<Buffer, void> {
   const scanner = new Scanner();
   // A single buffer, because a list of one-byte chunks would cost about 100 bytes per chunk.
-  let held: Buffer = Buffer.alloc(0);
-  let heldBytes = 0;
+  let buffer: Buffer = Buffer.alloc(0);
+  let bufferedBytes = 0;
   for await (const chunk of body) {
-    for (let start = scanner.skipBlanks(chunk, 0); start < chunk.length; ) {
+    for (let start = scanner.skipWhitespace(chunk, 0); start < chunk.length; ) {
       const end = scanner.scan(chunk, start);
-      const bytes = heldBytes + end - start;
+      const bytes = bufferedBytes + end - start;
       if (bytes > bytesMax) throw tooLarge(bytesMax);
-      if (bytes > held.length) held = Buffer.concat([held], Math.min(bytesMax, bytes + heldBytes));
-      held.set(chunk.subarray(start, end), heldBytes);
-      heldBytes = bytes;
+      if (bytes > buffer.length) buffer = Buffer.concat([buffer], Math.min(bytesMax, bytes + bufferedBytes));
+      buffer.set(chunk.subarray(start, end), bufferedBytes);
+      bufferedBytes = bytes;
       if (scanner.isInside) break;
-      yield held.subarray(0, bytes);
-      [held, heldBytes] = [Buffer.alloc(0), 0];
-      start = scanner.skipBlanks(chunk, end);
+      yield buffer.subarray(0, bytes);
+      [buffer, bufferedBytes] = [Buffer.alloc(0), 0];
+      start = scanner.skipWhitespace(chunk, end);
     }
   }
   if (scanner.isInside) throw new CallError(GRPC_CODE.invalidArgument, "unexpected EOF");
@@ -58,10 +58,10 @@ class Scanner {
   }
 
   /** Returns the offset where an object starts or continues, or the chunk's length. */
-  skipBlanks(chunk: Uint8Array, start: number): number {
+  skipWhitespace(chunk: Uint8Array, start: number): number {
     if (this.isInside) return start;
     let at = start;
-    while (at < chunk.length && BLANKS.includes(chunk[at]!)) at++;
+    while (at < chunk.length && WHITESPACE.includes(chunk[at]!)) at++;
     if (at === chunk.length || chunk[at] === OPEN) return at;
     throw new CallError(
       GRPC_CODE.invalidArgument,

@@ -11,14 +11,14 @@ export interface Change {
   readonly previous: TreeNode | undefined;
 }
 
-interface Happening {
+interface EventInfo {
   readonly action: Action;
   readonly atMs: number;
   readonly revision: number;
 }
 
 export function writeChange(
-  write: Happening & {
+  write: EventInfo & {
     readonly path: string;
     readonly record: NodeRecord;
     readonly previous: TreeNode | undefined;
@@ -29,7 +29,7 @@ export function writeChange(
   return { action, atMs, node, isRemoval: false, previous };
 }
 
-export function removalChange(previous: TreeNode, { action, atMs, revision }: Happening): Change {
+export function removalChange(previous: TreeNode, { action, atMs, revision }: EventInfo): Change {
   const node = { ...previous, expiresMs: undefined, modifiedIndex: revision };
   return { action, atMs, node, isRemoval: true, previous };
 }
@@ -38,15 +38,15 @@ export function removalChange(previous: TreeNode, { action, atMs, revision }: Ha
  * Reconstructs a removal from a watch event. `first` is the first deleted node in the watched range, and `tombstone` is
  * the removal key at that revision. There is no tombstone if a v3 client deleted the key or the store was full.
  */
-export function seenRemoval(
+export function watchedRemoval(
   first: TreeNode,
   {
-    note,
+    tombstone,
     revision,
     nowMs,
-  }: { readonly note: KeyValue | undefined; readonly revision: number; readonly nowMs: number },
+  }: { readonly tombstone: KeyValue | undefined; readonly revision: number; readonly nowMs: number },
 ): Change {
-  const record = note?.modRevision === revision ? decodeRecord(note.value) : undefined;
+  const record = tombstone?.modRevision === revision ? decodeRecord(tombstone.value) : undefined;
   if (record?.event === undefined) return removalChange(first, { action: "delete", atMs: nowMs, revision });
   const removed = record.value === first.path ? first : nodeOf(record.value, record, revision);
   return removalChange(removed, { ...record.event, revision });

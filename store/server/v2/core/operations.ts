@@ -25,7 +25,7 @@ export function readTxn(
   const range = (read: Read): RequestOp => ({
     request: { $case: "requestRange", value: RangeRequest.fromPartial({ ...read, serializable: isLocal }) },
   });
-  return { compare: [], success: packed(reads.map(range), opsMax), failure: [range(WHOLE_PREFIX)] };
+  return { compare: [], success: nestOps(reads.map(range), opsMax), failure: [range(WHOLE_PREFIX)] };
 }
 
 /** The range responses of a {@link readTxn}, in order. */
@@ -37,7 +37,7 @@ export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
 }
 
 /** Nests operations to get past --max-txn-ops. A child gets its parent's remaining budget, so 128 allows 64 × 64. */
-export function packed(ops: readonly RequestOp[], opsMax: number): RequestOp[] {
+export function nestOps(ops: readonly RequestOp[], opsMax: number): RequestOp[] {
   if (ops.length <= opsMax) return [...ops];
   const size = Math.max(1, Math.floor(opsMax / 2));
   return Array.from({ length: Math.ceil(ops.length / size) }, (_, group) => ({

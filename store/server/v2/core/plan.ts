@@ -30,7 +30,7 @@ export interface Plan<Result> {
   readonly compare: readonly Compare[];
   readonly ops: readonly RequestOp[];
   /** Tells watchers why the node was removed. Dropped if the store is over its quota. */
-  readonly note?: RequestOp;
+  readonly tombstone?: RequestOp;
   /** Builds the result from a successful transaction. */
   resultOf(response: TxnResponse): Result;
 }
@@ -154,7 +154,7 @@ function planRemoval(node: StoredNode, event: NonNullable<NodeRecord["event"]>):
     path,
     compare: isUnchanged(node),
     ops: [remove(subtreeSpan(path)), ...deadlines],
-    note: put({
+    tombstone: put({
       key: REMOVAL_KEY,
       value: encodeRecord({ isDirectory, value: path, createdIndex, expiresMs, event }),
     }),
@@ -162,7 +162,7 @@ function planRemoval(node: StoredNode, event: NonNullable<NodeRecord["event"]>):
   };
 }
 
-interface Putting {
+interface PutSpec {
   readonly action: Action;
   readonly path: string;
   readonly old: StoredNode | undefined;
@@ -170,14 +170,14 @@ interface Putting {
 }
 
 /** Writes one node with the request's TTL, and updates the expiry index. */
-function planPut({ request, nowMs }: PlanInput, putting: Putting): Omit<Plan<Change>, "compare"> {
-  const { action, path, old } = putting;
+function planPut({ request, nowMs }: PlanInput, spec: PutSpec): Omit<Plan<Change>, "compare"> {
+  const { action, path, old } = spec;
   const { ttlSeconds } = request;
   const expiresMs =
     ttlSeconds === undefined ? undefined : Math.min(nowMs + ttlSeconds * 1_000, DEADLINE_MS_MAX);
   const event = { action, atMs: nowMs };
   const refresh = request.isRefresh && old !== undefined && { value: old.value, event: undefined };
-  const record = { ...putting.record, expiresMs, event, ...refresh };
+  const record = { ...spec.record, expiresMs, event, ...refresh };
   const ops = [put({ key: nodeKey(path), value: encodeRecord(record), prevKv: old !== undefined })];
   if (expiresMs !== undefined) ops.push(put({ key: deadlineKey({ path, expiresMs }) }));
   if (old?.expiresMs !== undefined && old.expiresMs !== expiresMs)

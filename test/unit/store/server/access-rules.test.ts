@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 import { AlarmRequest_AlarmAction, WatchRequest, WatchResponse } from "../../../../store/proto/gen/rpc.ts";
-import { requireRights } from "../../../../store/server/auth/access-rules.ts";
+import { requirePermissions } from "../../../../store/server/auth/access-rules.ts";
 import type { Callers } from "../../../../store/server/auth/callers.ts";
 import type { CallContext, Handler } from "../../../../store/server/rpc/service.ts";
 import { eventually } from "../../../support/process.ts";
@@ -78,7 +78,7 @@ async function watch(fixture: MemberFixture, who: Who): Promise<LiveStream<Watch
 test("requireRights() refuses a table with a method that has no rule", () => {
   const handler: Handler = { kind: "unary", call: () => assert.fail() };
   assert.throws(
-    () => requireRights(new Map([["/etcdserverpb.KV/New", handler]]), {} as Callers),
+    () => requirePermissions(new Map([["/etcdserverpb.KV/New", handler]]), {} as Callers),
     /who may call \/etcdserverpb.KV\/New/,
   );
 });

@@ -8,7 +8,7 @@ import { type ConfChange, encodeConfChange } from "../../../../store/raft/conf-c
 import type { ProgressView } from "../../../../store/raft/progress.ts";
 import type { RaftStatus } from "../../../../store/raft/types.ts";
 import type { Replica } from "../../../../store/replica/replica.ts";
-import { clusterService, type PromoteAtLeader } from "../../../../store/server/cluster/cluster-service.ts";
+import { clusterService, type ForwardPromote } from "../../../../store/server/cluster/cluster-service.ts";
 import { MemberChanges } from "../../../../store/server/cluster/member-changes.ts";
 import { ResponseHeaders } from "../../../../store/server/rpc/response-header.ts";
 import { StateFixture } from "../apply/state-fixture.ts";
@@ -33,7 +33,7 @@ export class ClusterFixture {
   /** For how long a member has been connected; without an entry, for ever. */
   readonly connectedMs = new Map<bigint, number>();
   progress = new Map<bigint, ProgressView>();
-  promoteAtLeader: PromoteAtLeader = () => Promise.reject(new Error("no leader is asked here"));
+  forwardPromote: ForwardPromote = () => Promise.reject(new Error("no leader is asked here"));
   #requestId = 0n;
 
   constructor(members: readonly Member[]) {
@@ -101,7 +101,7 @@ export class ClusterFixture {
       replica: this.replica,
       headers: new ResponseHeaders(this.replica),
       changes,
-      promoteAtLeader: (id, signal) => this.promoteAtLeader(id, signal),
+      forwardPromote: (id, signal) => this.forwardPromote(id, signal),
       clock: systemClock,
     });
   }

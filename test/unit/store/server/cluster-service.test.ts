@@ -213,14 +213,14 @@ test("MemberPromote of a member that does not lead is the leader's to answer", a
   const fixture = new ClusterFixture([started(1n), started(2n), started(4n, true)]);
   fixture.leader = 2n;
   const asked: bigint[] = [];
-  fixture.promoteAtLeader = async (id) => {
+  fixture.forwardPromote = async (id) => {
     asked.push(id);
     const members = [{ ID: 4n, name: "", peerURLs: [], clientURLs: [], isLearner: false }];
     return MemberPromoteResponse.encode({ header: undefined, members }).finish();
   };
   const { header, members } = await call(fixture.table(), "MemberPromote", PROMOTE, { ID: 4n });
   assert.deepEqual([asked, header?.memberId, members.length], [[4n], 1n, 1]);
-  fixture.promoteAtLeader = () => Promise.reject(new StoreError("LearnerNotReady"));
+  fixture.forwardPromote = () => Promise.reject(new StoreError("LearnerNotReady"));
   await assert.rejects(call(fixture.table(), "MemberPromote", PROMOTE, { ID: 4n }), {
     code: "LearnerNotReady",
   });

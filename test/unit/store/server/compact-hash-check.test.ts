@@ -45,7 +45,7 @@ class CheckFixture {
         state: { members, alarms: [], revision: 1_000 },
       },
       hashes: {
-        now: () => Promise.reject(new Error("nothing is hashed for it")),
+        compute: () => Promise.reject(new Error("nothing is hashed for it")),
         compactions: Object.keys(own)
           .map((revision) => hashAt(own, Number(revision)))
           .reverse(),

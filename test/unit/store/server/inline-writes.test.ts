@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
-import { withQuickWrites } from "../../../../store/server/bootstrap/inline-writes.ts";
+import { withInlineWrites } from "../../../../store/server/bootstrap/inline-writes.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 async function diskFixture({ isAlone } = { isAlone: true }) {
@@ -18,7 +18,7 @@ async function diskFixture({ isAlone } = { isAlone: true }) {
     sync: async () => clock.advance(disk.syncMs),
   };
   const opener: Partial<Disk> = { open: async () => inner as DiskFile };
-  const file = await withQuickWrites(opener as Disk, { clock, isAlone: () => isAlone }).open("log", {
+  const file = await withInlineWrites(opener as Disk, { clock, isAlone: () => isAlone }).open("log", {
     create: true,
   });
   return { clock, calls, disk, file };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
 import { loadStoreConfig } from "../../../../conf/store/load.ts";
-import { warnIfOpenToAll } from "../../../../store/server/transport/insecure-warning.ts";
+import { warnIfInsecure } from "../../../../store/server/transport/insecure-warning.ts";
 
 function warnedOf(url: string, { flags = [] as readonly string[], hasLogins = false } = {}): unknown[] {
   const command = loadStoreConfig(
@@ -12,7 +12,7 @@ function warnedOf(url: string, { flags = [] as readonly string[], hasLogins = fa
   assert.ok(command.kind === "run");
   const urls: unknown[] = [];
   const logger = pino({}, { write: (line) => void urls.push(...JSON.parse(line).urls) });
-  warnIfOpenToAll(command.settings, { hasLogins, logger });
+  warnIfInsecure(command.settings, { hasLogins, logger });
   return urls;
 }
 

@@ -9,7 +9,7 @@ import {
   HASH_CALL,
   PeerCalls,
 } from "../../../../store/server/peers/peer-calls.ts";
-import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
+import { TimeSlicer } from "../../../../store/server/rpc/time-slicer.ts";
 import { TestMember } from "../peer/peer-fixture.ts";
 import { CLUSTER, ClusterFixture, started } from "./cluster-fixture.ts";
 
@@ -33,7 +33,7 @@ test("fetchMembers() gives cluster and members as the one at the URL has them", 
     replica: fixture.replica,
     ...refuses,
     hashes: {
-      now: () => assert.fail("nothing is hashed"),
+      compute: () => assert.fail("nothing is hashed"),
       ofCompaction: () => assert.fail("no hash is asked for"),
     },
   });
@@ -44,7 +44,7 @@ test("PeerCalls.answer() tells a hash at a revision that it has without asking t
   const fixture = new ClusterFixture([started(1n), started(2n)]);
   fixture.fixture.put("a");
   const calls = new PeerCalls();
-  const hashes = new KvHashes(fixture.fixture.state, new Turns(systemClock));
+  const hashes = new KvHashes(fixture.fixture.state, new TimeSlicer(systemClock));
   calls.serve({ replica: fixture.replica, ...refuses, hashes });
   const ask = async (method: string, revision: number) => {
     const body = HashKVRequest.encode({ revision }).finish();

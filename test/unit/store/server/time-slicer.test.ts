@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
+import { TimeSlicer } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 
 const never = new AbortController().signal;
@@ -33,14 +33,14 @@ function* steps(count: number, log: string[], name: string): Generator<undefined
 
 test("Turns.run() runs short work in one go and gives its result", async () => {
   const log: string[] = [];
-  const running = new Turns(tickingClock(0)).run(steps(3, log, "a"), { signal: never });
+  const running = new TimeSlicer(tickingClock(0)).run(steps(3, log, "a"), { signal: never });
   assert.deepEqual(log, ["a0", "a1", "a2", "a closed"], "before anything is awaited");
   assert.equal(await running, "a");
 });
 
 test("Turns.run() gives one slice a turn of the event loop, first come first served", async () => {
   const log: string[] = [];
-  const turns = new Turns(tickingClock(20));
+  const turns = new TimeSlicer(tickingClock(20));
   let isDone = false;
   const countTurns = () => {
     if (isDone) return;
@@ -66,7 +66,7 @@ test("Turns.run() gives one slice a turn of the event loop, first come first ser
 
 test("Turns.run() closes the generator when it is aborted between slices, and when it throws", async () => {
   const log: string[] = [];
-  const turns = new Turns(tickingClock(20));
+  const turns = new TimeSlicer(tickingClock(20));
   const controller = new AbortController();
   const running = turns.run(steps(1_000, log, "a"), { signal: controller.signal });
   controller.abort(new Error("enough"));
@@ -82,7 +82,7 @@ test("Turns.run() closes the generator when it is aborted between slices, and wh
 test("StepPump runs until a step says that nothing is left, and again when kicked", async () => {
   let left = 0;
   let ran = 0;
-  const turns = new Turns(tickingClock(20));
+  const turns = new TimeSlicer(tickingClock(20));
   const onError = (error: unknown) => assert.fail(String(error));
   const pump = new StepPump({
     turns,
@@ -116,7 +116,7 @@ test("StepPump runs until a step says that nothing is left, and again when kicke
 test("StepPump tells what a step threw, and stops", async () => {
   const errors: unknown[] = [];
   const pump = new StepPump({
-    turns: new Turns(tickingClock(0)),
+    turns: new TimeSlicer(tickingClock(0)),
     onError: (error) => errors.push(error),
     step: () => {
       throw new Error("broken");

@@ -10,7 +10,7 @@ import type { Replica } from "../../../../store/replica/replica.ts";
 import { Callers } from "../../../../store/server/auth/callers.ts";
 import { WatchGuard } from "../../../../store/server/auth/watch-guard.ts";
 import { ResponseHeaders } from "../../../../store/server/rpc/response-header.ts";
-import { Turns } from "../../../../store/server/rpc/time-slicer.ts";
+import { TimeSlicer } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 import { WatchStream } from "../../../../store/server/watch/watch-service.ts";
 import type { WatchHub, WatchOutlet, WatchSpec } from "../../../../store/watch/types.ts";
@@ -72,7 +72,7 @@ class Fixture {
         guard: new WatchGuard(callersWithoutLogins()),
         headers: new ResponseHeaders(replica),
         catchUp: new StepPump({
-          turns: new Turns(this.clock),
+          turns: new TimeSlicer(this.clock),
           onError: (error) => assert.fail(String(error)),
           step: () => {
             this.catchUpSteps += 1;
