@@ -8,11 +8,13 @@ import { MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import { checkFiles } from "./checks/files.ts";
 import { type Finding, failed, skipped, warning } from "./checks/finding.ts";
-import { checkJournal, checkSyslog } from "./checks/messages.ts";
+import { checkJournal } from "./checks/journal.ts";
+import { checkSyslog } from "./checks/syslog.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type CheckContext, deadline, WITHOUT_PERMISSIONS } from "./examination.ts";
 import { collectFileFacts, type FileProbe } from "./facts/files.ts";
-import { buffersGrowth, collectJournalFacts, collectSyslogFacts } from "./facts/messages.ts";
+import { collectJournalFacts } from "./facts/journal.ts";
+import { buffersGrowth, collectSyslogFacts } from "./facts/syslog.ts";
 
 export interface Sources {
   readonly topics: readonly TopicNeeds[];

@@ -6,8 +6,8 @@ import { type AgentFacts, checkAgent } from "../../../../../logagent/cli/doctor/
 import { connectionFix } from "../../../../../logagent/cli/doctor/checks/connections.ts";
 import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/checks/finding.ts";
 import { checkIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
-import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/messages.ts";
 import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
+import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/syslog.ts";
 import type { Target } from "../../../../../logagent/cli/doctor/checks/target.ts";
 import { checkCertificates, checkClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
 import { checkTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
