@@ -55,7 +55,7 @@ async function clientWithList(cluster: Cluster): Promise<StoreClient> {
 
 /** As an agent finds it out. */
 async function isServedDirectly(client: StoreClient): Promise<boolean> {
-  for await (const item of client.watch({ key: SHARED_KEY, besides: [], resumes: false, ...CALL }))
+  for await (const item of client.watch({ key: SHARED_KEY, extraRanges: [], resumes: false, ...CALL }))
     return item.kind === "created" && item.isDirect === true;
   return false;
 }

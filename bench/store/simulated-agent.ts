@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/async/clock.ts";
 import { ALL, commonFolder, groupListKey, hostKeys, seenKey } from "../../conf/fleet/keys.ts";
-import { untilBeatMs } from "../../store/client/align.ts";
+import { untilAlignedMs } from "../../store/client/align.ts";
 import { keyRange } from "../../store/client/key-range.ts";
 import {
   Compare_CompareTarget,
@@ -130,7 +130,7 @@ export class SimulatedAgent implements Disposable {
         after(intervalMs());
         act().catch(() => undefined);
       };
-      const timer = setTimeout(onTime, isOnBeat ? untilBeatMs(systemClock, ms) : ms).unref();
+      const timer = setTimeout(onTime, isOnBeat ? untilAlignedMs(systemClock, ms) : ms).unref();
       this.#timers.add(timer);
     };
     after(intervalMs() * Math.random());

@@ -112,8 +112,8 @@ export class AuthCalls {
 
   async status(options: CallOptions): Promise<AuthStatusResult> {
     const plan = read("whether logins are on", options);
-    const answer = await callUnary(this.#context, AUTH_METHODS.status, {}, plan);
-    return { ...answer, header: headerOf(answer) };
+    const response = await callUnary(this.#context, AUTH_METHODS.status, {}, plan);
+    return { ...response, header: headerOf(response) };
   }
 
   /** A user without a password can only log in with a client certificate. */
@@ -162,18 +162,18 @@ export class AuthCalls {
 
   /** The roles of a user. */
   async userGet(name: string, options: CallOptions): Promise<NamesResult> {
-    const answer = await callUnary(
+    const response = await callUnary(
       this.#context,
       AUTH_METHODS.userGet,
       { name },
       read(`user ${name}`, options),
     );
-    return { header: headerOf(answer), names: answer.roles };
+    return { header: headerOf(response), names: response.roles };
   }
 
   async userList(options: CallOptions): Promise<NamesResult> {
-    const answer = await callUnary(this.#context, AUTH_METHODS.userList, {}, read("the users", options));
-    return { header: headerOf(answer), names: answer.users };
+    const response = await callUnary(this.#context, AUTH_METHODS.userList, {}, read("the users", options));
+    return { header: headerOf(response), names: response.users };
   }
 
   roleAdd(name: string, options: CallOptions): Promise<AuthChangeResult> {
@@ -208,23 +208,23 @@ export class AuthCalls {
   }
 
   async roleGet(role: string, options: CallOptions): Promise<RoleResult> {
-    const answer = await callUnary(
+    const response = await callUnary(
       this.#context,
       AUTH_METHODS.roleGet,
       { role },
       read(`role ${role}`, options),
     );
-    const permissions = answer.perm.map(({ permType, key, rangeEnd }) => ({
+    const permissions = response.perm.map(({ permType, key, rangeEnd }) => ({
       type: PERMISSION_TYPES[permType],
       key,
       rangeEnd,
     }));
-    return { header: headerOf(answer), permissions };
+    return { header: headerOf(response), permissions };
   }
 
   async roleList(options: CallOptions): Promise<NamesResult> {
-    const answer = await callUnary(this.#context, AUTH_METHODS.roleList, {}, read("the roles", options));
-    return { header: headerOf(answer), names: answer.roles };
+    const response = await callUnary(this.#context, AUTH_METHODS.roleList, {}, read("the roles", options));
+    return { header: headerOf(response), names: response.roles };
   }
 
   async #change<Request>(

@@ -52,7 +52,7 @@ export class AuthToken {
   forget(token: Token, failure: Failure): boolean {
     if ("token" in this.#credentials) return false;
     // etcd does not reject a token from another history. It blocks, waiting for the Raft index in the token.
-    const mayBeForeign = failure.transient && !failure.answered;
+    const mayBeForeign = failure.transient && !failure.responded;
     // Auth may have been enabled since.
     const mayBeNeeded = token.text === NO_TOKEN && failure.code === "Rejected";
     if ((mayBeForeign || mayBeNeeded) && this.#token === token.text) this.#token = undefined;

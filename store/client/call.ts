@@ -35,7 +35,7 @@ export interface CallPlan {
   readonly connection?: Connection;
 }
 
-export interface Try {
+export interface Attempt {
   readonly connection: Connection;
   readonly metadata: Metadata;
   readonly timeoutMs: number;
@@ -56,7 +56,7 @@ export function callUnary<Request, Response>(
 export async function callWithRetries<Result>(
   context: CallContext,
   plan: CallPlan,
-  attempt: (attempt: Try) => Promise<Result>,
+  attempt: (attempt: Attempt) => Promise<Result>,
 ): Promise<Result> {
   const { clock, connections, limits, random } = context;
   const deadline = { atMs: clock.monotonicMs() + limits.callTimeoutMs };
@@ -68,14 +68,14 @@ export async function callWithRetries<Result>(
     const { connection, failure } = outcome;
     const leftMs = deadline.atMs - clock.monotonicMs();
     // If the call's deadline cut this attempt short, the endpoint's previous error is more informative.
-    const isCutShort = leftMs < TIMER_SLACK_MS && !failure.answered && tried.has(connection.endpoint.text);
+    const isCutShort = leftMs < TIMER_SLACK_MS && !failure.responded && tried.has(connection.endpoint.text);
     if (!isCutShort) tried.set(connection.endpoint.text, failure.detail);
     const waitMs = backoffMs(Math.floor(tries / connections.endpointCount), backoffLimits(limits), random);
     if (failure.transient) {
-      const { detail: reason, answered } = failure;
-      connections.failed(connection, { reason, answered, retryInMs: waitMs });
+      const { detail: reason, responded } = failure;
+      connections.failed(connection, { reason, responded, retryInMs: waitMs });
     }
-    const again = failure.transient && (plan.repeatable || !failure.left);
+    const again = failure.transient && (plan.repeatable || !failure.maybeSent);
     if (!again || plan.connection?.closed || waitMs >= leftMs || tries >= limits.retriesMax) {
       throw clientError({ plan, failure, tried, endpoint: connection.endpoint.text });
     }
@@ -99,7 +99,7 @@ async function tryOnce<Result>(
     /** Extended by the duration of each endpoint's first DNS lookup. */
     readonly deadline: { atMs: number };
     readonly tried: ReadonlyMap<string, string>;
-    readonly attempt: (attempt: Try) => Promise<Result>;
+    readonly attempt: (attempt: Attempt) => Promise<Result>;
   },
 ): Promise<{ readonly connection: Connection; readonly failure: Failure } | { readonly result: Result }> {
   const { deadline, tried } = options;
@@ -128,11 +128,14 @@ async function tryOnce<Result>(
     signal.throwIfAborted();
     const found = failureOf(error);
     // If authentication failed, the request itself was never sent.
-    const failure = { ...found, left: found.left && begun };
+    const failure = { ...found, left: found.maybeSent && begun };
     const isWrongMember = plan.connection === undefined && isLearnerAmongOthers(context, failure);
     if (!failure.transient && !isWrongMember) context.connections.succeeded(connection);
-    const isCurable = isWrongMember || (token !== undefined && context.auth?.forget(token, failure));
-    return { connection, failure: isCurable ? { ...failure, transient: true, left: false } : failure };
+    const isRecoverable = isWrongMember || (token !== undefined && context.auth?.forget(token, failure));
+    return {
+      connection,
+      failure: isRecoverable ? { ...failure, transient: true, maybeSent: false } : failure,
+    };
   }
 }
 
@@ -144,7 +147,7 @@ function clientError(options: {
 }): ClientError {
   const { plan, failure, tried, endpoint } = options;
   const { code, detail, cause } = failure;
-  const harmless = failure.transient && (plan.repeatable || !failure.left);
+  const harmless = failure.transient && (plan.repeatable || !failure.maybeSent);
   const retryable = harmless || code === "TooManyRequests";
   const others = [...tried].map(([name, reason]) => `${name} (${reason})`).join(", ");
   const message = (() => {

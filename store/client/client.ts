@@ -27,7 +27,7 @@ import { toBuffer } from "./key-range.ts";
 import { type KeepAliveOptions, keepAliveOnce } from "./lease-keep-alive.ts";
 import { type ClientLimits, clientLimits } from "./limits.ts";
 import { METHODS, type Method } from "./method.ts";
-import { rangeInPieces } from "./range-stream.ts";
+import { streamRange } from "./range-stream.ts";
 import type {
   Alarm,
   AlarmsResult,
@@ -113,7 +113,7 @@ export class StoreClient implements Disposable {
   /** Like {@link range}, but the store streams the response in chunks, which takes less of its memory. */
   async rangeStream(key: Bytes, options: CallOptions & RangeOptions): Promise<RangeResult> {
     const plan = { what: `read key ${shown(key)}`, repeatable: true, signal: options.signal };
-    return rangeResult(await rangeInPieces(this.#context, rangeRequest(key, options), plan));
+    return rangeResult(await streamRange(this.#context, rangeRequest(key, options), plan));
   }
 
   async put(key: Bytes, value: Bytes, options: CallOptions & PutOptions): Promise<PutResult> {
@@ -156,11 +156,11 @@ export class StoreClient implements Disposable {
   ): Promise<LeaseGrantResult> {
     const plan = { what: `grant a lease of ${ttlSeconds} s`, repeatable: true, signal: options.signal };
     const request = { TTL: ttlSeconds, ID: options.id ?? 0n };
-    const answer = await callWithRetries(this.#context, plan, (attempt) => {
+    const response = await callWithRetries(this.#context, plan, (attempt) => {
       if (options.mayBeLonger) attempt.metadata.set(FLEET_LEASE_KEY, "true");
       return attempt.connection.unary(METHODS.leaseGrant, request, attempt);
     });
-    return { header: headerOf(answer), id: answer.ID, ttlSeconds: answer.TTL };
+    return { header: headerOf(response), id: response.ID, ttlSeconds: response.TTL };
   }
 
   async leaseRevoke(id: bigint, options: CallOptions): Promise<LeaseRevokeResult> {
@@ -184,8 +184,8 @@ export class StoreClient implements Disposable {
 
   async leases(options: CallOptions): Promise<LeasesResult> {
     const plan = { what: "list leases", repeatable: true, signal: options.signal };
-    const answer = await this.#unary(METHODS.leaseLeases, {}, plan);
-    return { header: headerOf(answer), ids: answer.leases.map((lease) => lease.ID) };
+    const response = await this.#unary(METHODS.leaseLeases, {}, plan);
+    return { header: headerOf(response), ids: response.leases.map((lease) => lease.ID) };
   }
 
   /** With `linearizable: false`, returns the member's local view, which may be stale. */
@@ -225,12 +225,12 @@ export class StoreClient implements Disposable {
     return this.#at(endpoint, async (connection) => {
       const plan = { what: "hash the keys", repeatable: true, signal: options.signal, connection };
       const request = { revision: options.revision ?? 0 };
-      const { hash, compactRevision, hashRevision, ...answer } = await this.#unary(
+      const { hash, compactRevision, hashRevision, ...response } = await this.#unary(
         METHODS.hashKv,
         request,
         plan,
       );
-      return { header: headerOf(answer), hash, compactRevision, hashRevision };
+      return { header: headerOf(response), hash, compactRevision, hashRevision };
     });
   }
 

@@ -25,9 +25,9 @@ export class ClusterCalls {
   ): Promise<MemberAddResult> {
     const request = { peerURLs: [...peerUrls], isLearner: options.isLearner ?? false };
     const plan = once(`add member ${peerUrls.join(",")}`, options);
-    const answer = await callUnary(this.#context, METHODS.memberAdd, request, plan);
-    const member = answer.member ?? { ID: 0n, name: "", peerURLs: [], clientURLs: [], isLearner: false };
-    return { ...listOf(answer), member: memberOf(member) };
+    const response = await callUnary(this.#context, METHODS.memberAdd, request, plan);
+    const member = response.member ?? { ID: 0n, name: "", peerURLs: [], clientURLs: [], isLearner: false };
+    return { ...listOf(response), member: memberOf(member) };
   }
 
   async remove(id: bigint, options: CallOptions): Promise<MemberListResult> {
@@ -60,13 +60,13 @@ export class ClusterCalls {
   ): Promise<DowngradeResult> {
     const { VALIDATE: validate, ENABLE: enable, CANCEL: cancel } = DowngradeRequest_DowngradeAction;
     const request = { action: { validate, enable, cancel }[action], version: options.version ?? "" };
-    const answer = await callUnary(
+    const response = await callUnary(
       this.#context,
       METHODS.downgrade,
       request,
       once(`${action} a downgrade`, options),
     );
-    return { header: headerOf(answer), version: answer.version };
+    return { header: headerOf(response), version: response.version };
   }
 }
 
@@ -75,7 +75,7 @@ function once(what: string, { signal }: CallOptions): CallPlan {
 }
 
 function listOf(
-  answer: Parameters<typeof headerOf>[0] & { readonly members: readonly Parameters<typeof memberOf>[0][] },
+  response: Parameters<typeof headerOf>[0] & { readonly members: readonly Parameters<typeof memberOf>[0][] },
 ): MemberListResult {
-  return { header: headerOf(answer), members: answer.members.map(memberOf) };
+  return { header: headerOf(response), members: response.members.map(memberOf) };
 }

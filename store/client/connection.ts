@@ -16,7 +16,7 @@ import { splitHostPort } from "../../base/net/address.ts";
 import { inDialOrder, lookupHost } from "../../base/net/lookup.ts";
 import { clientContext, serverNameOf } from "../../base/net/tls-client.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { TransportTrouble } from "./failure.ts";
+import { TransportError } from "./failure.ts";
 import { resolvedTarget, withDialSockets } from "./grpc-hooks.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { Method } from "./method.ts";
@@ -109,20 +109,20 @@ export class Connection {
       const onAbort = () => finish(() => reject(signal.reason));
       const timer = setTimeout(() => {
         const message = `no connection within ${Math.round(timeoutMs)} ms`;
-        finish(() => reject(new TransportTrouble(message, { left: false })));
+        finish(() => reject(new TransportError(message, { maybeSent: false })));
       }, timeoutMs);
       signal.addEventListener("abort", onAbort, { once: true });
-      const look = () => {
+      const poll = () => {
         const state = this.closed ? connectivityState.SHUTDOWN : this.#dial();
         if (state === connectivityState.READY) this.#hasConnected = this.#isChannelUsed = true;
         if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
-          this.#settledClient.getChannel().watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
+          this.#settledClient.getChannel().watchConnectivityState(state, Number.POSITIVE_INFINITY, poll);
         } else {
           finish(resolve);
         }
       };
       if (signal.aborted) onAbort();
-      else look();
+      else poll();
     });
   }
 
@@ -187,7 +187,7 @@ export class Connection {
   /** Closes the connection because a call on it got no response. */
   giveUp(reason: string): void {
     this.close();
-    this.#silent.abort(new TransportTrouble(reason, { left: true }));
+    this.#silent.abort(new TransportError(reason, { maybeSent: true }));
   }
 
   /** Creates a channel to the endpoint's current addresses, unless a usable one exists. */
@@ -231,7 +231,7 @@ export class Connection {
       this.#client = client;
     } catch (error) {
       this.#opening = undefined;
-      throw new TransportTrouble(errorMessage(error), { left: false, cause: error });
+      throw new TransportError(errorMessage(error), { maybeSent: false, cause: error });
     }
   }
 

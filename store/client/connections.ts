@@ -8,7 +8,7 @@ import {
   type TlsSource,
 } from "./connection.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { TransportTrouble } from "./failure.ts";
+import { TransportError } from "./failure.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { ConnectionState } from "./types.ts";
 
@@ -30,16 +30,16 @@ export class Connections {
   readonly #options: ConnectionsOptions;
   #at: number;
   #current: Connection | undefined;
-  #told: ConnectionState | undefined;
+  #reported: ConnectionState | undefined;
   /** The connection whose loss has already been reported. */
   #broken: Connection | undefined;
   /** Connections that are racing the current one. */
-  readonly #rivals = new Set<Connection>();
+  readonly #racers = new Set<Connection>();
   /**
    * Endpoints that connected but then failed, since the last success. They stay in the rotation but don't race: a
    * nearby learner would always beat a distant voter.
    */
-  readonly #unhelpful = new Set<Endpoint>();
+  readonly #failedAfterConnect = new Set<Endpoint>();
   readonly #closing = new AbortController();
 
   constructor(options: ConnectionsOptions) {
@@ -68,13 +68,13 @@ export class Connections {
 
   /** Like {@link Connection.settled}. Resolves with `connection`, or with the one that won the race against it. */
   async settled(connection: Connection, options: SettleOptions): Promise<Connection> {
-    const timer = setTimeout(() => this.#dialRivals(connection), this.#options.limits.dialAloneMs);
+    const timer = setTimeout(() => this.#startRace(connection), this.#options.limits.dialAloneMs);
     try {
       await connection.settled(options);
     } finally {
       clearTimeout(timer);
     }
-    if (connection === this.#current) this.#closeRivals();
+    if (connection === this.#current) this.#closeRacers();
     return connection.closed && this.#current?.isConnected ? this.#current : connection;
   }
 
@@ -86,17 +86,17 @@ export class Connections {
   /** Records a successful call on `connection`. */
   succeeded(connection: Connection): void {
     if (connection !== this.#current) return;
-    this.#unhelpful.clear();
+    this.#failedAfterConnect.clear();
     const endpoint = connection.endpoint.text;
-    if (this.#told?.kind === "connected" && this.#told.endpoint === endpoint) return;
-    this.#tell({ kind: "connected", endpoint });
+    if (this.#reported?.kind === "connected" && this.#reported.endpoint === endpoint) return;
+    this.#report({ kind: "connected", endpoint });
     this.#broken = undefined;
     connection.onBroken(() => {
       // Deferred, so that a call or watch in flight can report a more specific reason first.
       setImmediate(() => {
         if (connection !== this.#current) return;
         this.#broken = connection;
-        this.#tell({ kind: "disconnected", endpoint, reason: "the connection broke", retryInMs: 0 });
+        this.#report({ kind: "disconnected", endpoint, reason: "the connection broke", retryInMs: 0 });
       });
     });
   }
@@ -107,22 +107,22 @@ export class Connections {
    */
   failed(
     connection: Connection,
-    failure: { readonly reason: string; readonly retryInMs: number; readonly answered: boolean },
+    failure: { readonly reason: string; readonly retryInMs: number; readonly responded: boolean },
   ): void {
     // Another caller has already failed over.
     if (connection !== this.#current) return;
-    this.#closeRivals();
-    if (connection.hasConnected) this.#unhelpful.add(connection.endpoint);
-    else this.#unhelpful.delete(connection.endpoint);
-    if (!failure.answered || this.endpointCount > 1) {
+    this.#closeRacers();
+    if (connection.hasConnected) this.#failedAfterConnect.add(connection.endpoint);
+    else this.#failedAfterConnect.delete(connection.endpoint);
+    if (!failure.responded || this.endpointCount > 1) {
       this.#current = undefined;
       this.#at = (this.#at + 1) % this.endpointCount;
-      if (failure.answered) connection.close();
+      if (failure.responded) connection.close();
       else connection.giveUp(failure.reason);
     }
     if (connection === this.#broken) return;
     const { reason, retryInMs } = failure;
-    this.#tell({ kind: "disconnected", endpoint: connection.endpoint.text, reason, retryInMs });
+    this.#report({ kind: "disconnected", endpoint: connection.endpoint.text, reason, retryInMs });
   }
 
   /** Idempotent. */
@@ -131,49 +131,51 @@ export class Connections {
     this.#closing.abort(new ClientError("Unreachable", message, { detail: "closed", retryable: false }));
     this.#current?.close();
     this.#current = undefined;
-    this.#closeRivals();
+    this.#closeRacers();
   }
 
-  #dialRivals(slow: Connection): void {
-    if (slow !== this.#current || this.#rivals.size > 0) return;
+  #startRace(slow: Connection): void {
+    if (slow !== this.#current || this.#racers.size > 0) return;
     for (const endpoint of this.#options.endpoints) {
-      if (endpoint !== slow.endpoint && !this.#unhelpful.has(endpoint)) void this.#race(slow, endpoint);
+      if (endpoint !== slow.endpoint && !this.#failedAfterConnect.has(endpoint))
+        void this.#race(slow, endpoint);
     }
   }
 
   async #race(slow: Connection, endpoint: Endpoint): Promise<void> {
-    const rival = this.open(endpoint);
-    this.#rivals.add(rival);
+    const racer = this.open(endpoint);
+    this.#racers.add(racer);
     try {
       // Closing the connection ends the wait.
-      await rival.settled({
+      await racer.settled({
         timeoutMs: this.#options.limits.dialTimeoutMs,
         signal: new AbortController().signal,
       });
     } catch (error) {
       // The error will be reported when this endpoint's turn comes.
-      if (!(error instanceof TransportTrouble)) throw error;
+      if (!(error instanceof TransportError)) throw error;
     }
-    this.#rivals.delete(rival);
-    if (!rival.isConnected || slow.isConnected) return rival.close();
-    this.#current = rival;
+    this.#racers.delete(racer);
+    if (!racer.isConnected || slow.isConnected) return racer.close();
+    this.#current = racer;
     this.#at = this.#options.endpoints.indexOf(endpoint);
-    this.#closeRivals();
+    this.#closeRacers();
     // This wakes the calls that are waiting for it.
     slow.close();
   }
 
-  #closeRivals(): void {
-    for (const rival of this.#rivals) rival.close();
-    this.#rivals.clear();
+  #closeRacers(): void {
+    for (const racer of this.#racers) racer.close();
+    this.#racers.clear();
   }
 
-  #tell(state: ConnectionState): void {
-    const told = this.#told;
+  #report(state: ConnectionState): void {
+    const reported = this.#reported;
     const reason = state.kind === "disconnected" ? state.reason : "";
-    const toldReason = told?.kind === "disconnected" ? told.reason : "";
-    if (told?.kind === state.kind && told.endpoint === state.endpoint && toldReason === reason) return;
-    this.#told = state;
+    const reportedReason = reported?.kind === "disconnected" ? reported.reason : "";
+    if (reported?.kind === state.kind && reported.endpoint === state.endpoint && reportedReason === reason)
+      return;
+    this.#reported = state;
     this.#options.onState(state);
   }
 }

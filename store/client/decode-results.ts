@@ -82,8 +82,8 @@ export function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member):
 }
 
 export function statusResult(message: StatusResponse): StatusResult {
-  const { header: _, downgradeInfo, ...figures } = message;
-  return { ...figures, header: headerOf(message), downgrade: downgradeInfo };
+  const { header: _, downgradeInfo, ...stats } = message;
+  return { ...stats, header: headerOf(message), downgrade: downgradeInfo };
 }
 
 export function alarmsResult(message: AlarmResponse): AlarmsResult {

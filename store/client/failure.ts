@@ -10,23 +10,23 @@ export interface Failure {
   /** The error text of the store or the transport, without grpc-js's wrapping. */
   readonly detail: string;
   /** False only if the request provably was not sent, or was rejected unexecuted. Even a write may be retried then. */
-  readonly left: boolean;
+  readonly maybeSent: boolean;
   /** A retry or another endpoint may succeed. */
   readonly transient: boolean;
   /** The error came from the store, so the connection is healthy. */
-  readonly answered: boolean;
+  readonly responded: boolean;
   readonly cause: unknown;
 }
 
 /** A transient transport failure that has no gRPC status. */
-export class TransportTrouble extends Error {
+export class TransportError extends Error {
   override readonly name = "TransportTrouble";
   /** See {@link Failure.maybeSent}. */
-  readonly left: boolean;
+  readonly maybeSent: boolean;
 
-  constructor(message: string, options: { readonly left: boolean; readonly cause?: unknown }) {
+  constructor(message: string, options: { readonly maybeSent: boolean; readonly cause?: unknown }) {
     super(message, options);
-    this.left = options.left;
+    this.maybeSent = options.maybeSent;
   }
 }
 
@@ -68,7 +68,7 @@ const SOCKET_ERRORS: readonly (readonly [RegExp, string])[] = [
 
 /** Node's code for the network or TLS error behind a failure's `cause`, if known. */
 export function socketErrorCode(cause: unknown): string | undefined {
-  if (cause instanceof TransportTrouble)
+  if (cause instanceof TransportError)
     return cause.cause === undefined ? "ETIMEDOUT" : errorCode(cause.cause);
   if (!isServiceError(cause)) return undefined;
   if (cause.code === GRPC_CODE.deadlineExceeded) return "ETIMEDOUT";
@@ -81,22 +81,22 @@ export function socketErrorCode(cause: unknown): string | undefined {
 
 /** Classifies a gRPC or transport error. Anything else is a bug, and is rethrown. */
 export function failureOf(error: unknown): Failure {
-  if (error instanceof TransportTrouble) {
-    const { message: detail, left } = error;
-    return { code: "Unreachable", detail, left, transient: true, answered: false, cause: error };
+  if (error instanceof TransportError) {
+    const { message: detail, maybeSent } = error;
+    return { code: "Unreachable", detail, maybeSent, transient: true, responded: false, cause: error };
   }
   if (error instanceof Error && error.message === SHUT_DOWN) {
     const detail = "the connection was closed";
-    return { code: "Unreachable", detail, left: false, transient: true, answered: false, cause: error };
+    return { code: "Unreachable", detail, maybeSent: false, transient: true, responded: false, cause: error };
   }
   if (!isServiceError(error)) throw error;
   const detail = readableDetail(error.details);
   return {
     code: codeOf(error, detail),
     detail,
-    left: !(error.code === GRPC_CODE.unavailable && NOT_SENT.test(error.details)),
+    maybeSent: !(error.code === GRPC_CODE.unavailable && NOT_SENT.test(error.details)),
     transient: isTransient(error),
-    answered: CODE_BY_TEXT.has(detail),
+    responded: CODE_BY_TEXT.has(detail),
     cause: error,
   };
 }

@@ -1,9 +1,9 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../proto/gen/rpc.ts";
-import { type CallContext, callWithRetries, type Try } from "./call.ts";
+import { type Attempt, type CallContext, callWithRetries } from "./call.ts";
 import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
-import { TransportTrouble } from "./failure.ts";
+import { TransportError } from "./failure.ts";
 import { METHODS } from "./method.ts";
 import type { CallOptions, LeaseKeepAliveResult } from "./types.ts";
 
@@ -26,10 +26,10 @@ export function keepAliveOnce(
     const { connection } = attempt;
     const stream = takeSpare(attempt) ?? new RenewalStream(attempt);
     try {
-      const answer = await stream.renew(id, attempt);
+      const response = await stream.renew(id, attempt);
       if (options.keepsStream && !connection.closed && !spares.has(connection))
         spares.set(connection, stream);
-      return { header: headerOf(answer), id: answer.ID, ttlSeconds: answer.TTL };
+      return { header: headerOf(response), id: response.ID, ttlSeconds: response.TTL };
     } finally {
       if (spares.get(connection) !== stream) stream.close();
     }
@@ -37,7 +37,7 @@ export function keepAliveOnce(
 }
 
 /** A stream is bound to the token that it was opened with. */
-function takeSpare(attempt: Try): RenewalStream | undefined {
+function takeSpare(attempt: Attempt): RenewalStream | undefined {
   const spare = spares.get(attempt.connection);
   spares.delete(attempt.connection);
   if (spare?.isOpen && spare.token === tokenOf(attempt)) return spare;
@@ -50,16 +50,16 @@ class RenewalStream {
   readonly token: string;
   readonly #call: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   readonly #closing: AbortSignal;
-  #answer: PromiseWithResolvers<LeaseKeepAliveResponse> | undefined;
+  #response: PromiseWithResolvers<LeaseKeepAliveResponse> | undefined;
   #isOpen = true;
 
-  constructor(attempt: Try) {
+  constructor(attempt: Attempt) {
     this.token = tokenOf(attempt);
     this.#closing = attempt.connection.closing;
     this.#call = attempt.connection.stream(METHODS.leaseKeepAlive, attempt.metadata);
-    this.#call.on("data", (answer) => this.#answer?.resolve(answer));
+    this.#call.on("data", (response) => this.#response?.resolve(response));
     this.#call.on("error", (error) => this.#fail(error));
-    this.#call.on("end", () => this.#fail(noAnswer("the store ended the stream without an answer")));
+    this.#call.on("end", () => this.#fail(noResponse("the store ended the stream without an answer")));
     this.#closing.addEventListener("abort", this.#closeIfSpare);
   }
 
@@ -67,17 +67,17 @@ class RenewalStream {
     return this.#isOpen;
   }
 
-  async renew(id: bigint, { signal, timeoutMs }: Try): Promise<LeaseKeepAliveResponse> {
-    this.#answer = Promise.withResolvers();
+  async renew(id: bigint, { signal, timeoutMs }: Attempt): Promise<LeaseKeepAliveResponse> {
+    this.#response = Promise.withResolvers();
     const onAbort = () => this.#fail(signal.reason);
-    const onTime = () => this.#fail(noAnswer(`no answer within ${Math.round(timeoutMs)} ms`));
+    const onTime = () => this.#fail(noResponse(`no answer within ${Math.round(timeoutMs)} ms`));
     const timer = setTimeout(onTime, timeoutMs);
     signal.addEventListener("abort", onAbort, { once: true });
     try {
       this.#call.write({ ID: id });
-      return await this.#answer.promise;
+      return await this.#response.promise;
     } finally {
-      this.#answer = undefined;
+      this.#response = undefined;
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
     }
@@ -94,19 +94,19 @@ class RenewalStream {
 
   /** Like other calls, a renewal in flight may finish. */
   readonly #closeIfSpare = (): void => {
-    if (this.#answer === undefined) this.close();
+    if (this.#response === undefined) this.close();
   };
 
   #fail(error: unknown): void {
-    this.#answer?.reject(error);
+    this.#response?.reject(error);
     this.close();
   }
 }
 
-function tokenOf({ metadata }: Try): string {
+function tokenOf({ metadata }: Attempt): string {
   return metadata.get("token").join();
 }
 
-function noAnswer(message: string): TransportTrouble {
-  return new TransportTrouble(message, { left: true });
+function noResponse(message: string): TransportError {
+  return new TransportError(message, { maybeSent: true });
 }

@@ -2,7 +2,7 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
-import { BEAT_MS, untilBeatMs } from "./align.ts";
+import { ALIGN_MS, untilAlignedMs } from "./align.ts";
 import type { StoreClient } from "./client.ts";
 import { ClientError } from "./client-error.ts";
 
@@ -18,13 +18,13 @@ export interface LeaseKeeperOptions {
   /** Lets a store with many leases grant a longer TTL. */
   readonly mayBeLonger?: boolean;
   /** For one of thousands of long leases: renew after two thirds of the TTL, on a whole second, and reuse one stream. */
-  readonly isOfFleet?: boolean;
+  readonly isFleetLease?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
   /** It is not awaited and must not throw. */
   readonly onState?: (state: LeaseState) => void;
   /** Called when a grant, renewal or revocation fails. */
-  readonly onTrouble?: (message: string) => void;
+  readonly onError?: (message: string) => void;
 }
 
 /** The fraction of the interval over which renewals are spread, to desynchronize clients that started together. */
@@ -96,7 +96,9 @@ export class LeaseKeeper implements AsyncDisposable {
     try {
       await this.#options.client.leaseRevoke(id, options);
     } catch (error) {
-      this.#trouble(`Cannot revoke lease ${id.toString(16)}: ${errorMessage(error)}; it runs out by itself`);
+      this.#reportError(
+        `Cannot revoke lease ${id.toString(16)}: ${errorMessage(error)}; it runs out by itself`,
+      );
     }
   }
 
@@ -123,7 +125,7 @@ export class LeaseKeeper implements AsyncDisposable {
 
   async #grant(signal: AbortSignal): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
     const { client, ttlSeconds, mayBeLonger = false } = this.#options;
-    const lease = await this.#persist(signal, () => client.leaseGrant(ttlSeconds, { signal, mayBeLonger }));
+    const lease = await this.#retry(signal, () => client.leaseGrant(ttlSeconds, { signal, mayBeLonger }));
     this.#gone = new AbortController();
     this.#id = lease.id;
     this.#options.onState?.({ kind: "held", id: lease.id, ttlSeconds: lease.ttlSeconds });
@@ -138,17 +140,17 @@ export class LeaseKeeper implements AsyncDisposable {
     readonly signal: AbortSignal;
   }): Promise<string> {
     const either = AbortSignal.any([lease.signal, this.#gone.signal]);
-    const keepsStream = this.#options.isOfFleet;
+    const keepsStream = this.#options.isFleetLease;
     try {
       for (let isFirst = true; ; isFirst = false) {
         const thirdMs = (lease.ttlSeconds * 1000) / 3;
         await this.#clock.sleep(this.#untilRenewalMs(thirdMs, { isFirst }), { signal: either });
-        const answer = await this.#persist(
+        const response = await this.#retry(
           either,
           () => this.#options.client.leaseKeepAlive(lease.id, { signal: either, keepsStream }),
           thirdMs / RENEWAL_TRIES_MIN,
         );
-        if (answer.ttlSeconds <= 0) return "the store has no such lease: it ran out or was revoked";
+        if (response.ttlSeconds <= 0) return "the store has no such lease: it ran out or was revoked";
       }
     } catch (error) {
       if (this.#gone.signal.aborted && !lease.signal.aborted) return "the store has no such lease";
@@ -158,13 +160,13 @@ export class LeaseKeeper implements AsyncDisposable {
 
   /** A fleet's renewals are jittered only once. Renewing early after that would just add load on the store. */
   #untilRenewalMs(thirdMs: number, { isFirst }: { readonly isFirst: boolean }): number {
-    if (!this.#options.isOfFleet) return thirdMs * (1 - JITTER * this.#random.next());
+    if (!this.#options.isFleetLease) return thirdMs * (1 - JITTER * this.#random.next());
     const share = isFirst ? this.#random.next() : 1;
-    return untilBeatMs(this.#clock, Math.max(0, 2 * thirdMs * share - BEAT_MS));
+    return untilAlignedMs(this.#clock, Math.max(0, 2 * thirdMs * share - ALIGN_MS));
   }
 
   /** Retries `act` with backoff after any ClientError, because an operator may fix the cause in the meantime. */
-  async #persist<Result>(
+  async #retry<Result>(
     signal: AbortSignal,
     act: () => Promise<Result>,
     maxMs = RETRY.maxMs,
@@ -175,15 +177,15 @@ export class LeaseKeeper implements AsyncDisposable {
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof ClientError)) throw error;
-        this.#trouble(error.message);
+        this.#reportError(error.message);
         const limits = { baseMs: RETRY.baseMs, maxMs: Math.min(RETRY.maxMs, maxMs) };
         await this.#clock.sleep(backoffMs(attempt, limits, this.#random), { signal });
       }
     }
   }
 
-  #trouble(message: string): void {
-    this.#options.onTrouble?.(message);
+  #reportError(message: string): void {
+    this.#options.onError?.(message);
   }
 }
 

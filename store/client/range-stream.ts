@@ -1,10 +1,10 @@
 import type { RangeRequest, RangeResponse, RangeStreamResponse } from "../proto/gen/rpc.ts";
-import { type CallContext, type CallPlan, callWithRetries, type Try } from "./call.ts";
-import { TransportTrouble } from "./failure.ts";
+import { type Attempt, type CallContext, type CallPlan, callWithRetries } from "./call.ts";
+import { TransportError } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
 /** Reads a range with RangeStream and joins the chunks. A broken stream is retried from the start. */
-export function rangeInPieces(
+export function streamRange(
   context: CallContext,
   request: RangeRequest,
   plan: CallPlan,
@@ -13,7 +13,7 @@ export function rangeInPieces(
 }
 
 async function read(
-  { connection, metadata, signal, timeoutMs }: Try,
+  { connection, metadata, signal, timeoutMs }: Attempt,
   request: RangeRequest,
 ): Promise<RangeResponse> {
   signal.throwIfAborted();
@@ -23,19 +23,19 @@ async function read(
   const cancel = () => call.cancel();
   signal.addEventListener("abort", cancel, { once: true });
   const timer = setTimeout(
-    () => call.destroy(new TransportTrouble("no answer in time", { left: true })),
+    () => call.destroy(new TransportError("no answer in time", { maybeSent: true })),
     timeoutMs,
   );
   try {
     call.end(request);
-    const pieces: RangeResponse[] = [];
+    const chunks: RangeResponse[] = [];
     for await (const { rangeResponse } of call as AsyncIterable<RangeStreamResponse>) {
-      if (rangeResponse !== undefined) pieces.push(rangeResponse);
+      if (rangeResponse !== undefined) chunks.push(rangeResponse);
     }
-    const last = pieces.at(-1);
+    const last = chunks.at(-1);
     if (last?.header === undefined)
-      throw new TransportTrouble("the store ended the stream before its last piece", { left: true });
-    return { ...last, kvs: pieces.flatMap((piece) => piece.kvs) };
+      throw new TransportError("the store ended the stream before its last piece", { maybeSent: true });
+    return { ...last, kvs: chunks.flatMap((chunk) => chunk.kvs) };
   } finally {
     clearTimeout(timer);
     signal.removeEventListener("abort", cancel);

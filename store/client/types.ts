@@ -65,7 +65,7 @@ export interface WatchOptions extends WatchedRange {
    * More ranges on the same stream. Requires `resumes: false` and no `startRevision`. `created` arrives once all are
    * watched. Events are ordered only within each range.
    */
-  readonly besides?: readonly WatchedRange[];
+  readonly extraRanges?: readonly WatchedRange[];
   /** Absent: start after the current revision. */
   readonly startRevision?: number;
   readonly prevKv?: boolean;

@@ -9,7 +9,7 @@ import { ClientError, WatchRefused } from "./client-error.ts";
 import type { Connection } from "./connection.ts";
 import { headerOf } from "./decode-results.ts";
 import { rangeRequest } from "./encode-operations.ts";
-import { type Failure, failureOf, isNotAuthenticated, storeErrorCode, TransportTrouble } from "./failure.ts";
+import { type Failure, failureOf, isNotAuthenticated, storeErrorCode, TransportError } from "./failure.ts";
 import { keyRange } from "./key-range.ts";
 import { METHODS } from "./method.ts";
 import type { Header, WatchItem, WatchOptions } from "./types.ts";
@@ -25,14 +25,14 @@ const STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 export async function* watch(context: CallContext, wanted: WatchOptions): AsyncGenerator<WatchItem, void> {
   const { connections, clock, limits, random } = context;
   const options = { ...wanted, signal: AbortSignal.any([wanted.signal, connections.closing]) };
-  const hasMore = options.besides !== undefined;
+  const hasMore = options.extraRanges !== undefined;
   invariant(
     !hasMore || (options.resumes === false && !options.startRevision),
     "several ranges do not resume",
   );
   const cursor = new WatchCursor(options.startRevision);
-  let mayGoOn = true;
-  for (let failures = 0; mayGoOn; failures++) {
+  let mayResume = true;
+  for (let failures = 0; mayResume; failures++) {
     options.signal.throwIfAborted();
     let connection = connections.current();
     const openedAtMs = clock.monotonicMs();
@@ -43,7 +43,7 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
       token = await context.auth?.get({ connection, signal, timeoutMs: limits.tryTimeoutMs });
       const stream = { connection, token, options, cursor: hasMore ? new WatchCursor(undefined) : cursor };
       for await (const item of watchStream(context, stream)) {
-        mayGoOn = options.resumes !== false;
+        mayResume = options.resumes !== false;
         yield item;
         if (item.kind === "compacted") return;
       }
@@ -57,8 +57,8 @@ export async function* watch(context: CallContext, wanted: WatchOptions): AsyncG
       if (clock.monotonicMs() - openedAtMs > limits.backoffMaxMs) failures = 0;
       const round = Math.floor(failures / connections.endpointCount);
       const waitMs = backoffMs(round, backoffLimits(limits), random);
-      const { detail: reason, answered } = failure;
-      connections.failed(connection, { reason, answered, retryInMs: waitMs });
+      const { detail: reason, responded } = failure;
+      connections.failed(connection, { reason, responded, retryInMs: waitMs });
       await clock.sleep(waitMs, { signal: options.signal });
     }
   }
@@ -81,33 +81,33 @@ async function* watchStream(context: CallContext, stream: StreamOptions): AsyncG
   const metadata = callMetadata(stream.token);
   // Makes a member that has lost its leader end the stream, instead of leaving it silent.
   metadata.set("hasleader", "true");
-  if (options.besides !== undefined) metadata.set(COMPLETE_WATCH_KEY, "true");
+  if (options.extraRanges !== undefined) metadata.set(COMPLETE_WATCH_KEY, "true");
   const call = connection.stream(METHODS.watch, metadata);
   const onAbort = () => call.cancel();
   signal.addEventListener("abort", onAbort, { once: true });
   const onSilence = () => call.destroy(connection.silent.reason);
   connection.silent.addEventListener("abort", onSilence, { once: true });
-  const askProgress = () => call.write({ requestUnion: { $case: "progressRequest", value: {} } });
-  options.progressRequests?.addEventListener("request", askProgress);
+  const requestProgress = () => call.write({ requestUnion: { $case: "progressRequest", value: {} } });
+  options.progressRequests?.addEventListener("request", requestProgress);
   const createTimer = setTimeout(
-    () => call.destroy(trouble(`no answer to the watch within ${context.limits.tryTimeoutMs} ms`)),
+    () => call.destroy(transportError(`no answer to the watch within ${context.limits.tryTimeoutMs} ms`)),
     context.limits.tryTimeoutMs,
   );
   try {
     call.write(createRequest(options, cursor.nextRevision));
-    for (const range of options.besides ?? []) call.write(createRequest(range, 0));
-    const ranges = new StreamRanges(cursor, options.besides?.length ?? 0);
+    for (const range of options.extraRanges ?? []) call.write(createRequest(range, 0));
+    const ranges = new StreamRanges(cursor, options.extraRanges?.length ?? 0);
     for await (const response of responses(call)) {
       const items = itemsOf(context, { ...stream, cursor: ranges.cursorOf(response) }, response);
       if (ranges.areAllCreated) clearTimeout(createTimer);
       for await (const item of items) if (ranges.areAllCreated || item.kind === "compacted") yield item;
     }
-    throw trouble("the store ended the stream");
+    throw transportError("the store ended the stream");
   } finally {
     clearTimeout(createTimer);
     signal.removeEventListener("abort", onAbort);
     connection.silent.removeEventListener("abort", onSilence);
-    options.progressRequests?.removeEventListener("request", askProgress);
+    options.progressRequests?.removeEventListener("request", requestProgress);
     call.cancel();
   }
 }
@@ -145,8 +145,8 @@ async function* checkHistory(
   options: { readonly cursor: WatchCursor; readonly signal: AbortSignal },
 ): AsyncGenerator<WatchItem, void> {
   const plan = { what: "read the store's revision", repeatable: true, signal: options.signal };
-  const answer = await callUnary(context, METHODS.range, rangeRequest("\0", { countOnly: true }), plan);
-  const header = headerOf(answer);
+  const response = await callUnary(context, METHODS.range, rangeRequest("\0", { countOnly: true }), plan);
+  const header = headerOf(response);
   if (header.revision < options.cursor.seenRevision) yield lostHistory(header);
 }
 
@@ -184,14 +184,14 @@ function responses(call: ClientDuplexStream<WatchRequest, WatchResponse>): Async
 function streamFailure(error: unknown): Failure {
   if (error instanceof ClientError) {
     const { code, detail, retryable: transient } = error;
-    return { code, detail, left: true, transient, answered: false, cause: error };
+    return { code, detail, maybeSent: true, transient, responded: false, cause: error };
   }
   if (error instanceof WatchRefused) {
     const isAboutToken = isNotAuthenticated(error.message.replace(STATUS_PREFIX, ""));
     const detail = isAboutToken ? error.message.replace(STATUS_PREFIX, "") : error.message;
     const code = isAboutToken ? "Unauthenticated" : (storeErrorCode(detail) ?? "Rejected");
     const transient = code === "NoLeader" || code === "Stopped";
-    return { code, detail, left: true, transient, answered: true, cause: error };
+    return { code, detail, maybeSent: true, transient, responded: true, cause: error };
   }
   return failureOf(error);
 }
@@ -206,6 +206,6 @@ function refused(
   return new ClientError(code, message, { detail, retryable: false, cause });
 }
 
-function trouble(message: string): TransportTrouble {
-  return new TransportTrouble(message, { left: true });
+function transportError(message: string): TransportError {
+  return new TransportError(message, { maybeSent: true });
 }

@@ -1,7 +1,7 @@
 import { varintBytes, writeField } from "./varint.ts";
 
 /** Bytes copied between two yields, which takes about a millisecond. */
-const BYTES_A_STEP = 1024 * 1024;
+const BYTES_PER_STEP = 1024 * 1024;
 
 /**
  * Encodes a repeated message field from messages that are already encoded, copying each once. `tag` must be below 0x80.
@@ -18,19 +18,19 @@ export function encodeMessages(tag: number, messages: readonly Uint8Array[]): Bu
 export function* encodeMessagesBetween(
   before: Uint8Array,
   { tag, messages }: { readonly tag: number; readonly messages: readonly Uint8Array[] },
-  behind: Uint8Array,
+  after: Uint8Array,
 ): Generator<undefined, Buffer> {
-  const target = Buffer.allocUnsafe(before.length + fieldBytes(messages) + behind.length);
+  const target = Buffer.allocUnsafe(before.length + fieldBytes(messages) + after.length);
   target.set(before);
   let at = before.length;
-  let yieldAt = at + BYTES_A_STEP;
+  let yieldAt = at + BYTES_PER_STEP;
   for (const message of messages) {
     at = writeMessage(target, at, { tag, message });
     if (at < yieldAt) continue;
-    yieldAt = at + BYTES_A_STEP;
+    yieldAt = at + BYTES_PER_STEP;
     yield;
   }
-  target.set(behind, at);
+  target.set(after, at);
   return target;
 }
 

@@ -17,7 +17,7 @@ const RETRY_MS = 10_000;
 
 /** The latest result of polling an agent for its tasks. */
 export type TaskPoll =
-  | { readonly kind: "pending" | "denied" | "silent" }
+  | { readonly kind: "asking" | "denied" | "silent" }
   | { readonly kind: "failed"; readonly reason: string }
   /** `before` is the previous response, for computing rates. */
   | {
@@ -31,7 +31,7 @@ const LEASE_SECONDS = 15;
 /** An agent responds at once to a query that it supports, and ignores any other. */
 const SILENT_AFTER_MS = 5_000;
 /** An agent writes each response once, and a member failure can lose it, so an unanswered query is resent. */
-export const RESEND_BACKOFF = { baseMs: 5_000, maxMs: 60_000 };
+const RESEND_BACKOFF = { baseMs: 5_000, maxMs: 60_000 };
 
 /** Queries one agent through the store, one query at a time. Disposing of it deletes its keys. */
 export class AgentQueryClient implements AsyncDisposable {
@@ -50,7 +50,14 @@ export class AgentQueryClient implements AsyncDisposable {
     const onState = () => {
       this.#leaseError = new AbortController();
     };
-    this.#lease = LeaseKeeper.start({ client, clock, random, ttlSeconds: LEASE_SECONDS, onTrouble, onState });
+    this.#lease = LeaseKeeper.start({
+      client,
+      clock,
+      random,
+      ttlSeconds: LEASE_SECONDS,
+      onError: onTrouble,
+      onState,
+    });
   }
 
   /**

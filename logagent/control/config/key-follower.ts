@@ -91,7 +91,7 @@ export class KeyFollower {
       (event.kv.modRevision > readRevision || event.type === "delete") && matters(event);
     /** The newest event of each key since the last read. */
     const unread = new Map<string, WatchEvent>();
-    for await (const item of store.watch({ ...first, besides, resumes: false, signal })) {
+    for await (const item of store.watch({ ...first, extraRanges: besides, resumes: false, signal })) {
       if (item.kind === "created") this.#isDirect = item.isDirect === true;
       const events = item.kind === "events" ? item.events : [];
       for (const event of events)

@@ -1,7 +1,7 @@
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { untilBeatMs } from "../../../store/client/align.ts";
+import { untilAlignedMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
@@ -118,7 +118,7 @@ export class Session {
   async #resyncPeriodically(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
     for (let turn = 1; !signal.aborted; turn += 1) {
-      const waitMs = untilBeatMs(clock, RESYNC_MS * (1 - random.next() / 2));
+      const waitMs = untilAlignedMs(clock, RESYNC_MS * (1 - random.next() / 2));
       await sleepUnlessAborted(clock, waitMs, { signal });
       if (!this.config.isCurrent || turn % DIRECT_RESYNC_EVERY === 0) this.#resync();
     }
@@ -176,13 +176,13 @@ export class Session {
       client: store,
       ttlSeconds: config.store.leaseSeconds ?? LEASE_SECONDS,
       mayBeLonger: config.store.leaseSeconds === undefined,
-      isOfFleet: true,
+      isFleetLease: true,
       onState: ({ kind }) => {
         this.status.changed();
         // Read the keys from the store that granted the lease, so that losing the lease reveals a replaced store.
         if (kind === "held") this.#resync();
       },
-      onTrouble: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
+      onError: (reason) => log.debug({ reason }, "lease not renewed, trying again"),
       clock,
       random,
     });

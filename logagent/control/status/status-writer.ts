@@ -5,7 +5,7 @@ import { InvariantError } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
-import { untilBeatMs } from "../../../store/client/align.ts";
+import { untilAlignedMs } from "../../../store/client/align.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import type { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
@@ -196,7 +196,7 @@ export class StatusWriter {
       const budget = this.#budgets[notable === written.notable ? "routine" : "notable"];
       const isOld = atMs >= written.atMs + CONFIRM_MS;
       if (!isOld && !(haveChanged && atMs >= written.statsAtMs && budget.tryTake(atMs))) return false;
-      this.#beatAtMs = atMs + untilBeatMs(this.#deps.clock);
+      this.#beatAtMs = atMs + untilAlignedMs(this.#deps.clock);
     }
     return atMs >= this.#beatAtMs;
   }
@@ -206,7 +206,7 @@ export class StatusWriter {
     const { clock } = this.#deps;
     const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
     const pollMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_POLL_MS : POLL_MS;
-    const requestedMs = untilBeatMs(clock, this.#requested.dueAtMs - clock.monotonicMs());
+    const requestedMs = untilAlignedMs(clock, this.#requested.dueAtMs - clock.monotonicMs());
     return Math.max(0, Math.min(untilGridMs(clock, pollMs), this.#untilSettledMs(), beatMs, requestedMs));
   }
 
@@ -282,9 +282,9 @@ function isBehind({
 }
 
 /** The rate covers the last one to two of these windows. */
-const SPAN_MS = 10_000;
+const RATE_WINDOW_MS = 10_000;
 /** A shorter window gives no meaningful rate. */
-const SPAN_MS_MIN = 500;
+const RATE_WINDOW_MIN_MS = 500;
 
 interface Sample {
   readonly lines: number;
@@ -304,10 +304,10 @@ export class LineRate {
     this.#lines += Math.max(0, count - (this.#count ?? count));
     this.#count = count;
     const now = { lines: this.#lines, atMs };
-    if (this.#newer === undefined || atMs - this.#newer.atMs >= SPAN_MS)
+    if (this.#newer === undefined || atMs - this.#newer.atMs >= RATE_WINDOW_MS)
       [this.#older, this.#newer] = [this.#newer, now];
     const from = this.#older ?? this.#newer;
-    if (atMs - from.atMs < SPAN_MS_MIN) return undefined;
+    if (atMs - from.atMs < RATE_WINDOW_MIN_MS) return undefined;
     return Number((((now.lines - from.lines) * 1000) / (atMs - from.atMs)).toPrecision(3));
   }
 }

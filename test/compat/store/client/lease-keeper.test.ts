@@ -145,7 +145,7 @@ for (const { name, start } of STORES) {
       await using keeper = LeaseKeeper.start({
         client: away,
         ttlSeconds: 60,
-        onTrouble: (message) => troubles.push(message),
+        onError: (message) => troubles.push(message),
       });
       await eventually(() => assert.ok(troubles.length > 0));
       assert.match(troubles[0] ?? "", /^Cannot grant a lease of 60 s: no endpoint answered/);

@@ -139,7 +139,9 @@ for (const { name, start } of STORES) {
 
 /** Resolves when the watch is created. */
 async function follow(client: StoreClient, [first, ...besides]: readonly [WatchedRange, ...WatchedRange[]]) {
-  const watch = client.watch({ ...first, besides, resumes: false, signal })[Symbol.asyncIterator]();
+  const watch = client
+    .watch({ ...first, extraRanges: besides, resumes: false, signal })
+    [Symbol.asyncIterator]();
   const next = async (): Promise<WatchItem | undefined> => (await watch.next()).value;
   const created = await next();
   assert.ok(created?.kind === "created");

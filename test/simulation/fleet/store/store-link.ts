@@ -116,7 +116,7 @@ export class StoreLink implements Store {
   /** As the real client, it waits for a store, and goes on from the next revision in whichever store answers then. */
   async *watch(options: WatchOptions): AsyncIterable<WatchItem> {
     const { signal } = options;
-    const direct = options.besides && !this.#parts.hidesChange?.() && { isDirect: true as const };
+    const direct = options.extraRanges && !this.#parts.hidesChange?.() && { isDirect: true as const };
     const watch = new Wakeable(this.#parts.clock);
     this.#watches.add(watch);
     try {

@@ -14,7 +14,7 @@ export class WatchStream implements Disposable {
   #newest = 0;
 
   constructor(history: History, options: WatchOptions, onEvents: () => void) {
-    const { besides = [], startRevision = 0, filters = [], prevKv } = options;
+    const { extraRanges: besides = [], startRevision = 0, filters = [], prevKv } = options;
     const shown = (event: WatchEvent) =>
       filters.includes(`no${event.type}`) ? [] : [prevKv ? event : { ...event, prevKv: undefined }];
     const past = startRevision === 0 ? [] : history.commitsFrom(startRevision);

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import { untilBeatMs } from "../../../../store/client/align.ts";
+import { untilAlignedMs } from "../../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../../store/client/lease-keeper.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 test("untilBeatMs() ends at the first whole second that is not too early", () => {
   const clock = { wallMs: () => 5_300 };
   assert.deepEqual(
-    [0, 700, 701].map((ms) => untilBeatMs(clock, ms)),
+    [0, 700, 701].map((ms) => untilAlignedMs(clock, ms)),
     [700, 700, 1_700],
   );
 });
@@ -26,7 +26,7 @@ test("LeaseKeeper of a fleet renews at whole seconds, with a third of the TTL le
   await using _keeper = LeaseKeeper.start({
     client: { leaseGrant: answer, leaseKeepAlive: answer, leaseRevoke: async () => ({ header }) },
     ttlSeconds: 30,
-    isOfFleet: true,
+    isFleetLease: true,
     clock,
     random: seededRandom(1),
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
-import { failureOf, TransportTrouble } from "../../../../store/client/failure.ts";
+import { failureOf, TransportError } from "../../../../store/client/failure.ts";
 
 const status = (code: number, details: string) =>
   Object.assign(new Error(`${code}: ${details}`), { code, details, metadata: new Metadata() });
@@ -12,7 +12,7 @@ suite("failureOf()", () => {
       "No connection established. Last error: Error: connect ECONNREFUSED 10.0.0.1:1. Resolution note: ";
     const failure = failureOf(status(14, details));
     assert.deepEqual(
-      [failure.code, failure.detail, failure.left, failure.transient],
+      [failure.code, failure.detail, failure.maybeSent, failure.transient],
       ["Unreachable", "connect ECONNREFUSED 10.0.0.1:1", false, true],
     );
   });
@@ -37,14 +37,18 @@ suite("failureOf()", () => {
       [4, "Deadline exceeded after 5.000s,LB pick: 0.001s,remote_addr=10.0.0.1:1"],
     ] as const) {
       const failure = failureOf(status(code, details));
-      assert.deepEqual([failure.left, failure.transient, failure.answered], [true, true, false], details);
+      assert.deepEqual(
+        [failure.maybeSent, failure.transient, failure.responded],
+        [true, true, false],
+        details,
+      );
     }
   });
 
   test("the store's own words have codes, and say that the connection is good", () => {
     const noLeader = failureOf(status(14, "etcdserver: no leader"));
     assert.deepEqual(
-      [noLeader.code, noLeader.answered, noLeader.transient, noLeader.left],
+      [noLeader.code, noLeader.responded, noLeader.transient, noLeader.maybeSent],
       ["NoLeader", true, true, true],
     );
     const compacted = failureOf(status(11, "etcdserver: mvcc: required revision has been compacted"));
@@ -60,9 +64,9 @@ suite("failureOf()", () => {
   });
 
   test("trouble of our own tells whether the request left", () => {
-    const failure = failureOf(new TransportTrouble("no connection within 5 ms", { left: false }));
-    assert.deepEqual([failure.code, failure.left, failure.transient], ["Unreachable", false, true]);
-    assert.equal(failureOf(new Error("Channel has been shut down")).left, false);
+    const failure = failureOf(new TransportError("no connection within 5 ms", { maybeSent: false }));
+    assert.deepEqual([failure.code, failure.maybeSent, failure.transient], ["Unreachable", false, true]);
+    assert.equal(failureOf(new Error("Channel has been shut down")).maybeSent, false);
   });
 
   test("anything else is a bug, and is thrown on", () => {
