@@ -2,7 +2,7 @@ import type { RunSteps } from "../../base/async/steps.ts";
 import { invariant } from "../../base/invariant.ts";
 import { AuthStore } from "../auth/auth-store.ts";
 import type { AuthView } from "../auth/types.ts";
-import { isFormerFormat, writeFormatVersion } from "../backend/format.ts";
+import { isLegacyFormat, writeFormatVersion } from "../backend/format.ts";
 import { readLogId, writeLogId } from "../backend/log-id.ts";
 import type { Backend } from "../backend/port.ts";
 import { ReplicatedLessor } from "../lease/replicated-lessor.ts";
@@ -147,7 +147,7 @@ class MvccStateMachine implements StateMachine {
   }
 
   adoptLoneMember(member: Member): void {
-    if (!isFormerFormat(this.#backend)) return;
+    if (!isLegacyFormat(this.#backend)) return;
     this.#configuration.adopt(member);
     writeFormatVersion(this.#backend);
   }

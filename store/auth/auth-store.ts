@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import { writeUsersFormat } from "../backend/format.ts";
+import { writeAuthFormatVersion } from "../backend/format.ts";
 import type { Backend } from "../backend/port.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
@@ -75,7 +75,7 @@ export class AuthStore implements AuthView {
     this.#isEnabled = this.#backend.get("auth", ENABLED_KEY)?.[0] === 1;
     this.#revision = revision === undefined ? FIRST_AUTH_REVISION : readUint64(asBuffer(revision), 0);
     // A snapshot imported from etcd lacks the format version.
-    if (this.#revision > FIRST_AUTH_REVISION) writeUsersFormat(this.#backend);
+    if (this.#revision > FIRST_AUTH_REVISION) writeAuthFormatVersion(this.#backend);
     this.#users = this.#read("authUsers", User);
     this.#roles = this.#read("authRoles", Role);
     this.#rights.clear();
@@ -115,7 +115,7 @@ export class AuthStore implements AuthView {
     const record = Buffer.alloc(8);
     writeUint64(record, 0, this.#revision);
     this.#backend.put("auth", REVISION_KEY, record);
-    writeUsersFormat(this.#backend);
+    writeAuthFormatVersion(this.#backend);
   }
 
   tellLogin(login: { readonly username: string; readonly digest: string }): void {

@@ -8,7 +8,7 @@ import type { Backend } from "./port.ts";
  */
 const BACKEND_FORMAT_VERSION = 2;
 /** Set once a backend has had users or roles, so that a release without auth can't serve it unprotected. */
-const USERS_FORMAT_VERSION = 3;
+const AUTH_FORMAT_VERSION = 3;
 
 const FORMAT_KEY = Buffer.from("formatVersion");
 
@@ -29,17 +29,17 @@ export function checkFormatVersion(backend: Pick<Backend, "get" | "put">, name: 
     );
   }
   const version = asBuffer(record).readUInt32BE();
-  if (version > USERS_FORMAT_VERSION) {
+  if (version > AUTH_FORMAT_VERSION) {
     throw new CodedError(
       "EFORMAT",
-      `Cannot open backend ${name}: format version ${version}, expected ${USERS_FORMAT_VERSION} or less; ` +
+      `Cannot open backend ${name}: format version ${version}, expected ${AUTH_FORMAT_VERSION} or less; ` +
         "a newer version of this program wrote it",
     );
   }
 }
 
 /** Whether the backend has version 1. Requires a prior {@link checkFormatVersion}. */
-export function isFormerFormat(backend: Pick<Backend, "get">): boolean {
+export function isLegacyFormat(backend: Pick<Backend, "get">): boolean {
   const record = backend.get("meta", FORMAT_KEY);
   return record !== undefined && asBuffer(record).readUInt32BE() < BACKEND_FORMAT_VERSION;
 }
@@ -49,8 +49,8 @@ export function writeFormatVersion(backend: Pick<Backend, "put">): void {
 }
 
 /** Marks the backend so that releases without auth reject it. */
-export function writeUsersFormat(backend: Pick<Backend, "put">): void {
-  writeVersion(backend, USERS_FORMAT_VERSION);
+export function writeAuthFormatVersion(backend: Pick<Backend, "put">): void {
+  writeVersion(backend, AUTH_FORMAT_VERSION);
 }
 
 function writeVersion(backend: Pick<Backend, "put">, version: number): void {

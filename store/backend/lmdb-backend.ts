@@ -6,11 +6,11 @@ import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { invariant } from "../../base/invariant.ts";
 import { checkFormatVersion } from "./format.ts";
 import type { CheckedFile } from "./lmdb-check.ts";
-import { copyLent } from "./lmdb-encoding.ts";
+import { copyBorrowed } from "./lmdb-encoding.ts";
 import { type LmdbBucket, LmdbEnvironment, lockFileOf, renewSealOfCopy } from "./lmdb-environment.ts";
 import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
-import { LmdbRewrite, removeRewrite } from "./lmdb-rewrite.ts";
-import { requireRoomForFile, reserveForCommit } from "./lmdb-room.ts";
+import { LmdbDefrag, removeDefragFiles } from "./lmdb-rewrite.ts";
+import { requireSpaceForFile, reserveForCommit } from "./lmdb-room.ts";
 import { Overlay } from "./overlay.ts";
 import type { Backend, BackendKey, BackendPair, Bucket } from "./port.ts";
 import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
@@ -30,7 +30,7 @@ export class LmdbBackend implements Backend {
   readonly #copies = new Set<Promise<void>>();
   readonly #freeBytes: FreeBytes;
   #env: LmdbEnvironment;
-  #rewrite: LmdbRewrite | undefined;
+  #defrag: LmdbDefrag | undefined;
   /** Settles after the last requested defragmentation. #nextDefragment is the queued one, if any. */
   #defragmented: Promise<unknown> = Promise.resolve();
   #nextDefragment: Promise<void> | undefined;
@@ -66,8 +66,8 @@ export class LmdbBackend implements Backend {
   }
 
   static async #open(path: string, checked: CheckedFile, freeBytes: FreeBytes): Promise<LmdbBackend> {
-    await removeRewrite(path);
-    if (checked.buckets.size === 0) await requireRoomForFile(path, 0);
+    await removeDefragFiles(path);
+    if (checked.buckets.size === 0) await requireSpaceForFile(path, 0);
     const env = LmdbEnvironment.open(path, { summaries: checked.buckets });
     const backend = new LmdbBackend(path, env, checked, freeBytes);
     try {
@@ -86,8 +86,8 @@ export class LmdbBackend implements Backend {
   get(bucket: Bucket, key: BackendKey): Uint8Array | undefined {
     const write = this.#overlay.get(bucket, key);
     if (write !== undefined) return write ?? undefined;
-    const lent = this.#bucket(bucket).getBinaryFast(typeof key === "string" ? key : asBuffer(key));
-    return lent && copyLent(lent);
+    const borrowed = this.#bucket(bucket).getBinaryFast(typeof key === "string" ? key : asBuffer(key));
+    return borrowed && copyBorrowed(borrowed);
   }
 
   range(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, limit: number): Iterable<BackendPair> {
@@ -126,7 +126,7 @@ export class LmdbBackend implements Backend {
     if (await exists(path)) {
       throw new CodedError("EEXIST", `Cannot copy backend to ${path}: it exists, expected a new file`);
     }
-    await requireRoomForFile(path, this.#size.inUseBytes);
+    await requireSpaceForFile(path, this.#size.inUseBytes);
     this.#requireOpen();
     // Runs in a read transaction on the libuv pool, so it sees the last commit and doesn't block writers.
     const copying = this.#env.root.backup(path, true).then(() => renewSealOfCopy(path));
@@ -145,8 +145,8 @@ export class LmdbBackend implements Backend {
   async install(path: string): Promise<void> {
     this.#requireOpen();
     this.#isInstalling = true;
-    this.#overlay.forget();
-    await this.#endDefragment(REPLACED);
+    this.#overlay.discardPending();
+    await this.#cancelDefragment(REPLACED);
     await this.#commits;
     await Promise.allSettled(this.#copies);
     const checked = await checkRecords(path);
@@ -172,13 +172,13 @@ export class LmdbBackend implements Backend {
   }
 
   async defragment(): Promise<void> {
-    if (this.#isInstalling) throw this.#notDefragmented(new CodedError("ECANCELED", REPLACED));
+    if (this.#isInstalling) throw this.#defragmentError(new CodedError("ECANCELED", REPLACED));
     this.#requireOpen();
     const { signal } = this.#stopDefragment;
     // Queue another run, because a running one has already copied keys that were deleted since it started.
     this.#nextDefragment ??= this.#defragmented.then(() => {
       this.#nextDefragment = undefined;
-      return this.#defragment(signal).catch((error: unknown) => Promise.reject(this.#notDefragmented(error)));
+      return this.#defragment(signal).catch((error: unknown) => Promise.reject(this.#defragmentError(error)));
     });
     this.#defragmented = Promise.allSettled([this.#nextDefragment]);
     return this.#nextDefragment;
@@ -191,7 +191,7 @@ export class LmdbBackend implements Backend {
 
   async #close(): Promise<void> {
     try {
-      await this.#endDefragment("the member stops");
+      await this.#cancelDefragment("the member stops");
       await this.#commits;
       await Promise.allSettled(this.#copies);
     } finally {
@@ -205,22 +205,22 @@ export class LmdbBackend implements Backend {
     // Keep the old file open, so that its blocks are freed by the async close and not on the main thread.
     await using _held = await openFile(this.#path);
     const old = this.#env;
-    const rewrite = await LmdbRewrite.begin(this.#path, old, this.#freeBytes);
-    this.#rewrite = rewrite;
+    const defrag = await LmdbDefrag.begin(this.#path, old, this.#freeBytes);
+    this.#defrag = defrag;
     try {
-      await rewrite.copy(this.#size.totalBytes, { signal });
+      await defrag.copy(this.#size.totalBytes, { signal });
       // Block later commits during the final phase. Reads see their writes in the overlay.
       const before = this.#commits;
-      const finished = before.then(() => rewrite.finish({ signal }));
+      const finished = before.then(() => defrag.finish({ signal }));
       this.#commits = finished.then(
         (env) => this.#switchTo(env),
         () => before,
       );
       await Promise.all([finished, this.#commits]);
     } finally {
-      this.#rewrite = undefined;
+      this.#defrag = undefined;
       if (this.#env !== old) await Promise.allSettled(this.#copies).then(() => old.close());
-      await rewrite.close();
+      await defrag.close();
     }
   }
 
@@ -228,17 +228,17 @@ export class LmdbBackend implements Backend {
   async #switchTo(env: LmdbEnvironment): Promise<void> {
     this.#env = env;
     this.#size = env.measure();
-    this.#rewrite = undefined;
+    this.#defrag = undefined;
     await nodeDisk.syncFolder(dirname(this.#path));
   }
 
-  async #endDefragment(reason: string): Promise<void> {
+  async #cancelDefragment(reason: string): Promise<void> {
     this.#stopDefragment.abort(new CodedError("ECANCELED", reason));
     await this.#defragmented;
     this.#stopDefragment = new AbortController();
   }
 
-  #notDefragmented(cause: unknown): CodedError {
+  #defragmentError(cause: unknown): CodedError {
     const message = `Cannot defragment backend ${this.#path}: ${errorMessage(cause)}`;
     return new CodedError(errorCode(cause) ?? "EIO", message, { cause });
   }
@@ -250,7 +250,7 @@ export class LmdbBackend implements Backend {
   async #write(layer: WriteLayer): Promise<void> {
     if (!layer.isEmpty) {
       await this.#transact(layer);
-      this.#rewrite?.follow(layer);
+      this.#defrag?.mirror(layer);
     }
     this.#overlay.drop(layer);
   }

@@ -1,6 +1,6 @@
 import { PAGE, readNumber, readSigned, readTree, TREE_BYTES, type Tree } from "./lmdb-layout.ts";
 import { LmdbPages, type PageSource } from "./lmdb-pages.ts";
-import { type FoundRecord, walkTree } from "./lmdb-walk.ts";
+import { type RecordView, walkTree } from "./lmdb-walk.ts";
 import { checksumInPage } from "./record-checksum.ts";
 import { decodeSeal, SEAL_KEY, type Seal } from "./seal.ts";
 
@@ -64,7 +64,7 @@ function* readMainTree(
 ): Generator<undefined, { trees: ReadonlyMap<string, Tree>; seal: Seal | undefined }> {
   const trees = new Map<string, Tree>();
   let seal: Seal | undefined;
-  const visit = (record: FoundRecord) => {
+  const visit = (record: RecordView) => {
     const { page, keyStart, keyEnd, isTree } = record;
     const value = bytesOfValue(record);
     // The lmdb package NUL-terminates bucket names.
@@ -93,7 +93,7 @@ function requireFreshRoot(pages: LmdbPages): void {
 function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undefined, BucketSummary> {
   requireFlags(pages, name, tree.flags);
   let sum = 0;
-  const visit = (record: FoundRecord) => {
+  const visit = (record: RecordView) => {
     if (record.isTree) pages.fail(`a record of ${name} claims to be a bucket`);
     sum = (sum + checksumInPage(record)) | 0;
   };
@@ -105,7 +105,7 @@ function* sumBucket(pages: LmdbPages, tree: Tree, name: string): Generator<undef
 function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
   const name = "the list of free pages";
   requireFlags(pages, name, (pages.freeTree.flags & ~NO_SUBFOLDER_FLAG) ^ FREE_TREE_FLAGS);
-  const visit = (record: FoundRecord) => {
+  const visit = (record: RecordView) => {
     const { page, keyStart, isTree } = record;
     const txn = readNumber(page, keyStart);
     const numbers = bytesOfValue(record);
@@ -117,19 +117,19 @@ function* readFreeTree(pages: LmdbPages): Generator<undefined, void> {
     if (isTree || txn > pages.txn || count < 0) pages.fail(`record ${txn} of ${name} is no list of pages`);
     for (let index = 1; index <= count; index += 1) {
       const number = numberAt(index);
-      if (number > 0) pages.free(number, 1);
+      if (number > 0) pages.markFree(number, 1);
       if (number >= 0) continue;
       index += 1;
-      pages.free(numberAt(index), -number);
+      pages.markFree(numberAt(index), -number);
     }
   };
   yield* walkTree(pages, pages.freeTree, { name, keys: "numbers", visit });
 }
 
-function bytesOfValue({ values, valueStart, valueEnd }: FoundRecord): Buffer {
+function bytesOfValue({ values, valueStart, valueEnd }: RecordView): Buffer {
   return Buffer.from(values.buffer, values.byteOffset + valueStart, valueEnd - valueStart);
 }
 
-function requireFlags(pages: LmdbPages, name: string, strange: number): void {
-  if (strange !== 0) pages.fail(`${name} has the wrong flags 0x${strange.toString(16)}`);
+function requireFlags(pages: LmdbPages, name: string, unexpected: number): void {
+  if (unexpected !== 0) pages.fail(`${name} has the wrong flags 0x${unexpected.toString(16)}`);
 }

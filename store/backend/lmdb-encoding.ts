@@ -2,7 +2,7 @@
 export const BUCKET_ENCODING = {
   encoding: "binary",
   cache: false,
-  encoder: { encode: (value: Buffer) => value, decode: copyLent },
+  encoder: { encode: (value: Buffer) => value, decode: copyBorrowed },
   keyEncoder: {
     writeKey(key: Uint8Array | string, target: Uint8Array, start: number): number {
       if (typeof key !== "string") target.set(key, start);
@@ -18,8 +18,8 @@ export const BUCKET_ENCODING = {
 } as const;
 
 /** Copies from lmdb's reused buffer, whose `length` it overrides. Its own copies are unpooled and slow down GC. */
-export function copyLent(lent: Uint8Array, length = lent.length): Buffer {
+export function copyBorrowed(borrowed: Uint8Array, length = borrowed.length): Buffer {
   const copy = Buffer.allocUnsafe(length);
-  Buffer.prototype.copy.call(lent, copy, 0, 0, length);
+  Buffer.prototype.copy.call(borrowed, copy, 0, 0, length);
   return copy;
 }

@@ -86,7 +86,7 @@ export class LmdbEnvironment {
       const database = this.bucket(bucket);
       const summary = this.summaries.get(bucket) as BucketSummary;
       layer.in(bucket).visit((key, write) => {
-        follow(summary, database, key, write);
+        updateSummary(summary, database, key, write);
         void (write === null ? database.remove(key) : database.put(key, asBuffer(write)));
       });
     }
@@ -109,7 +109,7 @@ export class LmdbEnvironment {
     const summary = this.summaries.get(bucket) as BucketSummary;
     this.root.transactionSync(() => {
       for (const [key, write] of writes) {
-        follow(summary, database, key, write);
+        updateSummary(summary, database, key, write);
         if (write === null) database.removeSync(key);
         else database.putSync(key, asBuffer(write), options);
       }
@@ -173,12 +173,12 @@ export async function renewSealOfCopy(path: string): Promise<void> {
 }
 
 /** Call this before the write. Appended keys, which include all client puts, need no lookup of an old value. */
-function follow(summary: BucketSummary, database: LmdbBucket, key: string, write: Write): void {
+function updateSummary(summary: BucketSummary, database: LmdbBucket, key: string, write: Write): void {
   let sum = summary.sum + (write === null ? 0 : checksumOf(key, write));
   if (key > summary.lastKey) summary.lastKey = key;
   else {
-    const lent = database.getBinaryFast(key);
-    if (lent !== undefined) sum -= checksumOf(key, lent.subarray(0, lent.length));
+    const borrowed = database.getBinaryFast(key);
+    if (borrowed !== undefined) sum -= checksumOf(key, borrowed.subarray(0, borrowed.length));
   }
   summary.sum = sum | 0;
 }

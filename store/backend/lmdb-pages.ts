@@ -47,8 +47,8 @@ export class LmdbPages {
       this.fail("the meta pages differ in page size");
     const [even, odd] = [readNumber(first, META.txn), readNumber(second, META.txn)];
     this.isCopy = even === 0 && odd > 1;
-    const isInTurn = even % 2 === 0 && (Math.abs(even - odd) === 1 || (even === 0 && odd % 2 === 1));
-    if (!isInTurn && even + odd > 0)
+    const isConsecutive = even % 2 === 0 && (Math.abs(even - odd) === 1 || (even === 0 && odd % 2 === 1));
+    if (!isConsecutive && even + odd > 0)
       this.fail(`the meta pages are of transactions ${even} and ${odd}, expected two in a row`);
     const meta = even >= odd ? first : second;
     this.txn = Math.max(even, odd);
@@ -61,7 +61,7 @@ export class LmdbPages {
   }
 
   /** Marks `count` pages as belonging to a tree. Marking a page twice fails, which also catches cycles. */
-  take(number: number, count: number): void {
+  markUsed(number: number, count: number): void {
     if ((number + count) * this.pageBytes > this.#file.bytes)
       this.fail(
         `it is cut off after ${this.#file.bytes} bytes, before the end of page ${number + count - 1}`,
@@ -73,7 +73,7 @@ export class LmdbPages {
     }
   }
 
-  free(number: number, count: number): void {
+  markFree(number: number, count: number): void {
     this.#requirePages(number, count);
     for (let page = number; page < number + count; page += 1) {
       if (this.#owners[page] === OWNER.tree) this.fail(`page ${page} is in use, and listed as free`);
@@ -102,11 +102,11 @@ export class LmdbPages {
     if (own !== number) this.fail(`page ${number} calls itself page ${own}`);
     const found = target.readUInt16LE(PAGE.kind);
     if (found !== PAGE_KIND[kind]) this.fail(`page ${number} is of kind ${found}, expected a ${kind} page`);
-    this.requirePast(readNumber(target, PAGE.txn), number);
+    this.checkTxnId(readNumber(target, PAGE.txn), number);
   }
 
   /** LMDB would treat a page with a future transaction id as dirty, and write to read-only memory. */
-  requirePast(txn: number, page: number): void {
+  checkTxnId(txn: number, page: number): void {
     if (txn > this.txn) this.fail(`page ${page} names transaction ${txn}, and the last one is ${this.txn}`);
   }
 

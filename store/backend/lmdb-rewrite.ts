@@ -13,11 +13,11 @@ import type { Write, WriteLayer } from "./write-layer.ts";
 const STEP_PAIRS_MAX = 512;
 const STEP_BYTES_MAX = 512 * 1024;
 /** The backlog of committed writes to mirror. Defragmentation fails above it. */
-const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+const BACKLOG_BYTES_MAX = 256 * 1024 * 1024;
 /** Page overhead of a transaction: the paths from the roots, and the free list. */
 const STEP_PAGES = 64;
 /** The smallest LMDB key. Without an explicit start, lmdb skips keys that begin with a low byte. */
-const LEAST_KEY = "\0";
+const MIN_KEY = "\0";
 
 /** One transaction on the new file, with writes to one bucket. */
 interface Step {
@@ -32,7 +32,7 @@ interface Step {
  * Online defragmentation: copies each bucket in key order into a new, densely packed file while commits to the old file
  * continue. Writes to keys that were already copied are mirrored, and the scan picks up all others.
  */
-export class LmdbRewrite {
+export class LmdbDefrag {
   readonly #path: string;
   readonly #source: LmdbEnvironment;
   readonly #file: ReservedFile;
@@ -41,7 +41,7 @@ export class LmdbRewrite {
   /** Oldest first. */
   readonly #steps: Step[] = [];
   #target: LmdbEnvironment | undefined;
-  #waitingBytes = 0;
+  #backlogBytes = 0;
   #writtenBytes = 0;
   /** The backlog overflowed and a commit was dropped, so the new file can't be completed. */
   #isOverrun = false;
@@ -53,19 +53,19 @@ export class LmdbRewrite {
   }
 
   /** `path` is the file of `source`. On an I/O error, cleans up and rejects. */
-  static async begin(path: string, source: LmdbEnvironment, freeBytes: FreeBytes): Promise<LmdbRewrite> {
-    await removeRewrite(path);
+  static async begin(path: string, source: LmdbEnvironment, freeBytes: FreeBytes): Promise<LmdbDefrag> {
+    await removeDefragFiles(path);
     try {
-      return new LmdbRewrite(path, source, await ReservedFile.create(rewriteOf(path), freeBytes));
+      return new LmdbDefrag(path, source, await ReservedFile.create(defragPathOf(path), freeBytes));
     } catch (error) {
-      await removeRewrite(path);
+      await removeDefragFiles(path);
       throw error;
     }
   }
 
   /** Call this for every commit to the old file, as soon as it is visible to reads. Never throws. */
-  follow(layer: WriteLayer): void {
-    if (this.#waitingBytes > WAITING_BYTES_MAX) this.#isOverrun = true;
+  mirror(layer: WriteLayer): void {
+    if (this.#backlogBytes > BACKLOG_BYTES_MAX) this.#isOverrun = true;
     if (this.#isOverrun) return;
     for (const [bucket, upTo] of this.#readUpTo) {
       let step: Step | undefined;
@@ -89,9 +89,9 @@ export class LmdbRewrite {
    */
   async finish({ signal }: Abortable): Promise<LmdbEnvironment> {
     await this.#copy(Number.POSITIVE_INFINITY, signal);
-    const path = rewriteOf(this.#path);
-    const written = this.#opened();
-    this.#compare(written);
+    const path = defragPathOf(this.#path);
+    const written = this.#openTarget();
+    this.#verify(written);
     await this.#file.reserve(written.measure().totalBytes + STEP_PAGES * written.pageBytes);
     written.sealSync(written.sums);
     const { totalBytes } = written.measure();
@@ -113,37 +113,37 @@ export class LmdbRewrite {
     const target = this.#target;
     this.#target = undefined;
     await target?.close();
-    await removeRewrite(this.#path);
+    await removeDefragFiles(this.#path);
     // Close last, so that the blocks are freed off the main thread.
     await this.#file.close();
   }
 
   async #copy(bytesMax: number, signal: AbortSignal): Promise<void> {
-    const target = this.#opened();
+    const target = this.#openTarget();
     while (this.#writtenBytes < bytesMax) {
       signal.throwIfAborted();
       if (this.#isOverrun) {
-        throw new CodedError("EBUSY", `more than ${WAITING_BYTES_MAX} bytes of writes wait for the new file`);
+        throw new CodedError("EBUSY", `more than ${BACKLOG_BYTES_MAX} bytes of writes wait for the new file`);
       }
       if (this.#steps.length === 0) BUCKETS.some((bucket) => this.#read(bucket));
       const step = this.#steps.shift();
       if (step === undefined) return;
       await this.#file.reserve(bytesAfter(target, step));
       target.writeSync(step.bucket, step.writes, { append: step.isAppend });
-      this.#waitingBytes -= step.bytes;
+      this.#backlogBytes -= step.bytes;
       this.#writtenBytes += step.bytes;
     }
   }
 
-  #opened(): LmdbEnvironment {
-    this.#target ??= LmdbEnvironment.open(rewriteOf(this.#path), { noSync: true });
+  #openTarget(): LmdbEnvironment {
+    this.#target ??= LmdbEnvironment.open(defragPathOf(this.#path), { noSync: true });
     return this.#target;
   }
 
   /** Queues a step with the bucket's next pairs. Returns false at the end of the bucket. */
   #read(bucket: Bucket): boolean {
     const upTo = this.#readUpTo.get(bucket);
-    const pairs = this.#source.bucket(bucket).getRange({ start: upTo ?? LEAST_KEY });
+    const pairs = this.#source.bucket(bucket).getRange({ start: upTo ?? MIN_KEY });
     let step: Step | undefined;
     for (const pair of pairs as Iterable<BackendPair>) {
       const key = latin1FromBytes(pair.key);
@@ -166,11 +166,11 @@ export class LmdbRewrite {
     const bytes = key.length + (write?.byteLength ?? 0);
     step.writes.push([key, write]);
     step.bytes += bytes;
-    this.#waitingBytes += bytes;
+    this.#backlogBytes += bytes;
   }
 
   /** Compares counts and checksums before the old file is replaced. */
-  #compare(target: LmdbEnvironment): void {
+  #verify(target: LmdbEnvironment): void {
     for (const bucket of BUCKETS) {
       const [written, expected] = [target.count(bucket), this.#source.count(bucket)];
       if (written === expected) continue;
@@ -186,12 +186,12 @@ export class LmdbRewrite {
 }
 
 /** Removes the temporary files of a defragmentation. An interrupted one can't be resumed. */
-export async function removeRewrite(path: string): Promise<void> {
-  await rm(rewriteOf(path), { force: true });
-  await rm(lockFileOf(rewriteOf(path)), { force: true });
+export async function removeDefragFiles(path: string): Promise<void> {
+  await rm(defragPathOf(path), { force: true });
+  await rm(lockFileOf(defragPathOf(path)), { force: true });
 }
 
-function rewriteOf(path: string): string {
+function defragPathOf(path: string): string {
   return `${path}.defrag`;
 }
 

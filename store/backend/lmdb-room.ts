@@ -32,7 +32,7 @@ export function makeLockFile(path: string): void {
 }
 
 /** Throws CodedError ENOSPC unless a new LMDB file with `bytes` of content fits on the disk. */
-export async function requireRoomForFile(path: string, bytes: number): Promise<void> {
+export async function requireSpaceForFile(path: string, bytes: number): Promise<void> {
   const free = await diskFreeBytes(dirname(path));
   const needed = bytes + LOCK_FILE_BYTES + TRANSACTION_BYTES;
   if (free >= needed) return;

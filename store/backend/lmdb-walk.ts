@@ -9,7 +9,7 @@ const STEP_BYTES = 512 * 1024;
 const NUMBER_KEY_BYTES = 8;
 
 /** A zero-copy view of a record, valid until the visitor returns. */
-export interface FoundRecord {
+export interface RecordView {
   page: Buffer;
   keyStart: number;
   keyEnd: number;
@@ -25,7 +25,7 @@ export interface WalkOptions {
   /** For error messages, such as "bucket key". */
   readonly name: string;
   readonly keys: "bytes" | "numbers";
-  readonly visit: (record: Readonly<FoundRecord>) => void;
+  readonly visit: (record: Readonly<RecordView>) => void;
 }
 
 /**
@@ -42,7 +42,7 @@ class TreeWalk {
   readonly #counted = { branchPages: 0, leafPages: 0, overflowPages: 0, records: 0 };
   /** One page buffer per tree level. Leaves have height 1. */
   readonly #buffers: Buffer[] = [];
-  readonly #record: FoundRecord;
+  readonly #record: RecordView;
   /** The previous key. The next key may equal it only if it is a branch key. */
   readonly #last: { bytes: Buffer; start: number; end: number; isBranch: boolean };
   #large = Buffer.alloc(0);
@@ -88,7 +88,7 @@ class TreeWalk {
       const at = nodeAt(page, index);
       const start = at + NODE.headerBytes;
       // LMDB ignores the first key of a branch page.
-      if (index > 0) this.#pass(page, number, start, start + uint16(page, at + NODE.keyBytes), true);
+      if (index > 0) this.#checkKeyOrder(page, number, start, start + uint16(page, at + NODE.keyBytes), true);
       const child = page.readUIntLE(at, 6);
       if (height > 2) yield* this.#branch(child, height - 1);
       else this.#leaf(child);
@@ -115,7 +115,7 @@ class TreeWalk {
       const size = view.getUint32(at + NODE.size, true);
       record.keyStart = at + NODE.headerBytes;
       record.keyEnd = record.keyStart + uint16(page, at + NODE.keyBytes);
-      this.#pass(page, number, record.keyStart, record.keyEnd, false);
+      this.#checkKeyOrder(page, number, record.keyStart, record.keyEnd, false);
       record.isTree = kind === NODE_KIND.tree;
       const isLarge = kind === NODE_KIND.overflow;
       record.values = isLarge ? this.#readLarge(page.subarray(record.keyEnd), size) : view;
@@ -127,7 +127,7 @@ class TreeWalk {
 
   /** Reads a page, verifies that its nodes exactly fill the area after the free space, and returns the node count. */
   #load(page: Buffer, number: number, kind: "branch" | "leaf"): number {
-    this.#pages.take(number, 1);
+    this.#pages.markUsed(number, 1);
     this.#pages.read(page, number, kind);
     this.#stepBytes += page.length;
     const lower = uint16(page, PAGE.lower);
@@ -153,8 +153,8 @@ class TreeWalk {
     const count = readNumber(reference, OVERFLOW.pages);
     const bytes = PAGE.headerBytes + size;
     if (bytes > count * this.#pages.pageBytes) this.#fail(number, `begins ${count} pages for ${size} bytes`);
-    this.#pages.take(number, count);
-    this.#pages.requirePast(readNumber(reference, OVERFLOW.txn), number);
+    this.#pages.markUsed(number, count);
+    this.#pages.checkTxnId(readNumber(reference, OVERFLOW.txn), number);
     if (this.#large.length < bytes) this.#large = Buffer.alloc(bytes);
     this.#pages.read(this.#large.subarray(0, bytes), number, "overflow");
     const own = this.#large.readUInt32LE(PAGE.pages);
@@ -165,7 +165,7 @@ class TreeWalk {
   }
 
   /** Branch and leaf keys must form one ascending sequence, or a lookup could miss a record. */
-  #pass(page: Buffer, number: number, start: number, end: number, isBranch: boolean): void {
+  #checkKeyOrder(page: Buffer, number: number, start: number, end: number, isBranch: boolean): void {
     const last = this.#last;
     let order = end - start - (last.end - last.start);
     if (this.#options.keys === "numbers") {

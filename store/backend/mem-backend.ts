@@ -74,7 +74,7 @@ export class MemBackend implements Backend {
     if (this.#state === "crashed") return never();
     this.#assertOpen();
     const layer = this.#overlay.freeze();
-    this.#commits = this.#commits.then(() => this.#land(layer));
+    this.#commits = this.#commits.then(() => this.#commitLayer(layer));
     return this.#commits;
   }
 
@@ -114,7 +114,7 @@ export class MemBackend implements Backend {
   async install(path: string): Promise<void> {
     this.#assertOpen();
     this.#state = "installing";
-    this.#overlay.forget();
+    this.#overlay.discardPending();
     await this.#commits;
     const disk = this.#copiesDisk();
     const content = decodeMemFile(await readWholeFile(disk, path), path);
@@ -148,7 +148,7 @@ export class MemBackend implements Backend {
     this.#state = "crashed";
   }
 
-  async #land(layer: WriteLayer): Promise<void> {
+  async #commitLayer(layer: WriteLayer): Promise<void> {
     await this.#beforeCommit();
     await this.#neverAfterCrash();
     for (const bucket of BUCKETS) {

@@ -41,7 +41,7 @@ export class Overlay {
   }
 
   /** Discards the writes since the last freeze. */
-  forget(): void {
+  discardPending(): void {
     this.#pending = new WriteLayer();
   }
 
@@ -67,11 +67,11 @@ export class Overlay {
       latin1FromBytes(range.from),
       range.to === undefined ? undefined : latin1FromBytes(range.to),
     );
-    let given = 0;
+    let count = 0;
     for (const pair of writes.key === undefined ? filePairs : mergePairs(writes, filePairs)) {
       yield pair;
-      given += 1;
-      if (given === limit) return;
+      count += 1;
+      if (count === limit) return;
     }
   }
 }

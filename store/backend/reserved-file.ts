@@ -9,7 +9,7 @@ const GROWTH_BYTES = MIB;
 /** Sync in small batches, so that a WAL sync never queues behind the whole file. */
 const SYNC_EVERY_BYTES = 8 * MIB;
 /** Free space to leave for the WAL and the backend, but at most half of what is free at the start. */
-const SPARED_BYTES = 128 * MIB;
+const HEADROOM_BYTES = 128 * MIB;
 
 /** Returns the bytes available to this user on the folder's file system. */
 export type FreeBytes = (folder: string) => Promise<number>;
@@ -26,23 +26,23 @@ export const diskFreeBytes: FreeBytes = async (folder) => {
 export class ReservedFile {
   readonly #file: DiskFile;
   readonly #freeBytes: () => Promise<number>;
-  readonly #sparedBytes: number;
+  readonly #headroomBytes: number;
   readonly #zeros = Buffer.alloc(GROWTH_BYTES);
   #unsyncedBytes = 0;
 
-  private constructor(file: DiskFile, freeBytes: () => Promise<number>, sparedBytes: number) {
+  private constructor(file: DiskFile, freeBytes: () => Promise<number>, headroomBytes: number) {
     this.#file = file;
     this.#freeBytes = freeBytes;
-    this.#sparedBytes = sparedBytes;
+    this.#headroomBytes = headroomBytes;
   }
 
   /** Creates an empty file, after checking that it can grow. Rejects with ENOSPC or another I/O error. */
   static async create(path: string, freeBytes: FreeBytes): Promise<ReservedFile> {
     const freeHere = () => freeBytes(dirname(path));
-    const sparedBytes = Math.min(SPARED_BYTES, Math.floor((await freeHere()) / 2));
+    const headroomBytes = Math.min(HEADROOM_BYTES, Math.floor((await freeHere()) / 2));
     const file = await nodeDisk.open(path, { create: true });
     try {
-      const reserved = new ReservedFile(file, freeHere, sparedBytes);
+      const reserved = new ReservedFile(file, freeHere, headroomBytes);
       await reserved.reserve(GROWTH_BYTES);
       await file.truncate(0);
       return reserved;
@@ -56,11 +56,11 @@ export class ReservedFile {
   async reserve(bytes: number): Promise<void> {
     for (let size = await this.#file.size(); size < bytes; size += GROWTH_BYTES) {
       const free = await this.#freeBytes();
-      if (free - GROWTH_BYTES < this.#sparedBytes) {
+      if (free - GROWTH_BYTES < this.#headroomBytes) {
         throw new CodedError(
           "ENOSPC",
           `no space left on device: the new file has ${size} bytes and needs more, ` +
-            `${free} are free, and ${this.#sparedBytes} are left to the running member`,
+            `${free} are free, and ${this.#headroomBytes} are left to the running member`,
         );
       }
       if (this.#unsyncedBytes >= SYNC_EVERY_BYTES) await this.sync();

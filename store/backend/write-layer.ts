@@ -37,16 +37,16 @@ export class SortedWrites {
   readonly #keys: string[] = [];
   readonly #writes: Write[] = [];
   /** The array index of each key. Undefined while all keys were inserted in order. */
-  #places: Map<string, number> | undefined;
+  #positions: Map<string, number> | undefined;
   #sorted: string[] = [];
 
   get(key: string): Write | undefined {
-    const at = this.#places === undefined ? firstAtOrAbove(this.#keys, key) : this.#places.get(key);
+    const at = this.#positions === undefined ? firstAtOrAbove(this.#keys, key) : this.#positions.get(key);
     return at !== undefined && this.#keys[at] === key ? this.#writes[at] : undefined;
   }
 
   set(key: string, write: Write): void {
-    const at = this.#placeFor(key);
+    const at = this.#positionFor(key);
     this.#keys[at] = key;
     this.#writes[at] = write;
   }
@@ -57,23 +57,23 @@ export class SortedWrites {
 
   /** Returns the sorted keys (not a copy), and the index of the first key at or above `from`. */
   from(from: string): { readonly keys: readonly string[]; readonly start: number } {
-    if (this.#places !== undefined && this.#sorted.length < this.#keys.length) {
+    if (this.#positions !== undefined && this.#sorted.length < this.#keys.length) {
       this.#sorted = this.#sorted.concat(this.#keys.slice(this.#sorted.length)).sort(compareLatin1);
     }
-    const keys = this.#places === undefined ? this.#keys : this.#sorted;
+    const keys = this.#positions === undefined ? this.#keys : this.#sorted;
     return { keys, start: firstAtOrAbove(keys, from) };
   }
 
-  #placeFor(key: string): number {
+  #positionFor(key: string): number {
     const end = this.#keys.length;
-    if (this.#places === undefined) {
+    if (this.#positions === undefined) {
       const last = this.#keys.at(-1);
       if (last === undefined || key > last) return end;
       if (key === last) return end - 1;
-      this.#places = new Map(this.#keys.map((known, at) => [known, at]));
+      this.#positions = new Map(this.#keys.map((known, at) => [known, at]));
     }
-    const at = this.#places.get(key);
-    if (at === undefined) this.#places.set(key, end);
+    const at = this.#positions.get(key);
+    if (at === undefined) this.#positions.set(key, end);
     return at ?? end;
   }
 }

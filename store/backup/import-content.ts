@@ -1,5 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
-import { writeUsersFormat } from "../backend/format.ts";
+import { writeAuthFormatVersion } from "../backend/format.ts";
 import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
 import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { encodeRevisionKey } from "../mvcc/revision.ts";
@@ -64,7 +64,7 @@ export async function importContent(
     if (!NOT_COPIED.includes(bucket)) await copyBucket({ content, backend, signal }, bucket, checks[bucket]);
   }
   // A release without auth may be the first to open the folder. It must refuse it instead of serving it unprotected.
-  if (hasPairs(backend, "authUsers") || hasPairs(backend, "authRoles")) writeUsersFormat(backend);
+  if (hasPairs(backend, "authUsers") || hasPairs(backend, "authRoles")) writeAuthFormatVersion(backend);
   // etcd never expires such keys. This store requires the lease to exist.
   for (const id of new Set(orphans.values())) {
     const lease = encodeLease({ id, ttlSeconds: TTL_SECONDS_MAX, remainingSeconds: 0 });

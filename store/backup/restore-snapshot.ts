@@ -7,7 +7,7 @@ import { lockFolder } from "../../base/fs/folder-lock.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { systemRandom } from "../../base/random.ts";
 import { type BootstrapIdentity, type NewClusterConfig, newIdentity } from "../membership/bootstrap-plan.ts";
-import { placeLog } from "../wal/place-log.ts";
+import { setUpWalDir } from "../wal/place-log.ts";
 import { MEMBER_FOLDER, UNFINISHED_FOLDER } from "./data-folder.ts";
 import { restoredPosition, writeMemberFolder } from "./member-folder.ts";
 import { openSnapshotFile } from "./snapshot-file.ts";
@@ -50,7 +50,11 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     // From here on, no store will bootstrap in this folder.
     await nodeDisk.makeFolder(unfinished);
     const revision = await writeRestored(unfinished, identity, options);
-    await placeLog(join(unfinished, "wal"), { walDir: options.walDir, disk: nodeDisk, random: systemRandom });
+    await setUpWalDir(join(unfinished, "wal"), {
+      walDir: options.walDir,
+      disk: nodeDisk,
+      random: systemRandom,
+    });
     await nodeDisk.rename(unfinished, join(dataFolder, MEMBER_FOLDER));
     await nodeDisk.syncFolder(dataFolder);
     await nodeDisk.syncFolder(dirname(resolve(dataFolder))).catch((error: unknown) => {

@@ -1,13 +1,13 @@
 import { appendEntry } from "./leader.ts";
 import type { VoteMessage, VoteResponse } from "./message.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { broadcastAppend } from "./replication.ts";
 import { NONE } from "./types.ts";
 
 type CampaignKind = "preElection" | "election" | "transfer";
 
 /** The tick of followers and candidates. */
-export function tickElection(raft: RaftNode): void {
+export function tickElection(raft: Raft): void {
   raft.electionElapsed += 1;
   if (!raft.isPromotable) return;
   // A sole voter has no leader to wait for, so it skips the election timeout.
@@ -19,17 +19,17 @@ export function tickElection(raft: RaftNode): void {
 }
 
 /** Starts an election, with a PreVote phase if enabled. A no-op if this member can't campaign. */
-export function campaign(raft: RaftNode): void {
+export function campaign(raft: Raft): void {
   hup(raft, raft.options.policy.preVote ? "preElection" : "election");
 }
 
 /** Leadership transfer (thesis §3.10). Skips PreVote, because the leader itself requested the election. */
-export function handleTimeoutNow(raft: RaftNode): void {
+export function handleTimeoutNow(raft: Raft): void {
   hup(raft, "transfer");
 }
 
 /** Handles RequestVote or PreVote (Raft §5.2, §5.4.1). The message's term is at least the current term. */
-export function handleVote(raft: RaftNode, message: VoteMessage): void {
+export function handleVote(raft: Raft, message: VoteMessage): void {
   const { from, last, kind } = message;
   const isFuturePreVote = kind === "preVote" && message.term > raft.term;
   const isUndecided = raft.vote === NONE && raft.leader === NONE;
@@ -46,7 +46,7 @@ export function handleVote(raft: RaftNode, message: VoteMessage): void {
   }
 }
 
-export function handleVoteResponse(raft: RaftNode, message: VoteResponse): void {
+export function handleVoteResponse(raft: Raft, message: VoteResponse): void {
   const expected = raft.role === "preCandidate" ? "preVoteResponse" : "voteResponse";
   if (message.kind !== expected) return;
   raft.tracker.recordVote(message.from, !message.reject);
@@ -62,20 +62,20 @@ export function handleVoteResponse(raft: RaftNode, message: VoteResponse): void 
   }
 }
 
-function hup(raft: RaftNode, kind: CampaignKind): void {
+function hup(raft: Raft, kind: CampaignKind): void {
   if (raft.role === "leader" || !raft.isPromotable) return;
   // A committed but unapplied configuration change may have changed the quorum.
   if (raft.log.hasUnapplied("confChange")) return;
   startElection(raft, kind);
 }
 
-function startElection(raft: RaftNode, kind: CampaignKind): void {
+function startElection(raft: Raft, kind: CampaignKind): void {
   if (kind === "preElection") requestPreVotes(raft);
   else requestVotes(raft, { isTransfer: kind === "transfer" });
 }
 
 /** Requests pre-votes for term + 1 without incrementing the current term (thesis §9.6). */
-function requestPreVotes(raft: RaftNode): void {
+function requestPreVotes(raft: Raft): void {
   becomePreCandidate(raft);
   const term = raft.term + 1;
   const { last } = raft.log;
@@ -90,7 +90,7 @@ function requestPreVotes(raft: RaftNode): void {
  * campaign in the same term again: with a shorter log but the votes granted to the longer one, or to lead a term in
  * which it has already sent entries.
  */
-function requestVotes(raft: RaftNode, { isTransfer }: { readonly isTransfer: boolean }): void {
+function requestVotes(raft: Raft, { isTransfer }: { readonly isTransfer: boolean }): void {
   becomeCandidate(raft);
   const { last } = raft.log;
   for (const to of raft.tracker.voterIds()) {
@@ -99,19 +99,19 @@ function requestVotes(raft: RaftNode, { isTransfer }: { readonly isTransfer: boo
   }
 }
 
-function becomePreCandidate(raft: RaftNode): void {
+function becomePreCandidate(raft: Raft): void {
   raft.tracker.resetVotes();
   raft.role = "preCandidate";
   raft.leader = NONE;
 }
 
-function becomeCandidate(raft: RaftNode): void {
+function becomeCandidate(raft: Raft): void {
   raft.reset(raft.term + 1);
   raft.role = "candidate";
   raft.vote = raft.id;
 }
 
-function becomeLeader(raft: RaftNode): void {
+function becomeLeader(raft: Raft): void {
   raft.reset(raft.term);
   raft.role = "leader";
   raft.leader = raft.id;
@@ -129,6 +129,6 @@ function becomeLeader(raft: RaftNode): void {
  * True while a candidate waits for its disk. If the disk is slower than the election timeout, restarting the election
  * would only increment the term forever.
  */
-function isOwnVoteUnpersisted(raft: RaftNode): boolean {
+function isOwnVoteUnpersisted(raft: Raft): boolean {
   return (raft.role === "candidate" || raft.role === "preCandidate") && !raft.tracker.votes.has(raft.id);
 }

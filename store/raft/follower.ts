@@ -1,18 +1,18 @@
 import { restoreConfig } from "./conf-changer.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { switchToConfig } from "./reconfiguration.ts";
 import { ProgressTracker } from "./tracker.ts";
 import type { ConfState, SnapshotMeta } from "./types.ts";
 
 /** Handles contact from the current leader: a candidate steps down, and the election timer restarts. */
-export function acceptLeader(raft: RaftNode, leader: bigint): void {
+export function acceptLeader(raft: Raft, leader: bigint): void {
   if (raft.role !== "follower") raft.becomeFollower(raft.term, leader);
   raft.electionElapsed = 0;
   raft.leader = leader;
 }
 
-export function handleAppendEntries(raft: RaftNode, { from, prev, entries, commit }: AppendMessage): void {
+export function handleAppendEntries(raft: Raft, { from, prev, entries, commit }: AppendMessage): void {
   const { log } = raft;
   if (prev.index < log.committed) {
     raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: false, index: log.committed });
@@ -30,25 +30,25 @@ export function handleAppendEntries(raft: RaftNode, { from, prev, entries, commi
   raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: true, index: prev.index, hint });
 }
 
-export function handleHeartbeat(raft: RaftNode, { from, commit, readPosition }: HeartbeatMessage): void {
+export function handleHeartbeat(raft: Raft, { from, commit, readPosition }: HeartbeatMessage): void {
   raft.log.commitTo(commit);
   raft.send({ kind: "heartbeatResponse", to: from, readPosition });
 }
 
-export function handleSnapshot(raft: RaftNode, { from, snapshot }: SnapshotMessage): void {
+export function handleSnapshot(raft: Raft, { from, snapshot }: SnapshotMessage): void {
   const isRestored = restore(raft, snapshot);
   const index = isRestored ? raft.log.lastIndex : raft.log.committed;
   raft.sendAfterPersist({ kind: "appendResponse", to: from, reject: false, index });
 }
 
 /** Resets the tracker to `confState`, at startup or from a snapshot. */
-export function restoreConfState(raft: RaftNode, confState: ConfState): void {
+export function restoreConfState(raft: Raft, confState: ConfState): void {
   raft.tracker = new ProgressTracker();
   switchToConfig(raft, restoreConfig(confState, raft.freshProgress));
 }
 
 /** InstallSnapshot (Raft §7). Returns false if the snapshot isn't needed or doesn't include this member. */
-function restore(raft: RaftNode, snapshot: SnapshotMeta): boolean {
+function restore(raft: Raft, snapshot: SnapshotMeta): boolean {
   const { log } = raft;
   if (snapshot.index <= log.committed) return false;
   const { voters, votersOutgoing, learners } = snapshot.confState;

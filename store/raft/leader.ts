@@ -1,11 +1,11 @@
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from "./message.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { releasePostponedReads, respondToConfirmedReads } from "./reads.ts";
 import { broadcastAppend, broadcastHeartbeat, sendAppend } from "./replication.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 
 /** The leader's tick. */
-export function tickHeartbeat(raft: RaftNode): void {
+export function tickHeartbeat(raft: Raft): void {
   const { electionTicks, heartbeatTicks } = raft.options.limits;
   raft.heartbeatElapsed += 1;
   raft.electionElapsed += 1;
@@ -21,7 +21,7 @@ export function tickHeartbeat(raft: RaftNode): void {
 }
 
 /** Appends a proposal and replicates it, or returns the reason for dropping it. */
-export function proposeAsLeader(raft: RaftNode, entry: ProposedEntry): ProposeOutcome {
+export function proposeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
   if (!raft.tracker.progress.has(raft.id)) return "removed";
   if (raft.transferee !== NONE) return "transferring";
   const { length } = entry.data;
@@ -37,7 +37,7 @@ export function proposeAsLeader(raft: RaftNode, entry: ProposedEntry): ProposeOu
 }
 
 /** Replicates the batched proposals. Entries that don't fit in one append go out after the follower responds. */
-export function flushProposals(raft: RaftNode): void {
+export function flushProposals(raft: Raft): void {
   if (!raft.hasBatchedProposals) return;
   raft.hasBatchedProposals = false;
   acknowledgeSelf(raft);
@@ -45,12 +45,12 @@ export function flushProposals(raft: RaftNode): void {
 }
 
 /** Appends to the leader's log without broadcasting. */
-export function appendEntry(raft: RaftNode, entry: ProposedEntry): void {
+export function appendEntry(raft: Raft, entry: ProposedEntry): void {
   addToLog(raft, entry);
   acknowledgeSelf(raft);
 }
 
-export function handleAppendResponse(raft: RaftNode, message: AppendAccepted | AppendRejected): void {
+export function handleAppendResponse(raft: Raft, message: AppendAccepted | AppendRejected): void {
   const progress = raft.tracker.progress.get(message.from);
   if (progress === undefined) return;
   progress.recentActive = true;
@@ -58,7 +58,7 @@ export function handleAppendResponse(raft: RaftNode, message: AppendAccepted | A
   else handleAppendAccepted(raft, message);
 }
 
-export function handleHeartbeatResponse(raft: RaftNode, { from, readPosition }: HeartbeatResponse): void {
+export function handleHeartbeatResponse(raft: Raft, { from, readPosition }: HeartbeatResponse): void {
   const progress = raft.tracker.progress.get(from);
   if (progress === undefined) return;
   progress.recentActive = true;
@@ -70,13 +70,13 @@ export function handleHeartbeatResponse(raft: RaftNode, { from, readPosition }: 
   respondToConfirmedReads(raft);
 }
 
-export function handleUnreachable(raft: RaftNode, id: bigint): void {
+export function handleUnreachable(raft: Raft, id: bigint): void {
   const progress = raft.tracker.progress.get(id);
   // Pipelined appends were probably lost.
   if (progress?.state === "replicate") progress.becomeProbe();
 }
 
-export function handleSnapshotReport(raft: RaftNode, id: bigint, outcome: "delivered" | "failed"): void {
+export function handleSnapshotReport(raft: Raft, id: bigint, outcome: "delivered" | "failed"): void {
   const progress = raft.tracker.progress.get(id);
   if (progress?.state !== "snapshot") return;
   if (outcome === "failed") progress.pendingSnapshot = 0;
@@ -86,7 +86,7 @@ export function handleSnapshotReport(raft: RaftNode, id: bigint, outcome: "deliv
 }
 
 /** Brings the transferee's log up to date, then sends it TimeoutNow (thesis §3.10). */
-export function handleTransferLeader(raft: RaftNode, transferee: bigint): void {
+export function handleTransferLeader(raft: Raft, transferee: bigint): void {
   const progress = raft.tracker.progress.get(transferee);
   if (progress === undefined || progress.isLearner || raft.transferee === transferee) return;
   raft.transferee = NONE;
@@ -98,7 +98,7 @@ export function handleTransferLeader(raft: RaftNode, transferee: bigint): void {
 }
 
 /** Advances the commit index to the quorum's match index. If it returns true, the caller should broadcast. */
-export function maybeCommit(raft: RaftNode): boolean {
+export function maybeCommit(raft: Raft): boolean {
   const { log } = raft;
   const before = log.committed;
   const index = raft.tracker.committed();
@@ -110,18 +110,18 @@ export function maybeCommit(raft: RaftNode): boolean {
   return true;
 }
 
-function addToLog(raft: RaftNode, { kind, data }: ProposedEntry): void {
+function addToLog(raft: Raft, { kind, data }: ProposedEntry): void {
   raft.uncommittedBytes += data.length;
   raft.log.push({ term: raft.term, index: raft.log.lastIndex + 1, kind, data });
 }
 
 /** Like a follower, the leader acknowledges its entries only after it has persisted them. */
-function acknowledgeSelf(raft: RaftNode): void {
+function acknowledgeSelf(raft: Raft): void {
   raft.sendAfterPersist({ kind: "appendResponse", to: raft.id, reject: false, index: raft.log.lastIndex });
 }
 
 /** Backs off `next` after a rejected append. The hint skips whole terms that can't match (Raft §5.3). */
-function handleAppendRejected(raft: RaftNode, { from, index, hint }: AppendRejected): void {
+function handleAppendRejected(raft: Raft, { from, index, hint }: AppendRejected): void {
   const progress = raft.tracker.progress.get(from);
   if (progress === undefined) return;
   const match = hint.term > 0 ? raft.log.findConflictByTerm(hint.index, hint.term).index : hint.index;
@@ -130,7 +130,7 @@ function handleAppendRejected(raft: RaftNode, { from, index, hint }: AppendRejec
   sendAppend(raft, from);
 }
 
-function handleAppendAccepted(raft: RaftNode, { from, index }: AppendAccepted): void {
+function handleAppendAccepted(raft: Raft, { from, index }: AppendAccepted): void {
   const { log } = raft;
   const progress = raft.tracker.progress.get(from);
   if (progress === undefined) return;
@@ -158,7 +158,7 @@ function handleAppendAccepted(raft: RaftNode, { from, index }: AppendAccepted): 
 }
 
 /** Steps down if no quorum has responded within an election timeout (thesis §6.2). */
-function checkQuorum(raft: RaftNode): void {
+function checkQuorum(raft: Raft): void {
   if (!raft.tracker.quorumActive()) raft.becomeFollower(raft.term, NONE);
   for (const [id, progress] of raft.tracker.progress) if (id !== raft.id) progress.recentActive = false;
 }

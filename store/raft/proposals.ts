@@ -1,6 +1,6 @@
 import { proposeAsLeader } from "./leader.ts";
 import type { ProposeMessage } from "./message.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { proposeConfChangeAsLeader } from "./reconfiguration.ts";
 import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 
@@ -8,7 +8,7 @@ import { NONE, type ProposedEntry, type ProposeOutcome } from "./types.ts";
 const SEEN_PROPOSALS_MAX = 16_384;
 
 /** Appends the entry on the leader. A follower forwards it, and the leader may still drop it. */
-export function propose(raft: RaftNode, entry: ProposedEntry): ProposeOutcome {
+export function propose(raft: Raft, entry: ProposedEntry): ProposeOutcome {
   if (raft.role === "leader") {
     return entry.kind === "confChange"
       ? proposeConfChangeAsLeader(raft, entry)
@@ -23,7 +23,7 @@ export function propose(raft: RaftNode, entry: ProposedEntry): ProposeOutcome {
  * Appends a forwarded proposal at most once. Deduplicating per term is enough: step() drops proposals of earlier terms,
  * and a member becomes leader at most once in a term.
  */
-export function handlePropose(raft: RaftNode, { id, entry }: ProposeMessage): void {
+export function handlePropose(raft: Raft, { id, entry }: ProposeMessage): void {
   if (raft.seenProposals.has(id) || propose(raft, entry) !== "accepted") return;
   raft.seenProposals.add(id);
   if (raft.seenProposals.size <= SEEN_PROPOSALS_MAX) return;

@@ -26,7 +26,7 @@ export type OutgoingMessage = WithoutSender<Message>;
  * "Raft §n" cites Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version).
  * "Thesis §n" cites Ongaro, "Consensus: Bridging Theory and Practice".
  */
-export class RaftNode {
+export class Raft {
   readonly id: bigint;
   readonly options: RaftOptions;
   readonly log: RaftLog;

@@ -12,7 +12,7 @@ import {
 import type { Message } from "./message.ts";
 import type { ProgressView } from "./progress.ts";
 import { propose } from "./proposals.ts";
-import { RaftNode } from "./raft-node.ts";
+import { Raft } from "./raft-node.ts";
 import { addReadRequest } from "./reads.ts";
 import { applyConfChange, maybeLeaveJoint } from "./reconfiguration.ts";
 import { step } from "./step.ts";
@@ -37,14 +37,14 @@ import {
  * own vote or acknowledgement counts only after it is persisted.
  */
 export class RawNode implements RaftCore {
-  readonly #raft: RaftNode;
+  readonly #raft: Raft;
   /** The last hard state submitted to storage. */
   #prevHardState: HardState;
   readonly #outstanding: Write[] = [];
   #prevSoftState: SoftState;
 
   constructor(start: RaftStart, options: RaftOptions) {
-    const raft = new RaftNode(start, options);
+    const raft = new Raft(start, options);
     this.#raft = raft;
     restoreConfState(raft, start.confState);
     this.#prevHardState = start.hardState;

@@ -1,7 +1,7 @@
 import { type ConfChange, decodeConfChange, entersJoint, leavesJoint } from "./conf-change.ts";
 import { enterJoint, leaveJoint, simpleChange } from "./conf-changer.ts";
 import { maybeCommit, proposeAsLeader } from "./leader.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { respondToConfirmedReads } from "./reads.ts";
 import { broadcastAppend, broadcastPendingEntries } from "./replication.ts";
 import type { TrackerState } from "./tracker.ts";
@@ -14,7 +14,7 @@ const LEAVE_JOINT: ProposedEntry = { kind: "confChange", data: new Uint8Array(0)
  * Allows one unapplied configuration change at a time (thesis §4.1). As in etcd, a change that isn't allowed is
  * replaced with a no-op entry.
  */
-export function proposeConfChangeAsLeader(raft: RaftNode, entry: ProposedEntry): ProposeOutcome {
+export function proposeConfChangeAsLeader(raft: Raft, entry: ProposedEntry): ProposeOutcome {
   const index = raft.log.lastIndex + 1;
   const isAllowed =
     !raft.options.policy.validateConfChanges || isConfChangeAllowed(raft, decodeConfChange(entry.data));
@@ -24,7 +24,7 @@ export function proposeConfChangeAsLeader(raft: RaftNode, entry: ProposedEntry):
 }
 
 /** Applies a committed change. Throws CodedError ECONFCHANGE if it is invalid for the current configuration. */
-export function applyConfChange(raft: RaftNode, change: ConfChange): ConfState {
+export function applyConfChange(raft: Raft, change: ConfChange): ConfState {
   const { config, progress } = raft.tracker;
   const current = { config, progress, fresh: raft.freshProgress };
   const joint = entersJoint(change);
@@ -37,7 +37,7 @@ export function applyConfChange(raft: RaftNode, change: ConfChange): ConfState {
 }
 
 /** Installs a configuration. On the leader, also reacts to the new quorum. */
-export function switchToConfig(raft: RaftNode, { config, progress }: TrackerState): ConfState {
+export function switchToConfig(raft: Raft, { config, progress }: TrackerState): ConfState {
   raft.tracker.config = config;
   raft.tracker.progress = progress;
   const confState = raft.tracker.confState();
@@ -58,12 +58,12 @@ export function switchToConfig(raft: RaftNode, { config, progress }: TrackerStat
 }
 
 /** Proposes to leave an auto-leave joint configuration once the leader has applied the entry that entered it. */
-export function maybeLeaveJoint(raft: RaftNode): void {
+export function maybeLeaveJoint(raft: Raft): void {
   const isDue = raft.tracker.config.autoLeave && raft.log.applied >= raft.pendingConfIndex;
   if (isDue && raft.role === "leader") proposeConfChangeAsLeader(raft, LEAVE_JOINT);
 }
 
-function isConfChangeAllowed(raft: RaftNode, change: ConfChange): boolean {
+function isConfChangeAllowed(raft: Raft, change: ConfChange): boolean {
   if (raft.pendingConfIndex > raft.log.applied) return false;
   const isJoint = raft.tracker.config.voters.outgoing.size > 0;
   return isJoint === (change.changes.length === 0);

@@ -1,19 +1,19 @@
 import { payloadSize } from "./entry-bytes.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 
 /** Sends an append, possibly empty, to every follower that isn't paused. */
-export function broadcastAppend(raft: RaftNode): void {
+export function broadcastAppend(raft: Raft): void {
   const { progress } = raft.tracker;
   if (progress.size === 1 && progress.has(raft.id)) return;
   for (const id of raft.tracker.ids()) if (id !== raft.id) sendAppend(raft, id);
 }
 
 /** Like broadcastAppend, but skips followers that have no entries to receive. */
-export function broadcastPendingEntries(raft: RaftNode): void {
+export function broadcastPendingEntries(raft: Raft): void {
   for (const id of raft.tracker.ids()) if (id !== raft.id) sendAppend(raft, id, { sendIfEmpty: false });
 }
 
-export function broadcastHeartbeat(raft: RaftNode): void {
+export function broadcastHeartbeat(raft: Raft): void {
   for (const id of raft.tracker.ids()) if (id !== raft.id) sendHeartbeat(raft, id);
 }
 
@@ -21,7 +21,7 @@ export function broadcastHeartbeat(raft: RaftNode): void {
  * Sends the entries starting at the follower's `next`, or a snapshot if they are compacted. Returns whether a message
  * was sent.
  */
-export function sendAppend(raft: RaftNode, to: bigint, { sendIfEmpty } = { sendIfEmpty: true }): boolean {
+export function sendAppend(raft: Raft, to: bigint, { sendIfEmpty } = { sendIfEmpty: true }): boolean {
   const progress = raft.tracker.progress.get(to);
   if (progress === undefined || progress.isPaused) return false;
   const { log } = raft;
@@ -39,7 +39,7 @@ export function sendAppend(raft: RaftNode, to: bigint, { sendIfEmpty } = { sendI
 }
 
 /** Skips inactive followers, because snapshots are expensive. */
-function sendSnapshot(raft: RaftNode, to: bigint): boolean {
+function sendSnapshot(raft: Raft, to: bigint): boolean {
   const progress = raft.tracker.progress.get(to);
   if (progress === undefined || !progress.recentActive) return false;
   const snapshot = raft.options.snapshot();
@@ -50,7 +50,7 @@ function sendSnapshot(raft: RaftNode, to: bigint): boolean {
 }
 
 /** Caps the commit index at `match`, because the follower's log may diverge after that. */
-function sendHeartbeat(raft: RaftNode, to: bigint): void {
+function sendHeartbeat(raft: Raft, to: bigint): void {
   const progress = raft.tracker.progress.get(to);
   if (progress === undefined) return;
   const commit = Math.min(progress.match, raft.log.committed);

@@ -3,12 +3,12 @@ import { acceptLeader, handleAppendEntries, handleHeartbeat, handleSnapshot } fr
 import { handleAppendResponse, handleHeartbeatResponse, handleTransferLeader } from "./leader.ts";
 import type { AppendMessage, HeartbeatMessage, Message, SnapshotMessage } from "./message.ts";
 import { handlePropose } from "./proposals.ts";
-import type { RaftNode } from "./raft-node.ts";
+import type { Raft } from "./raft-node.ts";
 import { handleReadIndex } from "./reads.ts";
 import { NONE } from "./types.ts";
 
 /** Handles an incoming message: first its term (Raft §5.1), then its kind. */
-export function step(raft: RaftNode, message: Message): void {
+export function step(raft: Raft, message: Message): void {
   // Drop responses from non-members, whose term could depose the leader. Accept their requests, because the local
   // configuration may be the outdated one.
   if (isResponse(message) && !raft.tracker.progress.has(message.from)) return;
@@ -30,7 +30,7 @@ function isResponse({ kind }: Message): boolean {
 }
 
 /** Ignores a message from an earlier term, except where the sender needs to learn the current term. */
-function handleStaleTerm(raft: RaftNode, message: Message): void {
+function handleStaleTerm(raft: Raft, message: Message): void {
   const { preVote, checkQuorum } = raft.options.policy;
   if (message.kind === "append" || message.kind === "heartbeat") {
     // With PreVote or CheckQuorum, this member's vote requests don't advance the others' terms, so it would be stuck
@@ -44,7 +44,7 @@ function handleStaleTerm(raft: RaftNode, message: Message): void {
 }
 
 /** Becomes a follower in the message's term, with the exceptions below. Returns false to drop the message. */
-function handleHigherTerm(raft: RaftNode, message: Message): boolean {
+function handleHigherTerm(raft: Raft, message: Message): boolean {
   const { kind, from, term } = message;
   if (kind === "vote" || kind === "preVote") {
     // Ignore vote requests while the leader is live, so a removed member can't disrupt it (thesis §4.2.3).
@@ -58,7 +58,7 @@ function handleHigherTerm(raft: RaftNode, message: Message): boolean {
   return true;
 }
 
-function dispatch(raft: RaftNode, message: Message): void {
+function dispatch(raft: Raft, message: Message): void {
   const { kind } = message;
   switch (kind) {
     case "vote":
@@ -101,10 +101,7 @@ function dispatch(raft: RaftNode, message: Message): void {
   }
 }
 
-function handleLeaderMessage(
-  raft: RaftNode,
-  message: AppendMessage | HeartbeatMessage | SnapshotMessage,
-): void {
+function handleLeaderMessage(raft: Raft, message: AppendMessage | HeartbeatMessage | SnapshotMessage): void {
   acceptLeader(raft, message.from);
   if (message.kind === "append") handleAppendEntries(raft, message);
   else if (message.kind === "heartbeat") handleHeartbeat(raft, message);

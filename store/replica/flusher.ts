@@ -89,7 +89,7 @@ export class Flusher {
     const { keptEntries: entries, keptBytes: bytes } = this.#limits;
     // After a snapshot install, flushedIndex is briefly ahead of the Raft core's applied index.
     const index = Math.min(this.#state.flushedIndex, this.#core.status.applied);
-    await this.#wal.cut(this.#core.compact(index, { entries, bytes }));
+    await this.#wal.purge(this.#core.compact(index, { entries, bytes }));
   }
 }
 

@@ -199,7 +199,7 @@ export class ReadyLoop<State extends DrivenState>
     await this.#snapshots.receive(snapshot, body);
     this.receive(message);
     // Raft ignored the snapshot, for example because its sender is no longer the leader.
-    if (this.#core.status.commit < snapshot.index) await this.#snapshots.forget(snapshot);
+    if (this.#core.status.commit < snapshot.index) await this.#snapshots.discard(snapshot);
   }
 
   unreachable(id: bigint): void {

@@ -18,11 +18,11 @@ export interface OutgoingSnapshot {
 /** Creates, stores and installs a replica's snapshots. */
 export interface SnapshotStore {
   /** Copies the applied state. */
-  make(options: { readonly signal: AbortSignal }): Promise<OutgoingSnapshot>;
+  create(options: { readonly signal: AbortSignal }): Promise<OutgoingSnapshot>;
   /** Durably stores an incoming snapshot, without installing it. */
   receive(meta: SnapshotMeta, body: AsyncIterable<Uint8Array>): Promise<void>;
   /** Removes a received snapshot that Raft has ignored. */
-  forget(meta: SnapshotMeta): Promise<void>;
+  discard(meta: SnapshotMeta): Promise<void>;
   /**
    * Durably replaces the state with a received snapshot. The WAL has already been reset, so after a crash the
    * installation is completed at startup.
@@ -91,8 +91,8 @@ export class SnapshotExchange {
     return this.#store.receive(meta, body);
   }
 
-  forget(meta: SnapshotMeta): Promise<void> {
-    return this.#store.forget(meta);
+  discard(meta: SnapshotMeta): Promise<void> {
+    return this.#store.discard(meta);
   }
 
   /**
@@ -129,7 +129,7 @@ export class SnapshotExchange {
 
   async #send(message: SnapshotMessage): Promise<void> {
     const { signal } = this.#stopping;
-    const { meta, content, remove } = await this.#store.make({ signal });
+    const { meta, content, remove } = await this.#store.create({ signal });
     const member = idText(message.to);
     try {
       this.#logger.info({ member, index: meta.index, bytes: content.bytes }, "sending a snapshot");

@@ -38,7 +38,7 @@ export async function writeFileStream(
   const file = await disk.open(path, { create: true });
   try {
     await file.truncate(0);
-    const writer = new GatheringWriter(file);
+    const writer = new BufferedWriter(file);
     for await (const chunk of body) await writer.add(chunk);
     await writer.flush();
     await file.sync();
@@ -49,10 +49,10 @@ export async function writeFileStream(
 }
 
 /** Coalesces small chunks into vectored writes. */
-class GatheringWriter {
+class BufferedWriter {
   readonly #file: DiskFile;
-  #gathered: Uint8Array[] = [];
-  #gatheredBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #writtenBytes = 0;
   #syncedBytes = 0;
 
@@ -62,20 +62,20 @@ class GatheringWriter {
 
   /** Total bytes added, including buffered ones. */
   get bytes(): number {
-    return this.#writtenBytes + this.#gatheredBytes;
+    return this.#writtenBytes + this.#bufferedBytes;
   }
 
   async add(chunk: Uint8Array): Promise<void> {
-    this.#gathered.push(chunk);
-    this.#gatheredBytes += chunk.byteLength;
-    if (this.#gatheredBytes >= WRITE_BYTES) await this.flush();
+    this.#buffered.push(chunk);
+    this.#bufferedBytes += chunk.byteLength;
+    if (this.#bufferedBytes >= WRITE_BYTES) await this.flush();
   }
 
   async flush(): Promise<void> {
-    const chunks = this.#gathered;
-    const bytes = this.#gatheredBytes;
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    const chunks = this.#buffered;
+    const bytes = this.#bufferedBytes;
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     await this.#file.write(chunks, this.#writtenBytes);
     this.#writtenBytes += bytes;
     if (this.#writtenBytes - this.#syncedBytes < SYNC_EVERY_BYTES) return;

@@ -9,14 +9,14 @@ import type { ReadSnapshotMeta, SnapshotFolder } from "./snapshot-folder.ts";
  * all received snapshots. Call it at startup, before reading the backend. `walStart` is undefined if there is no WAL.
  * Throws CodedError ESNAPSHOT if the required snapshot is missing.
  */
-export async function recoverSnapshot(parts: {
+export async function recoverSnapshot(options: {
   readonly snapshots: SnapshotFolder;
   readonly walStart: Pick<WalStart, "after" | "logId"> | undefined;
   readonly backend: Backend;
   readonly readMeta: ReadSnapshotMeta;
 }): Promise<void> {
-  const { snapshots, walStart, backend, readMeta } = parts;
-  if (walStart !== undefined && isOfLog(backend, walStart)) {
+  const { snapshots, walStart, backend, readMeta } = options;
+  if (walStart !== undefined && belongsToWal(backend, walStart)) {
     const applied = readMeta(backend);
     const { after, logId } = walStart;
     if (applied.index < after.index) {
@@ -36,7 +36,7 @@ export async function recoverSnapshot(parts: {
 }
 
 /** A backend that belongs to another WAL is left alone. `Wal.open` reports the mismatch. */
-function isOfLog(backend: Backend, { logId }: Pick<WalStart, "logId">): boolean {
+function belongsToWal(backend: Backend, { logId }: Pick<WalStart, "logId">): boolean {
   const own = readLogId(backend);
   return own === undefined || own === logId;
 }

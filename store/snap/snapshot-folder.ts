@@ -11,7 +11,7 @@ import { readFileStream, writeFileStream } from "./file-stream.ts";
 import { formatSnapshotName, parseSnapshotName } from "./snapshot-name.ts";
 
 /** Concurrent outgoing snapshots. Further `create` calls wait. */
-const MADE_MAX = 2;
+const OUTGOING_MAX = 2;
 /** Snapshots that are being received or await installation. Further ones are rejected. */
 const RECEIVED_MAX = 2;
 
@@ -28,7 +28,7 @@ export interface SnapshotFolderOptions {
 }
 
 /** A temporary copy of the local backend, to send to a follower. */
-export interface MadeSnapshot {
+export interface LocalSnapshot {
   readonly meta: SnapshotMeta;
   readonly bytes: number;
   /** Streams the content from the start. The caller owns the chunks. */
@@ -55,7 +55,7 @@ export class SnapshotFolder {
   readonly #backend: SnapshotFolderOptions["backend"];
   readonly #readMeta: ReadSnapshotMeta;
   readonly #logger: Logger;
-  readonly #places = new ByteSemaphore(MADE_MAX);
+  readonly #outgoingSlots = new ByteSemaphore(OUTGOING_MAX);
   readonly #received = new Map<string, EntryId>();
   /** Paths that are being received or removed. */
   readonly #changing = new Set<string>();
@@ -91,11 +91,11 @@ export class SnapshotFolder {
    */
   async receive(meta: SnapshotMeta, body: AsyncIterable<Uint8Array>): Promise<string> {
     const path = join(this.#folder, formatSnapshotName(meta));
-    const there = new Set([...this.#received.keys(), ...this.#changing]).size;
-    if (there >= RECEIVED_MAX) {
+    const count = new Set([...this.#received.keys(), ...this.#changing]).size;
+    if (count >= RECEIVED_MAX) {
       throw new CodedError(
         "ESNAPSHOT",
-        `Cannot receive snapshot ${path}: there are ${there}, expected less than ${RECEIVED_MAX}`,
+        `Cannot receive snapshot ${path}: there are ${count}, expected less than ${RECEIVED_MAX}`,
       );
     }
     if (this.#changing.has(path)) {
@@ -108,13 +108,13 @@ export class SnapshotFolder {
     this.#changing.add(path);
     try {
       await writeFileStream(this.#disk, part, body);
-      await this.#adopt(part, meta);
+      await this.#verifyAndDetach(part, meta);
       await this.#disk.rename(part, path);
       await this.#disk.syncFolder(this.#folder);
       this.#received.set(path, { index: meta.index, term: meta.term });
       return path;
     } catch (error) {
-      await this.#discard(part);
+      await this.#removeFiles(part);
       throw error;
     } finally {
       this.#changing.delete(path);
@@ -122,7 +122,7 @@ export class SnapshotFolder {
   }
 
   /** Removes a received snapshot that won't be installed, unless the same one is being received again. */
-  async forget(id: EntryId): Promise<void> {
+  async discard(id: EntryId): Promise<void> {
     const path = join(this.#folder, formatSnapshotName(id));
     if (!this.#received.has(path) || this.#changing.has(path)) return;
     this.#received.delete(path);
@@ -153,17 +153,17 @@ export class SnapshotFolder {
   }
 
   /** Copies the backend's committed state, after waiting for a free slot. The caller must `remove()` the result. */
-  async make(options: { readonly signal: AbortSignal }): Promise<MadeSnapshot> {
-    await this.#places.acquire(1, options);
+  async create(options: { readonly signal: AbortSignal }): Promise<LocalSnapshot> {
+    await this.#outgoingSlots.acquire(1, options);
     const path = join(this.#folder, `${this.#nextNumber++}.send`);
     let removed: Promise<void> | undefined;
     const remove = () => {
-      removed ??= this.#discard(path).finally(() => this.#places.release(1));
+      removed ??= this.#removeFiles(path).finally(() => this.#outgoingSlots.release(1));
       return removed;
     };
     try {
       await this.#backend.copy(path);
-      const meta = await this.#describe(path);
+      const meta = await this.#readFileMeta(path);
       const bytes = await this.#sizeOf(path);
       return { meta, bytes, open: () => readFileStream(this.#disk, path, bytes), remove };
     } catch (error) {
@@ -173,7 +173,7 @@ export class SnapshotFolder {
   }
 
   /** Verifies the file against the announced metadata, and clears the sender's WAL id from it. */
-  async #adopt(path: string, { index, term, confState }: SnapshotMeta): Promise<void> {
+  async #verifyAndDetach(path: string, { index, term, confState }: SnapshotMeta): Promise<void> {
     const copy = await this.#backend.openCopy(path);
     try {
       const found = this.#readMeta(copy);
@@ -191,7 +191,7 @@ export class SnapshotFolder {
     }
   }
 
-  async #describe(path: string): Promise<SnapshotMeta> {
+  async #readFileMeta(path: string): Promise<SnapshotMeta> {
     const copy = await this.#backend.openCopy(path);
     try {
       return this.#readMeta(copy);
@@ -210,7 +210,7 @@ export class SnapshotFolder {
   }
 
   /** Never throws. Leftovers are removed at the next startup. */
-  async #discard(path: string): Promise<void> {
+  async #removeFiles(path: string): Promise<void> {
     try {
       const names = await this.#disk.list(this.#folder);
       for (const name of names) {

@@ -30,7 +30,7 @@ export interface FrameHeader {
 }
 
 /** What a frame depends on from its position in the log: its sequence number and its CRC seeds. */
-export interface FrameSeat {
+export interface FrameContext {
   readonly number: number;
   readonly chain: number;
   readonly salt: number;
@@ -47,7 +47,7 @@ const KEPT_SCRATCH_BYTES = 4 * 1024 * 1024;
 export class FrameEncoder {
   #scratch = Buffer.alloc(0);
 
-  encode(batch: WalBatch, seat: FrameSeat): { readonly bytes: Buffer; readonly chain: number } {
+  encode(batch: WalBatch, context: FrameContext): { readonly bytes: Buffer; readonly chain: number } {
     const payloadBytes = batch.entries.reduce(
       (sum, entry) => sum + ENTRY_HEADER_BYTES + entry.data.length,
       0,
@@ -57,7 +57,7 @@ export class FrameEncoder {
     let at = FRAME_HEADER_BYTES;
     for (const entry of batch.entries) at = writeEntry(bytes, entry, at);
     bytes.fill(0, frameBytes);
-    writeHeader(bytes, batch, { seat, payloadBytes });
+    writeHeader(bytes, batch, { context, payloadBytes });
     return { bytes, chain: bytes.readUInt32LE(4) };
   }
 
@@ -133,20 +133,20 @@ function writeEntry(target: Buffer, entry: Entry, at: number): number {
 function writeHeader(
   bytes: Buffer,
   batch: WalBatch,
-  frame: { readonly seat: FrameSeat; readonly payloadBytes: number },
+  frame: { readonly context: FrameContext; readonly payloadBytes: number },
 ): void {
   const payload = bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frame.payloadBytes);
   bytes.fill(0, 0, FRAME_HEADER_BYTES);
   bytes.writeUInt32LE(MAGIC, 0);
-  writeSafeUint64(bytes, frame.seat.number, 8);
+  writeSafeUint64(bytes, frame.context.number, 8);
   bytes.writeUInt32LE(frame.payloadBytes, 16);
-  bytes.writeUInt32LE(payloadCrc(payload, frame.seat.chain), 20);
+  bytes.writeUInt32LE(payloadCrc(payload, frame.context.chain), 20);
   bytes.writeUInt32LE(batch.entries.length, 24);
   bytes.writeUInt32LE(countZeroSectors(bytes), 28);
   writeSafeUint64(bytes, batch.hardState.term, 32);
   bytes.writeBigUInt64LE(batch.hardState.vote, 40);
   writeSafeUint64(bytes, batch.hardState.commit, 48);
-  bytes.writeUInt32LE(headerCrc(bytes, frame.seat.salt), 4);
+  bytes.writeUInt32LE(headerCrc(bytes, frame.context.salt), 4);
 }
 
 function headerCrc(sector: Buffer, salt: number): number {

@@ -10,17 +10,17 @@ import type { Disk } from "../../base/fs/disk.ts";
  * of the symlink's parent, which survives a rename or remount but not a copy. Claims a WAL that has no owner file.
  * Throws CodedError EFOLDER.
  */
-export async function claimLog(
+export async function claimWal(
   { path, folder }: { readonly path: string; readonly folder: string },
   disk: Disk,
 ): Promise<void> {
   const file = ownerFileOf(folder);
-  const mine = `${(await stat(dirname(path), { bigint: true })).ino}\n`;
+  const inode = `${(await stat(dirname(path), { bigint: true })).ino}\n`;
   const owner = await readFile(file, "utf8").catch((error: unknown) =>
     errorCode(error) === "ENOENT" ? undefined : Promise.reject(error),
   );
-  if (owner === undefined) await writeFileAtomically(disk, file, Buffer.from(mine));
-  else if (owner !== mine) {
+  if (owner === undefined) await writeFileAtomically(disk, file, Buffer.from(inode));
+  else if (owner !== inode) {
     throw new CodedError(
       "EFOLDER",
       `Cannot use the log in ${folder}: it belongs to another data folder, and ${dirname(path)} is a copy. ` +

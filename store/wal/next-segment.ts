@@ -12,7 +12,7 @@ const SYNC_EVERY_BYTES = 4 * CHUNK_BYTES;
  * Zero-fills the next segment file in the background (like etcd's filePipeline; Node has no fallocate). Overwriting
  * zeros changes no file size and allocates no blocks, which halves the cost of a sync.
  */
-export class NextSegment {
+export class SegmentPreallocator {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #segmentBytes: number;

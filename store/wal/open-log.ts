@@ -4,16 +4,16 @@ import { invariant } from "../../base/invariant.ts";
 import type { Entry, EntryId, KeptEntries } from "../raft/types.ts";
 import { corrupt, SECTOR_BYTES, WalError } from "./format.ts";
 import { Replay } from "./replay.ts";
-import { newSalt, placeSegment } from "./segment-file.ts";
+import { newSalt, publishSegment } from "./segment-file.ts";
 import { decodeSegmentHeader, type SegmentHeader } from "./segment-header.ts";
 import { formatSegmentName, NEXT_SEGMENT, parseSegmentName, type SegmentName } from "./segment-name.ts";
 import { SegmentReader } from "./segment-reader.ts";
-import type { WalEnd, WalOptions } from "./wal.ts";
+import type { WalOptions, WalTail } from "./wal.ts";
 
 const NONE_KEPT: KeptEntries = { entries: 0, bytes: 0 };
 
 interface OpenedLog {
-  readonly end: WalEnd;
+  readonly end: WalTail;
   readonly entries: readonly Entry[];
   readonly compacted: EntryId;
 }
@@ -32,7 +32,7 @@ export async function openLog(options: WalOptions): Promise<OpenedLog> {
   if (segments.length === 0) return createLog(options);
   // The previous process may have been killed between a rename and the directory sync.
   await disk.syncFolder(folder);
-  const first = await firstOfLog(disk, folder, segments);
+  const first = await findFirstSegment(disk, folder, segments);
   const opened = await readLog(options, segments.slice(first.position));
   await removeSegments(options, segments.slice(0, first.position));
   return opened;
@@ -56,10 +56,10 @@ export async function readWalStart({
   await disk.makeFolder(folder);
   const segments = segmentsOf(await disk.list(folder));
   if (segments.length === 0) return undefined;
-  const { position, header } = await firstOfLog(disk, folder, segments);
+  const { position, header } = await findFirstSegment(disk, folder, segments);
   const path = join(folder, formatSegmentName(segments[position] as SegmentName));
-  const isFollowed = position < segments.length - 1;
-  const hasEntries = isFollowed || (await hasEntry(disk, path, header));
+  const hasMoreSegments = position < segments.length - 1;
+  const hasEntries = hasMoreSegments || (await hasEntry(disk, path, header));
   return { after: header.previous, logId: header.logId, memberId: header.memberId, hasEntries };
 }
 
@@ -68,13 +68,13 @@ async function hasEntry(disk: Disk, path: string, header: SegmentHeader): Promis
   const file = await disk.open(path, { create: false });
   try {
     const reader = new SegmentReader(file);
-    const seat = { number: header.firstFrame, chain: header.chain, salt: header.salt };
+    const context = { number: header.firstFrame, chain: header.chain, salt: header.salt };
     for (let position = SECTOR_BYTES; ; ) {
-      const read = await reader.frame(position, seat);
+      const read = await reader.frame(position, context);
       if (read.kind !== "frame") return read.kind === "damaged";
       if (read.header.entryCount > 0) return true;
-      seat.number += 1;
-      seat.chain = read.header.chain;
+      context.number += 1;
+      context.chain = read.header.chain;
       position = read.end;
     }
   } finally {
@@ -90,7 +90,7 @@ function segmentsOf(names: readonly string[]): readonly SegmentName[] {
  * Finds the newest segment created by a reset (its first frame is 0), or else the oldest segment. Any earlier segments
  * are leftovers of an interrupted reset.
  */
-async function firstOfLog(
+async function findFirstSegment(
   disk: Disk,
   folder: string,
   segments: readonly SegmentName[],
@@ -140,8 +140,8 @@ async function createLog(options: WalOptions): Promise<OpenedLog> {
   const path = join(folder, formatSegmentName(name));
   const file = await disk.open(from, { create: true });
   await file.truncate(0);
-  await placeSegment(disk, { file, from, path, folder }, header);
-  const end: WalEnd = {
+  await publishSegment(disk, { file, from, path, folder }, header);
+  const end: WalTail = {
     file,
     path,
     header,
@@ -151,7 +151,7 @@ async function createLog(options: WalOptions): Promise<OpenedLog> {
     last: after,
     hardState,
     segments: [name],
-    isFilled: false,
+    isPreallocated: false,
   };
   return { end, entries: [], compacted: after };
 }
@@ -171,19 +171,19 @@ async function readLog(options: WalOptions, segments: readonly SegmentName[]): P
       requireName(header, name, path);
       requireLogId(header, path, options.logId);
       if (replay === undefined || before === undefined) replay = new Replay(header, path, { after, keep });
-      else replay.enter(header, path, before);
+      else replay.checkContinuity(header, path, before);
       const position = await readFrames(reader, { replay, path, salt: header.salt });
       if (isLast) {
-        const torn = await tornEnd(reader, { path, position, header, replay });
+        const torn = await findTornWrite(reader, { path, position, header, replay });
         // Validate before repairing, so that a rejected WAL stays untouched.
         const kept = replay.finish(folder);
-        if (torn !== undefined) await cutEnd({ file, path, position, found: torn }, options);
+        if (torn !== undefined) await truncateTornWrite({ file, path, position, found: torn }, options);
         // If the writer was killed before its sync, the last frame may be only in the page cache.
         else await file.sync();
         keepOpen = true;
-        return { end: await endOf({ file, path, position, header, replay }, segments, options), ...kept };
+        return { end: await tailOf({ file, path, position, header, replay }, segments, options), ...kept };
       }
-      await refuseTail(reader, { path, position, header, replay });
+      await requireCleanEnd(reader, { path, position, header, replay });
       before = { path, end: position };
     } finally {
       if (!keepOpen) await file.close();
@@ -199,7 +199,7 @@ async function readFrames(
 ): Promise<number> {
   let position = SECTOR_BYTES;
   for (;;) {
-    const read = await reader.frame(position, segment.replay.seat(segment.salt));
+    const read = await reader.frame(position, segment.replay.frameContext(segment.salt));
     if (read.kind !== "frame") return position;
     segment.replay.accept(read.header, read.payload, { path: segment.path, offset: position });
     position = read.end;
@@ -214,8 +214,8 @@ interface SegmentEnd {
 }
 
 /** Only the last segment can have a torn write, because a segment is synced before its successor is created. */
-async function refuseTail(reader: SegmentReader, end: SegmentEnd): Promise<void> {
-  const read = await reader.frame(end.position, end.replay.seat(end.header.salt));
+async function requireCleanEnd(reader: SegmentReader, end: SegmentEnd): Promise<void> {
+  const read = await reader.frame(end.position, end.replay.frameContext(end.header.salt));
   if (read.kind === "torn" || read.kind === "damaged") throw corrupt(end.path, end.position, read.found);
 }
 
@@ -223,22 +223,22 @@ async function refuseTail(reader: SegmentReader, end: SegmentEnd): Promise<void>
  * Describes the torn write at the end of the WAL, or returns undefined if only zeros follow. At most one write is in
  * flight at a crash, so a valid frame after a torn one means corruption.
  */
-async function tornEnd(reader: SegmentReader, end: SegmentEnd): Promise<string | undefined> {
+async function findTornWrite(reader: SegmentReader, end: SegmentEnd): Promise<string | undefined> {
   const { path, position } = end;
-  const read = await reader.frame(position, end.replay.seat(end.header.salt));
+  const read = await reader.frame(position, end.replay.frameContext(end.header.salt));
   if (read.kind === "frame" || read.kind === "damaged") {
     throw corrupt(path, position, read.kind === "damaged" ? read.found : "a frame appeared while reading");
   }
-  const behind = await reader.scan(position + (read.kind === "torn" ? SECTOR_BYTES : 0), end.header.salt);
+  const rest = await reader.scan(position + (read.kind === "torn" ? SECTOR_BYTES : 0), end.header.salt);
   const found = read.kind === "torn" ? read.found : "the frame's first sector is all zeros";
-  if (behind.frame !== undefined) {
-    throw corrupt(path, position, `${found}, and another frame follows at offset ${behind.frame}`);
+  if (rest.frame !== undefined) {
+    throw corrupt(path, position, `${found}, and another frame follows at offset ${rest.frame}`);
   }
-  return read.kind === "blank" && behind.data === undefined ? undefined : found;
+  return read.kind === "blank" && rest.data === undefined ? undefined : found;
 }
 
 /** Zeroes everything from the torn frame on, and keeps the file size. */
-async function cutEnd(
+async function truncateTornWrite(
   end: { readonly file: DiskFile; readonly path: string; readonly position: number; readonly found: string },
   { logger }: WalOptions,
 ): Promise<void> {
@@ -250,23 +250,23 @@ async function cutEnd(
   await file.sync();
 }
 
-async function endOf(
+async function tailOf(
   end: SegmentEnd & { readonly file: DiskFile },
   segments: readonly SegmentName[],
   options: WalOptions,
-): Promise<WalEnd> {
-  const seat = end.replay.seat(end.header.salt);
+): Promise<WalTail> {
+  const context = end.replay.frameContext(end.header.salt);
   return {
     file: end.file,
     path: end.path,
     header: end.header,
     position: end.position,
-    frameNumber: seat.number,
-    chain: seat.chain,
+    frameNumber: context.number,
+    chain: context.chain,
     last: end.replay.last,
     hardState: end.replay.hardState,
     segments,
-    isFilled: (await end.file.size()) >= options.segmentBytes,
+    isPreallocated: (await end.file.size()) >= options.segmentBytes,
   };
 }
 

@@ -3,14 +3,14 @@ import { basename, dirname, join, resolve } from "node:path";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
-import { claimLog, ownerFileOf } from "./log-owner.ts";
+import { claimWal, ownerFileOf } from "./log-owner.ts";
 
 /** Each WAL gets a randomly named folder in --wal-dir, so it can't be confused with another or an earlier member's. */
 const FOLDER_PREFIX = "logstore-";
 const ID_DIGITS = 16;
 const OWN_FOLDER = new RegExp(`^${FOLDER_PREFIX}[0-9a-f]{${ID_DIGITS}}$`);
 
-export interface PlaceOptions {
+export interface WalDirOptions {
   /** --wal-dir. If undefined, the WAL isn't moved. */
   readonly walDir?: string | undefined;
   readonly disk: Disk;
@@ -27,23 +27,23 @@ export interface PlaceOptions {
  *
  * The caller must hold the data folder's lock. Throws CodedError EFOLDER.
  */
-export async function placeLog(path: string, options: PlaceOptions): Promise<void> {
+export async function setUpWalDir(path: string, options: WalDirOptions): Promise<void> {
   const { walDir, disk } = options;
   await finishMove(path, disk);
-  await followLink(path, options);
-  const present = await presentFolder(path);
+  await checkLink(path, options);
+  const current = await resolveWalFolder(path);
   if (walDir === undefined || resolve(walDir) === resolve(path)) return;
   try {
     await disk.makeFolder(walDir);
-    const wanted = await realpath(walDir);
-    if (present === wanted || (present !== undefined && dirname(present) === wanted)) return;
-    if (present !== undefined && wanted.startsWith(`${present}/`))
+    const target = await realpath(walDir);
+    if (current === target || (current !== undefined && dirname(current) === target)) return;
+    if (current !== undefined && target.startsWith(`${current}/`))
       throw new CodedError("EINVAL", "it lies inside the folder of the log");
-    const folder = await copyInto(wanted, present, options);
+    const folder = await copyInto(target, current, options);
     await symlink(folder, `${path}.link`);
-    await claimLog({ path, folder }, disk);
+    await claimWal({ path, folder }, disk);
     await disk.syncFolder(dirname(path));
-    if (present !== undefined) await disk.rename(path, `${path}.moved`);
+    if (current !== undefined) await disk.rename(path, `${path}.moved`);
     await finishMove(path, disk);
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
@@ -53,13 +53,13 @@ export async function placeLog(path: string, options: PlaceOptions): Promise<voi
 }
 
 /** Verifies that this data folder owns the symlinked WAL, and updates the symlink if --wal-dir has moved. */
-async function followLink(path: string, { walDir, disk }: PlaceOptions): Promise<void> {
+async function checkLink(path: string, { walDir, disk }: WalDirOptions): Promise<void> {
   const target = await readlink(path).catch(() => "");
   if (!OWN_FOLDER.test(basename(target))) return;
   const moved = walDir === undefined ? target : resolve(walDir, basename(target));
   const folder = (await exists(moved)) ? moved : target;
   if (!(await exists(folder))) return;
-  await claimLog({ path, folder }, disk);
+  await claimWal({ path, folder }, disk);
   if (folder === target) return;
   await rm(`${path}.next`, { force: true });
   await symlink(folder, `${path}.next`);
@@ -68,7 +68,7 @@ async function followLink(path: string, { walDir, disk }: PlaceOptions): Promise
 }
 
 /** Resolves the WAL's real folder. Returns undefined if there is no WAL yet. */
-async function presentFolder(path: string): Promise<string | undefined> {
+async function resolveWalFolder(path: string): Promise<string | undefined> {
   if (!(await exists(path))) return undefined;
   try {
     return await realpath(path);
@@ -86,7 +86,7 @@ async function presentFolder(path: string): Promise<string | undefined> {
 async function copyInto(
   walDir: string,
   from: string | undefined,
-  { disk, random }: PlaceOptions,
+  { disk, random }: WalDirOptions,
 ): Promise<string> {
   const folder = join(walDir, `${FOLDER_PREFIX}${random.uint64().toString(16).padStart(ID_DIGITS, "0")}`);
   await disk.makeFolder(folder);

@@ -1,7 +1,7 @@
 import { invariant } from "../../base/invariant.ts";
 import type { Entry, EntryId, HardState, KeptEntries } from "../raft/types.ts";
 import { corrupt, hex32, WalError } from "./format.ts";
-import { decodeEntries, type FrameHeader, type FrameSeat } from "./frame.ts";
+import { decodeEntries, type FrameContext, type FrameHeader } from "./frame.ts";
 import type { SegmentHeader } from "./segment-header.ts";
 import { TermRuns } from "./term-runs.ts";
 
@@ -46,7 +46,11 @@ export class Replay {
   }
 
   /** Verifies that a segment continues exactly where the previous one ended. */
-  enter(header: SegmentHeader, path: string, before: { readonly path: string; readonly end: number }): void {
+  checkContinuity(
+    header: SegmentHeader,
+    path: string,
+    before: { readonly path: string; readonly end: number },
+  ): void {
     if (header.firstFrame !== this.#nextFrame || header.chain !== this.#chain) {
       const found = `the segment ends before frame ${this.#nextFrame} with CRC32C ${hex32(this.#chain)}`;
       const expected = `${path} goes on at frame ${header.firstFrame} after CRC32C ${hex32(header.chain)}`;
@@ -62,30 +66,30 @@ export class Replay {
   accept(
     header: FrameHeader,
     payload: Buffer,
-    place: { readonly path: string; readonly offset: number },
+    location: { readonly path: string; readonly offset: number },
   ): void {
     const entries = decodeEntries(payload, header.entryCount);
     const { term, commit } = header.hardState;
     if (entries === undefined || !Number.isSafeInteger(term) || !Number.isSafeInteger(commit)) {
       const expected = `expected a hard state and ${header.entryCount} entries`;
       throw corrupt(
-        place.path,
-        place.offset,
+        location.path,
+        location.offset,
         `frame ${header.number} has a right CRC32C and nonsense in it, ${expected}`,
       );
     }
     for (const entry of entries) {
       if (entry.index > this.#last.index + 1 || entry.index === 0) {
         throw corrupt(
-          place.path,
-          place.offset,
+          location.path,
+          location.offset,
           `there is entry ${entry.index}, expected ${this.#last.index + 1}`,
         );
       }
       const before = this.#terms.at(entry.index - 1);
       if (before !== undefined && entry.term < before) {
         const found = `entry ${entry.index} has term ${entry.term}, expected ${before} or more`;
-        throw corrupt(place.path, place.offset, `${found}, as the entry before it`);
+        throw corrupt(location.path, location.offset, `${found}, as the entry before it`);
       }
       this.#append(entry);
     }
@@ -95,7 +99,7 @@ export class Replay {
   }
 
   /** The expected context of the next frame, in a segment with this `salt`. */
-  seat(salt: number): FrameSeat {
+  frameContext(salt: number): FrameContext {
     return { number: this.#nextFrame, chain: this.#chain, salt };
   }
 

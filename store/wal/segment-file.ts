@@ -3,7 +3,7 @@ import type { Random } from "../../base/random.ts";
 import { encodeSegmentHeader, type SegmentHeader } from "./segment-header.ts";
 
 /** An open file at the temporary path `from`, to become the segment `path` in `folder`. */
-export interface SegmentPlace {
+export interface NewSegment {
   readonly file: DiskFile;
   readonly from: string;
   readonly path: string;
@@ -14,11 +14,11 @@ export interface SegmentPlace {
  * Durably writes a segment's header and renames the file into place. The rename comes last, so a segment never has a
  * torn header.
  */
-export async function placeSegment(disk: Disk, place: SegmentPlace, header: SegmentHeader): Promise<void> {
-  await place.file.write([encodeSegmentHeader(header)], 0);
-  await place.file.sync();
-  await disk.rename(place.from, place.path);
-  await disk.syncFolder(place.folder);
+export async function publishSegment(disk: Disk, segment: NewSegment, header: SegmentHeader): Promise<void> {
+  await segment.file.write([encodeSegmentHeader(header)], 0);
+  await segment.file.sync();
+  await disk.rename(segment.from, segment.path);
+  await disk.syncFolder(segment.folder);
 }
 
 export function newSalt(random: Random): number {

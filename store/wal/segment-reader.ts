@@ -3,8 +3,8 @@ import { countZeroSectors, hex32, isZero, SECTOR_BYTES } from "./format.ts";
 import {
   decodeFrameHeader,
   FRAME_HEADER_BYTES,
+  type FrameContext,
   type FrameHeader,
-  type FrameSeat,
   paddedFrameBytes,
   payloadCrc,
   startsFrame,
@@ -34,32 +34,32 @@ export class SegmentReader {
 
   /** Returns `length` bytes at `position`, or fewer at end of file. They are valid until the next call. */
   async view(position: number, length: number): Promise<Buffer> {
-    return this.#inWindow(position, length) ?? (await this.#move(position, length));
+    return this.#inWindow(position, length) ?? (await this.#refill(position, length));
   }
 
   /** Reads the frame at `position`, and verifies it against `context`. */
-  async frame(position: number, seat: FrameSeat): Promise<FrameRead> {
-    const sector = this.#inWindow(position, SECTOR_BYTES) ?? (await this.#move(position, SECTOR_BYTES));
+  async frame(position: number, context: FrameContext): Promise<FrameRead> {
+    const sector = this.#inWindow(position, SECTOR_BYTES) ?? (await this.#refill(position, SECTOR_BYTES));
     if (isZero(sector)) return { kind: "blank" };
     if (sector.length < SECTOR_BYTES) {
       return { kind: "torn", found: `the file ends ${sector.length} bytes into a frame` };
     }
-    const header = decodeFrameHeader(sector, seat.salt);
+    const header = decodeFrameHeader(sector, context.salt);
     if (header === undefined) {
       return {
         kind: "damaged",
-        found: `there is no frame header with a right CRC32C, expected frame ${seat.number}`,
+        found: `there is no frame header with a right CRC32C, expected frame ${context.number}`,
       };
     }
-    if (header.number !== seat.number) {
-      return { kind: "damaged", found: `there is frame ${header.number}, expected frame ${seat.number}` };
+    if (header.number !== context.number) {
+      return { kind: "damaged", found: `there is frame ${header.number}, expected frame ${context.number}` };
     }
-    return this.#checkPayload(position, header, seat.chain);
+    return this.#checkPayload(position, header, context.chain);
   }
 
   async #checkPayload(position: number, header: FrameHeader, chain: number): Promise<FrameRead> {
     const frameBytes = paddedFrameBytes(header.payloadBytes);
-    const bytes = this.#inWindow(position, frameBytes) ?? (await this.#move(position, frameBytes));
+    const bytes = this.#inWindow(position, frameBytes) ?? (await this.#refill(position, frameBytes));
     if (bytes.length < frameBytes) {
       return {
         kind: "torn",
@@ -105,7 +105,7 @@ export class SegmentReader {
       : this.#window.subarray(start, start + length);
   }
 
-  async #move(position: number, length: number): Promise<Buffer> {
+  async #refill(position: number, length: number): Promise<Buffer> {
     const rest = Math.max(0, (await this.#file.size()) - position);
     const target = Buffer.allocUnsafeSlow(Math.min(rest, Math.max(length, WINDOW_BYTES)));
     const bytes = await this.#file.read(target, position);

@@ -7,9 +7,9 @@ import type { Random } from "../../base/random.ts";
 import type { Entry, EntryId, HardState, KeptEntries } from "../raft/types.ts";
 import { SECTOR_BYTES, WalError } from "./format.ts";
 import { FrameEncoder } from "./frame.ts";
-import { NextSegment } from "./next-segment.ts";
+import { SegmentPreallocator } from "./next-segment.ts";
 import { openLog } from "./open-log.ts";
-import { newSalt, placeSegment } from "./segment-file.ts";
+import { newSalt, publishSegment } from "./segment-file.ts";
 import type { SegmentHeader } from "./segment-header.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
 
@@ -49,7 +49,7 @@ export interface OpenedWal {
 }
 
 /** The write position of the WAL, and the state that the next frame continues from. */
-export interface WalEnd {
+export interface WalTail {
   readonly file: DiskFile;
   readonly path: string;
   readonly header: SegmentHeader;
@@ -61,11 +61,11 @@ export interface WalEnd {
   /** All segments, oldest first, including the current one. */
   readonly segments: readonly SegmentName[];
   /** Whether the current segment was zero-filled in advance. */
-  readonly isFilled: boolean;
+  readonly isPreallocated: boolean;
 }
 
 /** If the current segment isn't preallocated, start preallocating the next one after this many bytes. */
-const UNFILLED_BYTES = 256 * 1024;
+const EARLY_PREALLOCATE_BYTES = 256 * 1024;
 
 /**
  * The write-ahead log: Raft hard state and entries in segment files (docs/file-formats.md). Each batch takes one write
@@ -76,23 +76,23 @@ export class Wal implements AsyncDisposable {
   readonly #folder: string;
   readonly #random: Random;
   readonly #segmentBytes: number;
-  readonly #next: NextSegment;
+  readonly #preallocator: SegmentPreallocator;
   readonly #encoder = new FrameEncoder();
   readonly #segments: SegmentName[];
-  #end: WalEnd;
+  #tail: WalTail;
   #isAppending = false;
   #removing: Promise<void> = Promise.resolve();
   #failure: WalError | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(options: WalOptions, end: WalEnd) {
+  private constructor(options: WalOptions, end: WalTail) {
     this.#disk = options.disk;
     this.#folder = options.folder;
     this.#random = options.random;
     this.#segmentBytes = options.segmentBytes;
-    this.#next = new NextSegment(options);
+    this.#preallocator = new SegmentPreallocator(options);
     this.#segments = [...end.segments];
-    this.#end = end;
+    this.#tail = end;
   }
 
   /**
@@ -120,7 +120,7 @@ export class Wal implements AsyncDisposable {
     readonly hardState: HardState | undefined;
     readonly entries: readonly Entry[];
   }): Promise<void> {
-    return this.#alone(() => this.#append(batch));
+    return this.#exclusively(() => this.#append(batch));
   }
 
   /**
@@ -128,8 +128,8 @@ export class Wal implements AsyncDisposable {
    * already be on disk, because recovery needs it from then on. Same concurrency rule and errors as `append`.
    */
   reset(start: { readonly to: EntryId; readonly hardState: HardState }): Promise<void> {
-    return this.#alone(async () => {
-      const name = await this.#goOverTo({
+    return this.#exclusively(async () => {
+      const name = await this.#rollOver({
         previous: start.to,
         hardState: start.hardState,
         firstFrame: 0,
@@ -140,7 +140,7 @@ export class Wal implements AsyncDisposable {
   }
 
   /** Removes the segments that have no entry above `index`, oldest first. Never removes the current segment. */
-  cut(index: number): Promise<void> {
+  purge(index: number): Promise<void> {
     return this.#remove((_, second) => second.firstIndex <= index + 1);
   }
 
@@ -154,14 +154,14 @@ export class Wal implements AsyncDisposable {
     return this.close();
   }
 
-  async #alone(write: () => Promise<void>): Promise<void> {
+  async #exclusively(write: () => Promise<void>): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     invariant(!this.#isAppending, "one append to the WAL at a time");
     this.#isAppending = true;
     try {
       await write();
     } catch (error) {
-      const { path, position } = this.#end;
+      const { path, position } = this.#tail;
       this.#failure = new WalError(
         "EWALWRITE",
         `Cannot write WAL segment ${path} at offset ${position}: ${errorMessage(error)}`,
@@ -174,11 +174,11 @@ export class Wal implements AsyncDisposable {
   }
 
   /** Removes the oldest segment while `isObsolete` holds and another remains. Calls are serialized. */
-  #remove(isOver: (oldest: SegmentName, second: SegmentName) => boolean): Promise<void> {
+  #remove(isObsolete: (oldest: SegmentName, second: SegmentName) => boolean): Promise<void> {
     this.#removing = this.#removing.then(async () => {
       for (;;) {
         const [oldest, second] = this.#segments;
-        if (oldest === undefined || second === undefined || !isOver(oldest, second)) return;
+        if (oldest === undefined || second === undefined || !isObsolete(oldest, second)) return;
         await this.#disk.remove(join(this.#folder, formatSegmentName(oldest)));
         // Sync after each removal, so that a crash can't leave a gap in the segments.
         await this.#disk.syncFolder(this.#folder);
@@ -192,46 +192,48 @@ export class Wal implements AsyncDisposable {
     readonly hardState: HardState | undefined;
     readonly entries: readonly Entry[];
   }): Promise<void> {
-    const hardState = batch.hardState ?? this.#end.hardState;
+    const hardState = batch.hardState ?? this.#tail.hardState;
     if (this.#mustRoll(batch.entries)) {
-      const { last: previous, frameNumber: firstFrame, chain } = this.#end;
-      await this.#goOverTo({ previous, hardState: this.#end.hardState, firstFrame, chain });
+      const { last: previous, frameNumber: firstFrame, chain } = this.#tail;
+      await this.#rollOver({ previous, hardState: this.#tail.hardState, firstFrame, chain });
     }
-    const { header, position, frameNumber, chain, file } = this.#end;
-    const seat = { number: frameNumber, chain, salt: header.salt };
-    const frame = this.#encoder.encode({ hardState, entries: batch.entries }, seat);
+    const { header, position, frameNumber, chain, file } = this.#tail;
+    const context = { number: frameNumber, chain, salt: header.salt };
+    const frame = this.#encoder.encode({ hardState, entries: batch.entries }, context);
     await file.write([frame.bytes], position);
     await file.sync();
-    const last = batch.entries.at(-1) ?? this.#end.last;
-    this.#end = {
-      ...this.#end,
+    const last = batch.entries.at(-1) ?? this.#tail.last;
+    this.#tail = {
+      ...this.#tail,
       position: position + frame.bytes.length,
       frameNumber: frameNumber + 1,
       chain: frame.chain,
       hardState,
       last: { term: last.term, index: last.index },
     };
-    if (this.#end.position > this.#prepareFrom()) this.#next.prepare();
+    if (this.#tail.position > this.#preallocateThreshold()) this.#preallocator.prepare();
   }
 
-  #prepareFrom(): number {
-    return this.#end.isFilled ? this.#segmentBytes / 2 : Math.min(UNFILLED_BYTES, this.#segmentBytes / 2);
+  #preallocateThreshold(): number {
+    return this.#tail.isPreallocated
+      ? this.#segmentBytes / 2
+      : Math.min(EARLY_PREALLOCATE_BYTES, this.#segmentBytes / 2);
   }
 
   #mustRoll(entries: readonly Entry[]): boolean {
-    if (this.#end.position === SECTOR_BYTES) return false;
-    if (!this.#end.isFilled && this.#next.isReady) return true;
+    if (this.#tail.position === SECTOR_BYTES) return false;
+    if (!this.#tail.isPreallocated && this.#preallocator.isReady) return true;
     const dataBytes = entries.reduce((sum, entry) => sum + entry.data.length, 0);
-    return this.#end.position + dataBytes >= this.#segmentBytes;
+    return this.#tail.position + dataBytes >= this.#segmentBytes;
   }
 
   /** Switches to a new segment, which continues the log or (for a reset) restarts it. */
-  async #goOverTo(
+  async #rollOver(
     start: Pick<SegmentHeader, "previous" | "hardState" | "firstFrame" | "chain">,
   ): Promise<SegmentName> {
-    const isFilled = this.#next.isReady;
-    const file = await this.#next.take();
-    const { header } = this.#end;
+    const isPreallocated = this.#preallocator.isReady;
+    const file = await this.#preallocator.take();
+    const { header } = this.#tail;
     const next: SegmentHeader = {
       ...header,
       ...start,
@@ -240,10 +242,14 @@ export class Wal implements AsyncDisposable {
     };
     const name = { sequence: next.sequence, firstIndex: next.previous.index + 1 };
     const path = join(this.#folder, formatSegmentName(name));
-    await placeSegment(this.#disk, { file, from: this.#next.path, path, folder: this.#folder }, next);
-    await this.#end.file.close();
+    await publishSegment(
+      this.#disk,
+      { file, from: this.#preallocator.path, path, folder: this.#folder },
+      next,
+    );
+    await this.#tail.file.close();
     this.#segments.push(name);
-    this.#end = {
+    this.#tail = {
       file,
       path,
       header: next,
@@ -253,16 +259,16 @@ export class Wal implements AsyncDisposable {
       last: next.previous,
       hardState: next.hardState,
       segments: this.#segments,
-      isFilled,
+      isPreallocated,
     };
     return name;
   }
 
   async #close(): Promise<void> {
     try {
-      await this.#next.close();
+      await this.#preallocator.close();
     } finally {
-      await this.#end.file.close();
+      await this.#tail.file.close();
     }
   }
 }

@@ -16,9 +16,9 @@ export const NO_PEERS: PeerTransport = {
 
 /** Of a member that is alone: nobody needs one. */
 export const NO_SNAPSHOTS: SnapshotStore = {
-  make: () => Promise.reject(new Error("a lone member makes no snapshot")),
+  create: () => Promise.reject(new Error("a lone member makes no snapshot")),
   receive: () => Promise.reject(new Error("a lone member receives no snapshot")),
-  forget: () => Promise.reject(new Error("a lone member receives no snapshot")),
+  discard: () => Promise.reject(new Error("a lone member receives no snapshot")),
   install: () => Promise.reject(new Error("a lone member installs no snapshot")),
 };
 

@@ -23,7 +23,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaLimits } from "../../replica/replica-limits.ts";
 import type { TlsDialer } from "../../tls/types.ts";
 import type { WalStart } from "../../wal/open-log.ts";
-import { placeLog } from "../../wal/place-log.ts";
+import { setUpWalDir } from "../../wal/place-log.ts";
 import type { WalIdentity } from "../../wal/wal.ts";
 import type { WatchHub } from "../../watch/types.ts";
 import { removeSnapshotCopies } from "../maintenance/snapshot-stream.ts";
@@ -91,7 +91,7 @@ async function openLocked(options: MemberOptions, lock: FolderLock): Promise<Ope
   await takeOverFromEtcd(options.dataFolder, options);
   const folder = join(options.dataFolder, MEMBER_FOLDER);
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await placeLog(join(folder, "wal"), options);
+  await setUpWalDir(join(folder, "wal"), options);
   await removeSnapshotCopies(folder);
   const backend = await LmdbBackend.open(join(folder, "db"));
   const { buckets, sealedTxn, strayPages } = backend.checked;

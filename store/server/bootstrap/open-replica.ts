@@ -124,10 +124,10 @@ export function memberSnapshots(parts: {
 }): SnapshotStore {
   const { folder, state } = parts;
   return {
-    make: async ({ signal }) => {
+    create: async ({ signal }) => {
       // The copy contains only what has been committed to the backend.
       await state.flush();
-      const { meta, bytes, open, remove } = await folder.make({ signal });
+      const { meta, bytes, open, remove } = await folder.create({ signal });
       return { meta, content: { bytes, body: open() }, remove };
     },
     receive: async (meta, body) => {
@@ -135,7 +135,7 @@ export function memberSnapshots(parts: {
       await folder.removeUpTo(state.appliedIndex);
       await folder.receive(meta, body);
     },
-    forget: (meta) => folder.forget(meta),
+    discard: (meta) => folder.discard(meta),
     install: async (meta) => {
       const path = folder.find(meta);
       if (path === undefined) {

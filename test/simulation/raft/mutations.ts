@@ -2,7 +2,7 @@ import { AppliedIndex } from "../../../store/apply/applied-index.ts";
 import { EntryBoundary } from "../../../store/apply/entry-boundary.ts";
 import type { StateMachine } from "../../../store/apply/types.ts";
 import type { Backend } from "../../../store/backend/port.ts";
-import { RaftNode } from "../../../store/raft/raft-node.ts";
+import { Raft } from "../../../store/raft/raft-node.ts";
 import { broadcastAppend } from "../../../store/raft/replication.ts";
 import { ProgressTracker } from "../../../store/raft/tracker.ts";
 import {
@@ -37,8 +37,8 @@ export const MUTATIONS = {
 
 /** A core hides its node. Each leader shows it by `respond()`, when it acknowledges the entry that opens its term. */
 function countsReplicasOfAnyTerm(): Disposable {
-  const { sendAfterPersist: respond } = RaftNode.prototype;
-  return replaceMethod(RaftNode.prototype, "respond", function (this: RaftNode, message) {
+  const { sendAfterPersist: respond } = Raft.prototype;
+  return replaceMethod(Raft.prototype, "respond", function (this: Raft, message) {
     this.tracker.committed = () => {
       const index = ProgressTracker.prototype.committed.call(this.tracker);
       if (index > this.log.committed && this.log.term(index) !== this.term) {

@@ -32,7 +32,7 @@ class Fixture {
           return index - keep.entries;
         },
       },
-      wal: { cut: async (index) => void this.events.push(`cut ${index}`) },
+      wal: { purge: async (index) => void this.events.push(`cut ${index}`) },
       limits: { flushBytes: 1000, flushMs: 100, unflushedBytes: 5000, keptEntries: 3, keptBytes: 77 },
       onError: (error) => this.errors.push(error),
     });

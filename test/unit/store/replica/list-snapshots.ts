@@ -26,7 +26,7 @@ export class ListSnapshots implements SnapshotStore {
     this.#state = state;
   }
 
-  async make(): Promise<OutgoingSnapshot> {
+  async create(): Promise<OutgoingSnapshot> {
     await this.#state.flush();
     const { image } = this.#state;
     const { index, term, confState } = image;
@@ -50,7 +50,7 @@ export class ListSnapshots implements SnapshotStore {
     await this.#disk.syncFolder(this.#folder);
   }
 
-  async forget(meta: SnapshotMeta): Promise<void> {
+  async discard(meta: SnapshotMeta): Promise<void> {
     await this.#disk.remove(join(this.#folder, fileName(meta)));
   }
 

@@ -454,7 +454,7 @@ test("ReadyLoop.receiveSnapshot() keeps none of a leader that is deposed: two of
     snapshots: {
       ...NO_SNAPSHOTS,
       receive: async ({ index }) => void kept.add(index),
-      forget: async ({ index }) => void kept.delete(index),
+      discard: async ({ index }) => void kept.delete(index),
     },
   });
   await put(replica, "a");

@@ -45,7 +45,7 @@ class Fixture {
     this.exchange = new SnapshotExchange({
       store: {
         ...NO_SNAPSHOTS,
-        make: ({ signal }) => this.#make(signal),
+        create: ({ signal }) => this.#make(signal),
         install: async ({ index }) => void this.events.push(`install ${index}`),
       },
       wal: {

@@ -36,7 +36,7 @@ test("memberSnapshots() makes one of all that is applied, and installs what it r
   leader.applyUpTo(log);
   member.applyUpTo(log, 20);
   const [leaders, members] = [await open(leader), await open(member)];
-  const { meta, content, remove } = await leaders.make({ signal });
+  const { meta, content, remove } = await leaders.create({ signal });
   assert.equal(meta.index, 60);
   await members.receive(meta, content.body);
   await remove();
@@ -53,7 +53,7 @@ test("memberSnapshots().receive() makes room of those that the state has passed"
   const [leaders, members] = [await open(leader), await open(member)];
   for (let round = 0; round < 5; round += 1) {
     leader.applyUpTo(log);
-    const { meta, content, remove } = await leaders.make({ signal });
+    const { meta, content, remove } = await leaders.create({ signal });
     await members.receive(meta, content.body);
     await remove();
     // The log came first, so that the snapshot is of no use.
@@ -67,6 +67,6 @@ test("memberSnapshots().install() of one that was not received says so", async (
   const fixture = new MemberFixture(new MemoryDisk());
   fixture.applyUpTo(grow(new Log(), 3));
   const snapshots = await open(fixture);
-  const { meta } = await snapshots.make({ signal });
+  const { meta } = await snapshots.create({ signal });
   await assert.rejects(snapshots.install(meta), { code: "ESNAPSHOT" });
 });

@@ -10,7 +10,7 @@ import type { Backend } from "../../../../store/backend/port.ts";
 import { writeConfState } from "../../../../store/membership/conf-state-record.ts";
 import type { ConfState, EntryId, SnapshotMeta } from "../../../../store/raft/types.ts";
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
-import { type MadeSnapshot, SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
+import { type LocalSnapshot, SnapshotFolder } from "../../../../store/snap/snapshot-folder.ts";
 import { readWalStart } from "../../../../store/wal/open-log.ts";
 import { type OpenedWal, Wal } from "../../../../store/wal/wal.ts";
 
@@ -49,11 +49,11 @@ export async function foreignSnapshot(
   disk: Disk,
   upTo: EntryId,
   text: string,
-): Promise<{ readonly meta: SnapshotMeta; readonly made: MadeSnapshot; readonly content: Uint8Array }> {
+): Promise<{ readonly meta: SnapshotMeta; readonly made: LocalSnapshot; readonly content: Uint8Array }> {
   const backend = new MemBackend({ disk });
   writeLogId(backend, 999n);
   await writeState(backend, upTo, text);
-  const made = await (await openFolder(disk, backend, "/other/snap")).make({ signal });
+  const made = await (await openFolder(disk, backend, "/other/snap")).create({ signal });
   return { meta: made.meta, made, content: await collect(made.open()) };
 }
 

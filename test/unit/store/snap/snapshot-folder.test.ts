@@ -40,7 +40,7 @@ async function fixture() {
 suite("SnapshotFolder", () => {
   test("make() copies what is committed and tells what it is; remove() takes it away", async () => {
     const { disk, backend, snapshots } = await fixture();
-    const made = await snapshots.make({ signal });
+    const made = await snapshots.create({ signal });
     assert.deepEqual(made.meta, { index: 5, term: 1, confState: CONF });
     await writeState(backend, { index: 6, term: 1 }, "later");
     const content = await collect(made.open());
@@ -53,10 +53,10 @@ suite("SnapshotFolder", () => {
 
   test("make() waits while there are two copies", async () => {
     const { snapshots } = await fixture();
-    const [first] = [await snapshots.make({ signal }), await snapshots.make({ signal })];
-    const third = snapshots.make({ signal });
+    const [first] = [await snapshots.create({ signal }), await snapshots.create({ signal })];
+    const third = snapshots.create({ signal });
     const aborted = new AbortController();
-    const fourth = snapshots.make({ signal: aborted.signal });
+    const fourth = snapshots.create({ signal: aborted.signal });
     aborted.abort(new Error("stopped"));
     await assert.rejects(fourth, /stopped/);
     assert.equal(
@@ -72,10 +72,10 @@ suite("SnapshotFolder", () => {
       const { disk, snapshots } = await fixture();
       for (let i = 0; i < 4; i += 1) {
         disk.failNth(operation, operation === "open" ? 2 : 1, "ENOSPC");
-        await assert.rejects(snapshots.make({ signal }), /ENOSPC/);
+        await assert.rejects(snapshots.create({ signal }), /ENOSPC/);
       }
       assert.deepEqual(await disk.list(SNAP), []);
-      await (await snapshots.make({ signal })).remove();
+      await (await snapshots.create({ signal })).remove();
     }
   });
 
@@ -152,13 +152,13 @@ suite("SnapshotFolder", () => {
   test("forget() makes room for another one, and leaves one that is being received again", async () => {
     const { disk, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
-    await snapshots.forget(SENT);
+    await snapshots.discard(SENT);
     assert.deepEqual([snapshots.find(SENT), await disk.list(SNAP)], [undefined, []]);
-    await snapshots.forget(SENT);
+    await snapshots.discard(SENT);
 
     await snapshots.receive(sent.meta, inChunks(sent.content));
     const again = snapshots.receive(sent.meta, inChunks(sent.content));
-    await snapshots.forget(SENT);
+    await snapshots.discard(SENT);
     await assert.rejects(
       snapshots.receive(sent.meta, inChunks(sent.content)),
       /another sender's is being received$/,
@@ -238,7 +238,7 @@ test("SnapshotFolder carries an LMDB file from one member to another", async () 
     writeLogId(leader, 5n);
     for (let i = 0; i < 3000; i += 1) leader.put("lease", Buffer.from(`k${i}`), Buffer.alloc(300, i & 255));
     await writeState(leader, SENT, "sent");
-    const made = await (await openFolder(nodeDisk, leader, join(root, "leader-snap"))).make({ signal });
+    const made = await (await openFolder(nodeDisk, leader, join(root, "leader-snap"))).create({ signal });
     const follower = await LmdbBackend.open(join(root, "db"));
     await writeState(follower, { index: 5, term: 1 }, "own");
     const snapshots = await openFolder(nodeDisk, follower, join(root, "snap"));

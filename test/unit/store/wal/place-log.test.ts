@@ -15,7 +15,7 @@ import { test } from "node:test";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import { placeLog } from "../../../../store/wal/place-log.ts";
+import { setUpWalDir } from "../../../../store/wal/place-log.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));
@@ -26,7 +26,7 @@ function fixture() {
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, "segment"), "first");
   const place = (walDir: string | undefined, disk: Disk = nodeDisk) =>
-    placeLog(path, { walDir: walDir && join(root, walDir), disk, random: systemRandom });
+    setUpWalDir(path, { walDir: walDir && join(root, walDir), disk, random: systemRandom });
   return { root, path, place, segment: join(path, "segment") };
 }
 
@@ -108,7 +108,7 @@ test("placeLog() lets no copy of a data folder use or move the original's log", 
   await place("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
   const placeCopy = (walDir?: string) =>
-    placeLog(join(root, "copy", "wal"), {
+    setUpWalDir(join(root, "copy", "wal"), {
       walDir: walDir && join(root, walDir),
       disk: nodeDisk,
       random: systemRandom,
@@ -127,7 +127,7 @@ test("placeLog() finds the log when both folders have new paths", async () => {
   await place("a");
   renameSync(join(root, "a"), join(root, "b"));
   renameSync(join(root, "member"), join(root, "moved"));
-  await placeLog(join(root, "moved", "wal"), {
+  await setUpWalDir(join(root, "moved", "wal"), {
     walDir: join(root, "b"),
     disk: nodeDisk,
     random: systemRandom,

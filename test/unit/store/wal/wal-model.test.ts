@@ -111,7 +111,7 @@ class ModelRun {
     const behind = this.#sure.filter(({ index }) => index > this.#flushed.index);
     const at = behind[this.#below(behind.length)];
     if (at !== undefined) this.#flushed = { index: at.index, term: at.term };
-    await wal.cut(this.#flushed.index);
+    await wal.purge(this.#flushed.index);
   }
 
   /** Short or some sectors long; sometimes with zeros in it, which look like what a power cut leaves. */

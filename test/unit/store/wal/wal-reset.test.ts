@@ -149,7 +149,7 @@ suite("Wal.reset()", () => {
   test("cut() and reset() at the same time remove each segment once", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
-    await Promise.all([wal.cut(20), wal.reset({ to: TO, hardState: AFTER_RESET }), wal.cut(25)]);
+    await Promise.all([wal.purge(20), wal.reset({ to: TO, hardState: AFTER_RESET }), wal.purge(25)]);
     assert.equal((await fixture.segments()).length, 1);
     await wal.append({ hardState: undefined, entries: [entry(101, 4)] });
     await wal.close();

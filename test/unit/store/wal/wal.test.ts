@@ -119,9 +119,9 @@ suite("Wal", () => {
       await wal.append({ hardState: undefined, entries: [entry(i, 7, "x".repeat(700))] });
     }
     const before = await fixture.segments();
-    await wal.cut(2);
+    await wal.purge(2);
     assert.deepEqual(await fixture.segments(), before, "no segment is wholly below");
-    await wal.cut(33);
+    await wal.purge(33);
     const kept = (await fixture.segments()).length;
     assert.ok(kept < before.length && kept > 1, `${kept} of ${before.length}`);
     fixture.disk.crash({ random: never });
@@ -133,7 +133,7 @@ suite("Wal", () => {
     assert.deepEqual(again.hardState, hardState(7));
     await again.wal.close();
     const { wal: last } = await fixture.open({ after: { index: 40, term: 7 } });
-    await last.cut(1000);
+    await last.purge(1000);
     assert.equal((await fixture.segments()).length, 1);
     await last.close();
     const empty = await fixture.open({ after: { index: 40, term: 7 } });
@@ -147,7 +147,7 @@ suite("Wal", () => {
     await wal.append({ hardState: hardState(3), entries: [entry(1, 3)] });
     await wal.append({ hardState: hardState(3), entries: [entry(2, 3)] });
     await wal.append({ hardState: hardState(4), entries: [] });
-    await wal.cut(2);
+    await wal.purge(2);
     await wal.close();
     const segments = await fixture.segments();
     assert.equal(segments.length, 1);
@@ -187,7 +187,7 @@ suite("Wal", () => {
     for (const fixture of fixtures) {
       const { wal, logId } = await fixture.open({ segmentBytes: 1024 });
       for (let i = 1; i <= 9; i += 1) await wal.append({ hardState: hardState(1), entries: [entry(i, 1)] });
-      await wal.cut(9);
+      await wal.purge(9);
       await wal.close();
       ids.push(logId);
     }
@@ -215,7 +215,7 @@ suite("Wal", () => {
     for (let i = 1; i <= 40; i += 1) {
       await wal.append({ hardState: hardState(1), entries: [entry(i, 1, "x".repeat(700))] });
     }
-    await wal.cut(30);
+    await wal.purge(30);
     await wal.close();
     await assert.rejects(fixture.open({ after: { index: 3, term: 1 } }), {
       code: "EWALMISMATCH",
@@ -232,7 +232,7 @@ suite("Wal", () => {
       for (let i = 1; i <= 100; i += 1) {
         await first.wal.append({ hardState: hardState(1), entries: [entry(i, 1, `${i} `.repeat(500))] });
       }
-      await first.wal.cut(50);
+      await first.wal.purge(50);
       // Not closed, as after a kill.
       const second = await fixture.open({ ...options, after: { index: 50, term: 1 } });
       assert.deepEqual(
