@@ -9,7 +9,7 @@ import type { ConsoleModule } from "./http/module.ts";
 import { type RunningConsole, type ServerOptions, startServer } from "./http/server.ts";
 import { storeModule } from "./store/store-module.ts";
 
-type Defaulted = "page" | "parts" | "clock" | "random";
+type Defaulted = "page" | "modules" | "clock" | "random";
 export type ConsoleOptions = Omit<ServerOptions, Defaulted> & Partial<Pick<ServerOptions, Defaulted>>;
 
 /** Resolves once the console is listening, even if the store is unavailable. Throws UsageError or CommandFailed. */
@@ -24,7 +24,7 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
 }
 
 /** Modules have state, so each console gets its own instances. */
-export function consoleModules(): ConsoleModule[] {
+function consoleModules(): ConsoleModule[] {
   const caches = new FleetCaches();
   return [hostModule(caches), changeModule(), fleetModule(caches), storeModule()];
 }

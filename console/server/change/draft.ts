@@ -32,20 +32,20 @@ export function draftText({ kind }: Target, value: string | null): string {
 }
 
 /** Parses a draft, or returns the error that prevents it. */
-export function readDraft({ target, text }: Draft): SettingRequest | { readonly mistake: Finding } {
+export function readDraft({ target, text }: Draft): SettingRequest | { readonly error: Finding } {
   const setting = settingOf(target);
-  const mistake = (sentence: string) => ({ mistake: findingOf(sentence) });
-  if (Buffer.byteLength(text) > DRAFT_BYTES_MAX) return mistake(TOO_LONG);
+  const error = (sentence: string) => ({ error: findingOf(sentence) });
+  if (Buffer.byteLength(text) > DRAFT_BYTES_MAX) return error(TOO_LONG);
   if (target.kind === "groups") {
     const names = orProblem(() => parseGroupNames(Buffer.from(text)));
-    return "problem" in names ? mistake(names.problem) : { setting, items: names.value, placeOf: () => "" };
+    return "problem" in names ? error(names.problem) : { setting, items: names.value, placeOf: () => "" };
   }
   const yaml = readYaml(text, { keepsSpelling: true, valuesMax: VALUES_MAX });
-  if ("problem" in yaml) return mistake(yaml.problem);
+  if ("problem" in yaml) return error(yaml.problem);
   const placeOf = (path: readonly PropertyKey[]) => yaml.placeOf(path) ?? "line 1, column 1";
   if (Array.isArray(yaml.value)) return { setting, items: yaml.value, placeOf };
-  if (yaml.value === null) return mistake("the text is empty: add an entry, or write [] to ship nothing");
-  return mistake(`${placeOf([])}: this is no list: begin each entry with a dash, as in "- path: …"`);
+  if (yaml.value === null) return error("the text is empty: add an entry, or write [] to ship nothing");
+  return error(`${placeOf([])}: this is no list: begin each entry with a dash, as in "- path: …"`);
 }
 
 /** Adds the line number to a plan message. It also strips the list's name, since the editor shows only one list. */

@@ -19,7 +19,7 @@ export interface HostMembership {
   readonly ip: string;
   readonly groups: readonly string[];
   readonly hasOwnList: boolean;
-  readonly standing: ApplyState;
+  readonly state: ApplyState;
 }
 
 /** The hosts and their groups. Only hosts whose keys changed are recomputed. */
@@ -31,7 +31,7 @@ export class MembershipCache {
     for (const ip of changed === "all" ? fleetHosts(fleet).map((host) => host.ip) : changed) {
       const member = membershipOf(ip, fleet);
       const keys = hostKeys(fleet.prefix, ip);
-      if (member.standing === "away" && !member.hasOwnList && !fleet.keys.has(keys.groups))
+      if (member.state === "away" && !member.hasOwnList && !fleet.keys.has(keys.groups))
         this.#byIp.delete(ip);
       else this.#byIp.set(ip, member);
     }
@@ -42,21 +42,19 @@ export class MembershipCache {
 export function membershipOf(ip: string, fleet: FleetKeys): HostMembership {
   const { groups } = assignedLists(fleetHost(fleet, ip), fleet);
   const hasOwnList = fleet.keys.has(hostKeys(fleet.prefix, ip).list);
-  return { ip, groups, hasOwnList, standing: applyStateOf(ip, fleet) };
+  return { ip, groups, hasOwnList, state: applyStateOf(ip, fleet) };
 }
 
 export function uptakeOf(members: readonly HostMembership[]): Uptake {
-  const byStanding = Map.groupBy(members, ({ standing }) =>
-    typeof standing === "string" ? standing : "refused",
-  );
-  const refusing = (byStanding.get("refused") ?? []).toSorted((a, b) => byName(a.ip, b.ip));
+  const byState = Map.groupBy(members, ({ state }) => (typeof state === "string" ? state : "refused"));
+  const refusing = (byState.get("refused") ?? []).toSorted((a, b) => byName(a.ip, b.ip));
   const named = (same: readonly HostMembership[] = []) => summarizeHosts(same.map(({ ip }) => ip));
-  const first = refusing[0]?.standing;
+  const first = refusing[0]?.state;
   return {
-    applied: named(byStanding.get("applied")),
-    waiting: named(byStanding.get("late")),
+    applied: named(byState.get("applied")),
+    waiting: named(byState.get("late")),
     refused: named(refusing),
-    away: named(byStanding.get("away")),
+    away: named(byState.get("away")),
     reason: typeof first === "object" ? first.reason : null,
   };
 }
@@ -75,10 +73,10 @@ export function groupsOf({ prefix, keys }: FleetKeys, members: readonly HostMemb
     const setting = key.startsWith(folder) ? settingOfKey(prefix, key) : undefined;
     if (setting?.kind === "group list") countOf(setting.group);
   }
-  for (const { groups, standing } of members) {
+  for (const { groups, state } of members) {
     for (const count of groups.map(countOf)) {
       count.hosts += 1;
-      if (typeof standing === "object") count.refusing += 1;
+      if (typeof state === "object") count.refusing += 1;
     }
   }
   return [...counts]

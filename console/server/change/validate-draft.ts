@@ -19,8 +19,7 @@ export interface ValidDraft {
 /** The checks whose cost doesn't grow with the fleet. */
 export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: CheckResult; valid?: ValidDraft } {
   const request = readDraft(draft);
-  if ("mistake" in request)
-    return { checked: { mistakes: [request.mistake], warnings: [], difference: null } };
+  if ("error" in request) return { checked: { mistakes: [request.error], warnings: [], difference: null } };
   const { change, ...sentences } = checkSetting(request, fleet);
   const difference = change === undefined ? [] : truncateLines(diffLines(change));
   const checked = { ...findingsOf(sentences, request), difference };

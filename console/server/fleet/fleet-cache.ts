@@ -43,7 +43,7 @@ export class FleetCache {
   readonly statsRequester = new StatsRequester();
   readonly #hosts = new HostTable();
   /** Weak, so that each is collected with its LiveKeys. */
-  readonly #evaluators = new WeakMap<LiveKeys, AgentReportCache>();
+  readonly #reports = new WeakMap<LiveKeys, AgentReportCache>();
   readonly #seen = new WeakSet<readonly AgentReport[]>();
   #snapshot: FleetSnapshot = { rows: this.#hosts.rows, counts: countHealths([]), samples: [] };
   #refreshAtMs = 0;
@@ -52,13 +52,13 @@ export class FleetCache {
   /** Throws if the watch behind `live` has failed. */
   snapshot(
     live: LiveKeys,
-    { clock, storeOutage }: Pick<RequestContext, "clock" | "storeAway">,
+    { clock, storeOutage }: Pick<RequestContext, "clock" | "storeOutage">,
   ): FleetSnapshot {
-    const known = this.#evaluators.get(live);
-    const evaluator = known ?? new AgentReportCache(live, clock);
-    this.#evaluators.set(live, evaluator);
+    const known = this.#reports.get(live);
+    const reports = known ?? new AgentReportCache(live, clock);
+    this.#reports.set(live, reports);
     if (known !== undefined && clock.monotonicMs() < this.#refreshAtMs) return this.#snapshot;
-    const { agents, nowMs } = evaluator.sample(storeOutage());
+    const { agents, nowMs } = reports.sample(storeOutage());
     if (!this.#seen.has(agents)) this.#hosts.update(agents);
     this.#seen.add(agents);
     const { rows } = this.#hosts;

@@ -27,14 +27,14 @@ export async function* headerFeed(context: RequestContext, cache: FleetCache): A
   const signal = AbortSignal.any([context.signal, ended.signal]);
   const pause = new Wakeable(clock);
   let summary: FleetSummary = {};
-  void followFleet({ ...context, signal }, cache, (update) => {
+  void watchFleet({ ...context, signal }, cache, (update) => {
     summary = update;
     pause.wake();
   });
   try {
     await pause.pause(FIRST_WAIT_MS, signal);
     for (let sent: Header | undefined; !signal.aborted; await pause.pause(UPDATE_INTERVAL_MS, signal)) {
-      const storeAway = context.storeAway();
+      const storeAway = context.storeOutage();
       const header = { hasSession, ...(user && { user }), ...(storeAway && { storeAway }), ...summary };
       if (!isDeepStrictEqual(header, sent)) yield header;
       sent = header;
@@ -45,7 +45,7 @@ export async function* headerFeed(context: RequestContext, cache: FleetCache): A
 }
 
 /** Runs until the request ends. Errors aren't sent to the page, because each view's own feed reports them. */
-async function followFleet(
+async function watchFleet(
   context: RequestContext,
   cache: FleetCache,
   report: (update: FleetSummary) => void,
@@ -65,7 +65,7 @@ async function followFleet(
         ...(rollout && { rollout: { percent: Math.ceil(rollout.percent) } }),
       });
       const hosts = rows.size - counts.down;
-      if (context.storeAway() === undefined && checkQuota(context, "figures") === undefined)
+      if (context.storeOutage() === undefined && checkQuota(context, "stats") === undefined)
         cache.statsRequester.maintain(context, { fleet, hosts }).catch(failed);
       await sleepUnlessAborted(clock, untilGridMs(clock, UPDATE_INTERVAL_MS), { signal });
     } catch (error) {

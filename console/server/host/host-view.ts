@@ -32,7 +32,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
   const agent = status && agentOf({ status, ageMs: report.ageMs }, tasks, poll);
   const lag = status && agent && lagNow(status, agent, poll);
   const findings = findingsOf(report, explanation, { tasks, lag });
-  if (poll.kind === "answered" && poll.response.followsUncleanStop)
+  if (poll.kind === "responded" && poll.response.followsUncleanStop)
     findings.push({ ...consoleWording(finding(problem("unclean-stop", {}))), lists: [] });
   return {
     kind: "host",
@@ -48,7 +48,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
     losses: (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
       return { path, bytes: to === "unknown" ? undefined : to - from, reason, at };
     }),
-    figures: poll.kind === "answered" ? "live" : "status",
+    figures: poll.kind === "responded" ? "live" : "status",
     notes: [
       ...notesOn(poll),
       ...(list !== undefined && "problem" in list ? [`its entries are not known: ${list.problem}`] : []),
@@ -60,7 +60,7 @@ export function hostView(report: AgentReport, explanation: Explanation, lastPoll
 /** The Fleet view's backlog check, with the latest stats. */
 function lagNow(status: AgentStatus, agent: HostAgent, poll: TaskPoll): Finding | undefined {
   const { bytesBehind, oldestUnackedAgeMs, linesPerSecond } = agent;
-  const worst = poll.kind === "answered" ? poll.response.tasks : status.worst;
+  const worst = poll.kind === "responded" ? poll.response.tasks : status.worst;
   return lagOf({ totals: { ...status.totals, bytesBehind, oldestUnackedAgeMs }, linesPerSecond, worst });
 }
 
@@ -81,7 +81,7 @@ function agentOf(
     files,
     linesDelivered: totals.linesAcked,
   };
-  if (poll.kind !== "answered" || poll.response.leftOut > 0)
+  if (poll.kind !== "responded" || poll.response.leftOut > 0)
     return { ...agent, ageMs, linesPerSecond: status.linesPerSecond };
   const live = poll.response.tasks;
   const rates = tasks.flatMap(({ shown }) => shown.linesPerSecond ?? []);
@@ -140,7 +140,7 @@ function notesOn(poll: TaskPoll): string[] {
   switch (poll.kind) {
     case "asking":
       return [];
-    case "answered":
+    case "responded":
       return poll.response.leftOut === 0
         ? []
         : [

@@ -161,7 +161,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-export function refusedState(
+function refusedState(
   { why, reason }: TailRefusal,
   { advertisedUrl }: Pick<RequestContext, "advertisedUrl">,
 ): TailState {
@@ -171,13 +171,13 @@ export function refusedState(
   return { kind: "stuck", problem: `${reason}.`, next: next ?? "The agent's log has more about it." };
 }
 
-export const UNREADABLE: TailState = {
+const UNREADABLE: TailState = {
   kind: "stuck",
   problem: "The agent's answer cannot be read.",
   next: "Use a console that is as new as the agent.",
 };
 
-export function silentState({ isAlive }: { readonly isAlive: boolean }): TailState {
+function silentState({ isAlive }: { readonly isAlive: boolean }): TailState {
   return isAlive
     ? {
         kind: "stuck",
@@ -191,7 +191,7 @@ export function silentState({ isAlive }: { readonly isAlive: boolean }): TailSta
       };
 }
 
-export function linesDenied({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
+function linesDenied({ prefix, id }: { readonly prefix: string; readonly id: string }): ApiError {
   const grant = `logctl role grant-permission ROLE read ${tailPermissionKey(prefix, id)}`;
   return new ApiError(
     "denied",
@@ -199,7 +199,7 @@ export function linesDenied({ prefix, id }: { readonly prefix: string; readonly 
   );
 }
 
-export function queryDenied(folder: string): ApiError {
+function queryDenied(folder: string): ApiError {
   const grant = `logctl role grant-permission ROLE --prefix readwrite ${folder}`;
   return new ApiError(
     "denied",

@@ -6,7 +6,7 @@ import type { Problem, ProblemCode } from "../../protocol/api.ts";
 
 /** An expected failure of a request, a feed or an action. The message is shown to the user. */
 export class ApiError extends CodedError<ProblemCode> {
-  override readonly name = "Refusal";
+  override readonly name = "ApiError";
 }
 
 /** Avoids 502, 503 and 504: proxies replace those responses with their own page, or mark the console as down. */

@@ -8,8 +8,8 @@ import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { ApiError, isStoreUnavailable } from "./api-error.ts";
 import { LoginBrake } from "./login-brake.ts";
 import { type Requester, requesterOf } from "./requester.ts";
-import { hasHash } from "./secrets.ts";
-import { endSession, newSecret, type Session, sessionCookie } from "./sessions.ts";
+import { hasHash, newSecret } from "./secrets.ts";
+import { endSession, type Session, sessionCookie } from "./sessions.ts";
 import { CHECK_EVERY_MS, isLoginRefused, type StoreUser } from "./store-user.ts";
 import type { Identity, Users, UsersOptions } from "./users.ts";
 

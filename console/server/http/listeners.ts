@@ -60,9 +60,12 @@ export async function listen(options: ListenOptions, serve: RequestListener): Pr
   const [first] = addresses;
   if (first === undefined)
     throw new UsageError("--listen names no URL, expected one such as http://127.0.0.1:2382");
-  const outer = addresses.find(({ host }) => !isLoopback(host)) ?? first;
-  const own = addresses.find(({ host }) => isLoopback(host)) ?? first;
-  return Object.assign(open.move(), { ownUrl: urlOf(own, "127.0.0.1"), outerUrl: urlOf(outer, hostname()) });
+  const external = addresses.find(({ host }) => !isLoopback(host)) ?? first;
+  const local = addresses.find(({ host }) => isLoopback(host)) ?? first;
+  return Object.assign(open.move(), {
+    localUrl: urlOf(local, "127.0.0.1"),
+    externalUrl: urlOf(external, hostname()),
+  });
 }
 
 /** `instead` replaces a wildcard address. */

@@ -76,8 +76,8 @@ export class Routes {
     if (file !== undefined && ["GET", "HEAD"].includes(request.method ?? "")) return file(request, response);
     if (requesterOf(request).isCrossOrigin)
       throw new ApiError("refused", "Another site has made this request.");
-    const door = this.#agentEndpoints.get(below(AGENT_ENDPOINTS_PATH).split("/")[0] ?? "");
-    if (door !== undefined && isPost) return door(request, response);
+    const endpoint = this.#agentEndpoints.get(below(AGENT_ENDPOINTS_PATH).split("/")[0] ?? "");
+    if (endpoint !== undefined && isPost) return endpoint(request, response);
 
     if (isPost && [LOGIN_PATH, LOGOUT_PATH].includes(path)) {
       const body = await readJson(request, LOGIN_BYTES_MAX);

@@ -1,7 +1,8 @@
-import { hash, randomBytes } from "node:crypto";
+import { hash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Clock } from "../../../base/async/clock.ts";
 import { ApiError } from "./api-error.ts";
+import { newSecret } from "./secrets.ts";
 
 /** A session with an open page is never idle. */
 export const SESSION_IDLE_MS = 12 * 3_600_000;
@@ -71,10 +72,6 @@ export class Sessions<User extends { readonly signal: AbortSignal }> {
 
 export function endSession({ ended }: Session<unknown>): void {
   ended.abort(new ApiError("login", "The login has ended."));
-}
-
-export function newSecret(): string {
-  return randomBytes(32).toString("base64url");
 }
 
 /** Sets no Path, so the browser scopes the cookie to the login URL's directory, wherever a proxy mounts it. */

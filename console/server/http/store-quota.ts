@@ -8,7 +8,7 @@ import { QUOTA_SHARE_MAX } from "../../protocol/store.ts";
 import type { RequestContext } from "./module.ts";
 
 /** Fractions of the quota. Stats requests write constantly and stop first. A live tail writes only when it starts. */
-export const SHARE_IN_USE_MAX = { figures: 0.5, lines: QUOTA_SHARE_MAX } as const;
+export const SHARE_IN_USE_MAX = { stats: 0.5, lines: QUOTA_SHARE_MAX } as const;
 export const MEASURE_EVERY_MS = 30_000;
 const RESPONSE_MS_MAX = 10_000;
 /** etcd's default, for older versions that don't report their quota. */

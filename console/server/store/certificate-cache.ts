@@ -44,8 +44,8 @@ export class CertificateCache {
     const nowMs = this.#clock.monotonicMs();
     if (known !== undefined && nowMs < known.refreshAtMs) return known;
     return chainAt(url, signal).then(
-      (chain) => ({ chain, askAtMs: nowMs + REFRESH_MS }),
-      () => ({ chain: known?.chain ?? [], askAtMs: nowMs + RETRY_MS }),
+      (chain) => ({ chain, refreshAtMs: nowMs + REFRESH_MS }),
+      () => ({ chain: known?.chain ?? [], refreshAtMs: nowMs + RETRY_MS }),
     );
   }
 }

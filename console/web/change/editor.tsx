@@ -89,7 +89,7 @@ export function Editor(props: EditorProps) {
 
 function Verdict({ verdict, mistakes }: Validation) {
   if (verdict === "refused") return <Badge tone="bad">{countedText(mistakes.length, "mistake")}</Badge>;
-  return verdict === "sound" ? <Badge tone="good">checked</Badge> : null;
+  return verdict === "valid" ? <Badge tone="good">checked</Badge> : null;
 }
 
 function ConflictNotice({

@@ -1,7 +1,7 @@
 /** Editing commands for the editor's textarea. */
 
 /** Uses `execCommand()` to keep the browser's undo history, which `setRangeText()` would clear. */
-export function insertText(area: HTMLTextAreaElement, text: string): void {
+function insertText(area: HTMLTextAreaElement, text: string): void {
   area.focus();
   document.execCommand("insertText", false, text);
 }

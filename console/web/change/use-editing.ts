@@ -16,7 +16,7 @@ const OBSTACLES: Readonly<Record<Validation["verdict"], string | undefined>> = {
   same: "Nothing is changed yet.",
   checking: "Checking…",
   refused: "Mend the mistakes first.",
-  sound: undefined,
+  valid: undefined,
 };
 
 export type EditorProps = ChangeMessage & {
@@ -55,8 +55,7 @@ export function useEditing(props: EditorProps) {
   };
   const showsConflict = hasConflict && !isLocked && reportedConflict.current === stored.digest;
   const permissionError = useQuery<ApplyPermission>("change/rights", { user: props.user }, 0).value?.lack;
-  const obstacle =
-    permissionError ?? obstacleOf(validation, { isLocked, isOvertaken: hasConflict, showsConflict });
+  const obstacle = permissionError ?? obstacleOf(validation, { isLocked, hasConflict, showsConflict });
   const state = { draft, isKept, isSaved, isLocked, showsConflict, against, validation, obstacle };
   return { ...state, area, change, edit, loadOld, drop };
 }
@@ -66,9 +65,9 @@ function obstacleOf(
   { verdict, problem }: Validation,
   {
     isLocked,
-    isOvertaken: hasConflict,
+    hasConflict,
     showsConflict,
-  }: Readonly<Record<"isLocked" | "isOvertaken" | "showsOther", boolean>>,
+  }: Readonly<Record<"isLocked" | "hasConflict" | "showsConflict", boolean>>,
 ): string | undefined {
   if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
   if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;

@@ -7,7 +7,7 @@ const DEBOUNCE_MS = { check: 200, review: 300, matches: 300 } as const;
 
 export interface Validation {
   /** "same": the draft equals the stored value. "valid": it can be applied. */
-  readonly verdict: "untouched" | "checking" | "same" | "refused" | "sound";
+  readonly verdict: "untouched" | "checking" | "same" | "refused" | "valid";
   /** Whether the draft is known to differ from the current stored value. */
   readonly differs: boolean;
   readonly mistakes: readonly Finding[];
@@ -39,7 +39,7 @@ export function useValidation(draft: Draft | undefined, against: string): Valida
     if (draft === undefined) return "untouched";
     if (!check.isCurrent || (mayPass && !reviewed.isCurrent)) return "checking";
     if (all("mistakes").length > 0) return "refused";
-    return mayPass ? "sound" : "same";
+    return mayPass ? "valid" : "same";
   };
   return {
     verdict: verdict(),

@@ -97,7 +97,7 @@ export function Loading({ what }: { readonly what: string }) {
 
 /** A row of {@link Stat}. */
 export function Stats({ children }: Parent) {
-  return <dl class="figures">{children}</dl>;
+  return <dl class="stats">{children}</dl>;
 }
 
 /** The children are a caption below the value. */

@@ -62,7 +62,7 @@ function Hosts({ fleet, filters }: { readonly fleet: FleetState; readonly filter
       {rows.length > 0 && (
         <HostList
           rows={rows}
-          isWhole={whole.current !== undefined}
+          isComplete={whole.current !== undefined}
           nowMs={nowMs}
           sort={filters.sort}
           onSort={(sort) => change({ sort })}

@@ -181,7 +181,7 @@ interface ScrollPosition {
  * Restores the scroll position after Back, which the browser can't do because the rows load later. Returns a click
  * handler that saves the position in `history.state`.
  */
-export function useScrollRestoration(
+function useScrollRestoration(
   isComplete: boolean,
   onReturn: (key: ScrollPosition["key"]) => void,
 ): (event: Event) => void {

@@ -141,7 +141,7 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
 function AgentStats({ agent }: { readonly agent: HostAgent }) {
   const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
   return (
-    <section class="card host-figures" aria-label="Figures">
+    <section class="card host-stats" aria-label="Figures">
       <Stats>
         <Stat label="Behind" value={bytesText(bytesBehind)}>
           {ageMs === undefined ? "not yet delivered" : `as of ${durationText(ageMs)} ago`}

@@ -27,10 +27,10 @@ test("a host goes by its machineName, and an entry with variables is one row who
   ];
   await client.put(`${PREFIX}/web/collect_config`, JSON.stringify(list), call);
 
-  const { topics = {}, agentEndpoints = {} } = hostModule(new FleetCaches());
+  const { feeds = {}, agentEndpoints = {} } = hostModule(new FleetCaches());
   using door = await serve((request, response) => void agentEndpoints.lines?.(request, response));
   const as = { client, advertisedUrl: door.url };
-  await using host = new Viewer<HostView>(topics.host ?? assert.fail(), as, "web");
+  await using host = new Viewer<HostView>(feeds.host ?? assert.fail(), as, "web");
   const paths = [
     `${logs}/k1.log`,
     `${logs}/node-7.log`,
@@ -50,7 +50,7 @@ test("a host goes by its machineName, and an entry with variables is one row who
     ["node-7"],
   );
 
-  await using tail = new Viewer<TailMessage>(topics.tail ?? assert.fail(), as, "web", { path: paths[1] });
+  await using tail = new Viewer<TailMessage>(feeds.tail ?? assert.fail(), as, "web", { path: paths[1] });
   await tail.until(({ state }) => assert.deepEqual(state, { kind: "live" }));
   appendFileSync(`${logs}/node-7.log`, "a line\n");
   await tail.until(() => assert.match(JSON.stringify(tail.messages), /a line/));

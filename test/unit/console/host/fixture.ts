@@ -20,10 +20,10 @@ export async function serve(listener: RequestListener): Promise<{ readonly url: 
   return { url, [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
 
-/** A topic that is pulled as a page's stream pulls it, without a server. */
+/** A feed that is pulled as a page's stream pulls it, without a server. */
 export class Viewer<Message> implements AsyncDisposable {
   readonly messages: Message[] = [];
-  /** What the topic has thrown. */
+  /** What the feed has thrown. */
   failure: unknown;
   readonly #closing = new AbortController();
   readonly #ended: Promise<void>;
@@ -62,7 +62,7 @@ export class Viewer<Message> implements AsyncDisposable {
     const store = { client, prefix: PREFIX, signal: this.#closing.signal };
     const fleet = () => (this.#fleet ??= LiveKeys.open(store));
     const world = { clock: systemClock, random: systemRandom, log: pino({ level: "silent" }) };
-    const storeOutage: RequestContext["storeAway"] = () => undefined;
+    const storeOutage: RequestContext["storeOutage"] = () => undefined;
     return { ...store, ...world, advertisedUrl, fleet, storeOutage } as RequestContext;
   }
 
