@@ -7,13 +7,13 @@ import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
 import type { FirstMembers } from "../membership/first-members.ts";
 import { memberId } from "../membership/member-id.ts";
 import { idText } from "../raft/id-text.ts";
-import { refusal, untilReached } from "./errors.ts";
-import { meet } from "./rendezvous.ts";
+import { discoveryError, retryUntilReachable } from "./errors.ts";
+import { rendezvous } from "./rendezvous.ts";
 import { membersBySrv } from "./srv-members.ts";
-import type { DiscoveryPorts, Registry } from "./types.ts";
+import type { DiscoveryDeps, Registry } from "./types.ts";
 
 /** Timeout for checking whether another member is up. */
-const WITNESS_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 
 export interface DiscoveryOptions {
   readonly discovery: Discovery;
@@ -25,13 +25,13 @@ export interface DiscoveryOptions {
  * Discovers the other members and returns the equivalent of --initial-cluster, waiting as long as necessary. Throws
  * CodedError, or the signal's reason.
  */
-export async function discover(options: DiscoveryOptions, ports: DiscoveryPorts): Promise<BootstrapConfig> {
+export async function discover(options: DiscoveryOptions, deps: DiscoveryDeps): Promise<BootstrapConfig> {
   const { discovery, config } = options;
   const found =
     discovery.kind === "srv"
-      ? await byDns(discovery, options, ports)
-      : await byRegistry(discovery, config, ports);
-  ports.logger.info(
+      ? await byDns(discovery, options, deps)
+      : await byRegistry(discovery, config, deps);
+  deps.logger.info(
     { peerUrls: [...found.initialCluster.values()].flat() },
     "discovery has found the members",
   );
@@ -45,11 +45,11 @@ export async function discover(options: DiscoveryOptions, ports: DiscoveryPorts)
 async function byDns(
   discovery: SrvDiscovery,
   { config, peerTls }: DiscoveryOptions,
-  ports: DiscoveryPorts,
+  deps: DiscoveryDeps,
 ): Promise<BootstrapConfig> {
   const staysInDomain = peerTls?.ca === undefined && peerTls?.selfSigned === undefined;
   const query = { ...discovery, staysInDomain, resolve: systemResolveSrv };
-  const { urls, own } = await untilReached(() => membersBySrv(query, config, ports), ports);
+  const { urls, own } = await retryUntilReachable(() => membersBySrv(query, config, deps), deps);
   return {
     ...config,
     name: own,
@@ -61,28 +61,28 @@ async function byDns(
 async function byRegistry(
   discovery: V3Discovery | V2Discovery,
   config: BootstrapConfig,
-  ports: DiscoveryPorts,
+  deps: DiscoveryDeps,
 ): Promise<BootstrapConfig> {
   const { name, advertisePeerUrls } = config;
   if (!config.isNew) {
-    throw refusal(
+    throw discoveryError(
       'discovery URL should not be set when joining existing initial cluster: use the --initial-cluster that "member add" has printed',
     );
   }
   // Other members couldn't parse such a registration, but it would still occupy a slot.
   if (/[=,]|^\s/.test(name))
-    throw refusal(`Cannot register --name "${name}": expected no "=", "," or blank at its start`);
+    throw discoveryError(`Cannot register --name "${name}": expected no "=", "," or blank at its start`);
   const id = idText(memberId(advertisePeerUrls, discovery.token));
   const text = advertisePeerUrls.map((url) => `${name}=${url}`).join(",");
   using registry = await openRegistry(discovery);
-  const meeting = await meet(registry, { id, text }, ports);
-  const initialCluster = readMembers(meeting.initialCluster, registry);
+  const result = await rendezvous(registry, { id, text }, deps);
+  const initialCluster = readMembers(result.initialCluster, registry);
   const others = [...initialCluster].flatMap(([member, urls]) => (member === name ? [] : urls));
   // etcd's v2 discovery rejects any repeated registration. We allow it if a running member can tell whether this one
   // has started before.
-  if (discovery.kind === "v2" && meeting.wasOver && !(await isAnyUp(others, ports))) {
-    throw refusal(
-      `Cannot join the cluster at ${registry.place}: discovery: found duplicate id: "${name}" has registered before, and has no data. ` +
+  if (discovery.kind === "v2" && result.wasComplete && !(await isAnyUp(others, deps))) {
+    throw discoveryError(
+      `Cannot join the cluster at ${registry.location}: discovery: found duplicate id: "${name}" has registered before, and has no data. ` +
         "Check --data-dir, start the other members first, or use a new token for a new cluster",
     );
   }
@@ -94,13 +94,13 @@ async function openRegistry(discovery: V3Discovery | V2Discovery): Promise<Regis
   return (await import("./v2-registry.ts")).openV2Registry(discovery);
 }
 
-function readMembers(text: string, { place }: Registry): FirstMembers {
+function readMembers(text: string, { location }: Registry): FirstMembers {
   try {
     return parseInitialCluster(text);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw refusal(
-      `Cannot join the cluster at ${place}: discovery: invalid peer URL: ${error.message}`,
+    throw discoveryError(
+      `Cannot join the cluster at ${location}: discovery: invalid peer URL: ${error.message}`,
       error,
     );
   }
@@ -108,10 +108,10 @@ function readMembers(text: string, { place }: Registry): FirstMembers {
 
 async function isAnyUp(
   peerUrls: readonly string[],
-  { fetchMembers, signal }: DiscoveryPorts,
+  { fetchMembers, signal }: DiscoveryDeps,
 ): Promise<boolean> {
   const responses = await Promise.allSettled(
-    peerUrls.map((url) => fetchMembers(url, { timeoutMs: WITNESS_TIMEOUT_MS, signal })),
+    peerUrls.map((url) => fetchMembers(url, { timeoutMs: PROBE_TIMEOUT_MS, signal })),
   );
   signal.throwIfAborted();
   return responses.some(({ status }) => status === "fulfilled");

@@ -1,11 +1,11 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { WaitPorts } from "./types.ts";
+import type { WaitDeps } from "./types.ts";
 
 const RETRY_LIMITS = { baseMs: 500, maxMs: 10_000 };
 
 /** A permanent discovery failure. */
-export function refusal(message: string, cause?: unknown): CodedError<"EDISCOVERY"> {
+export function discoveryError(message: string, cause?: unknown): CodedError<"EDISCOVERY"> {
   return new CodedError("EDISCOVERY", message, { cause });
 }
 
@@ -18,11 +18,11 @@ export function unreachable(message: string, cause?: unknown): CodedError<"EUNRE
  * Retries until the service is reachable or the signal aborts. There is no timeout, because machines boot in any order
  * and the member can't start without discovery.
  */
-export async function untilReached<Result>(
+export async function retryUntilReachable<Result>(
   attempt: () => Promise<Result>,
-  ports: WaitPorts,
+  deps: WaitDeps,
 ): Promise<Result> {
-  const { clock, random, logger, signal } = ports;
+  const { clock, random, logger, signal } = deps;
   for (let failures = 0; ; failures += 1) {
     try {
       return await attempt();

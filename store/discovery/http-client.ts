@@ -8,7 +8,7 @@ import { dial } from "../../base/net/dial.ts";
 import { httpRequest, serverOf } from "../../base/net/http-request.ts";
 import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
 import type { V2Discovery } from "../../conf/store/discovery.ts";
-import { refusal, unreachable } from "./errors.ts";
+import { discoveryError, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
@@ -56,10 +56,12 @@ export class HttpClient {
       if (!REDIRECT_STATUSES.includes(reply.status) || location === undefined) return reply;
       const next = URL.parse(location, url.href);
       if (next === null || !["https:", url.protocol].includes(next.protocol))
-        throw refusal(`Cannot use ${url.origin}: it redirects to "${location}", expected ${url.protocol}//`);
+        throw discoveryError(
+          `Cannot use ${url.origin}: it redirects to "${location}", expected ${url.protocol}//`,
+        );
       url = next;
     }
-    throw refusal(`Cannot use ${first.origin}: it redirects more than ${REDIRECTS_MAX} times`);
+    throw discoveryError(`Cannot use ${first.origin}: it redirects more than ${REDIRECTS_MAX} times`);
   }
 
   close(): void {

@@ -48,9 +48,11 @@ export function nextStep({ sizeText, registrations }: Roster, own: Omit<Registra
       `cluster is full: ${size} others have registered. Use "member add" to join them, or a new token for a new cluster`,
     );
   }
-  const twins = sameName(isAmongFirst ? first : [...first, own]);
-  if (twins !== undefined)
-    return refuse(`found duplicate name: "${twins[0]}" and "${twins[1]}". Give each member its own --name`);
+  const duplicates = sameName(isAmongFirst ? first : [...first, own]);
+  if (duplicates !== undefined)
+    return refuse(
+      `found duplicate name: "${duplicates[0]}" and "${duplicates[1]}". Give each member its own --name`,
+    );
   if (!isAmongFirst) return { kind: "register" };
   if (first.length < size) return { kind: "wait", found: first.length, size };
   return { kind: "begin", initialCluster: first.map(({ text }) => text).join(",") };

@@ -4,7 +4,7 @@ import { hostPortText } from "../../base/net/address.ts";
 import { type SrvQuery, srvName } from "../../base/net/srv-records.ts";
 import type { BootstrapPorts, NewClusterConfig } from "../membership/bootstrap-plan.ts";
 import { sameUrls } from "../membership/same-urls.ts";
-import { refusal, unreachable } from "./errors.ts";
+import { discoveryError, unreachable } from "./errors.ts";
 
 /** These DNS errors mean that the record doesn't exist. Any other may be transient. */
 const FINAL_CODES: readonly unknown[] = ["ENOTFOUND", "ENODATA", "EBADNAME"];
@@ -15,7 +15,7 @@ export interface SrvMembersQuery extends SrvQuery {
 }
 
 type Own = Pick<NewClusterConfig, "name" | "advertisePeerUrls">;
-type Ports = Pick<BootstrapPorts, "lookup" | "signal">;
+type Deps = Pick<BootstrapPorts, "lookup" | "signal">;
 
 /**
  * Returns the peer URLs from a domain's SRV records, and this member's among them. Hosts that don't resolve yet are
@@ -25,14 +25,14 @@ type Ports = Pick<BootstrapPorts, "lookup" | "signal">;
 export async function membersBySrv(
   query: SrvMembersQuery,
   member: Own,
-  ports: Ports,
+  deps: Deps,
 ): Promise<{ readonly urls: readonly string[]; readonly own: string }> {
   const responses = await untilAborted(
     Promise.all([resolveScheme(query, "https"), resolveScheme(query, "http")]),
-    ports,
+    deps,
   );
   const found = [...new Set(responses.flatMap(({ urls }) => urls))].sort();
-  const [own, second] = await ownAmong(found, member, ports);
+  const [own, second] = await ownAmong(found, member, deps);
   if (own === undefined) {
     const summaries = responses.map(
       ({ name, urls, failure }) => `${name} gives ${urls.join(",") || failure || "nothing"}`,
@@ -40,10 +40,10 @@ export async function membersBySrv(
     const message =
       `cannot find local etcd member "${member.name}" in SRV records: ` +
       `--initial-advertise-peer-urls is ${member.advertisePeerUrls.join(",")}, ${summaries.join(", and ")}`;
-    throw responses.every(({ isFinal }) => isFinal) ? refusal(message) : unreachable(message);
+    throw responses.every(({ isFinal }) => isFinal) ? discoveryError(message) : unreachable(message);
   }
   if (second !== undefined)
-    throw refusal(
+    throw discoveryError(
       `Cannot use the SRV records: ${own} and ${second} are both this member, expected one record for each`,
     );
   // A port serves one scheme, so a host listed under both SRV names is one member.
@@ -74,13 +74,13 @@ async function resolveScheme(query: SrvQuery, scheme: "http" | "https") {
 async function ownAmong(
   urls: readonly string[],
   { advertisePeerUrls }: Own,
-  ports: Ports,
+  deps: Deps,
 ): Promise<readonly string[]> {
   const written = urls.filter((url) => advertisePeerUrls.includes(url));
   if (written.length > 0) return written;
   const resolved = new Set<string>();
   for (const url of urls) {
-    for (const own of advertisePeerUrls) if ((await sameUrls([url], [own], ports)).same) resolved.add(url);
+    for (const own of advertisePeerUrls) if ((await sameUrls([url], [own], deps)).same) resolved.add(url);
   }
   return [...resolved];
 }
@@ -88,7 +88,7 @@ async function ownAmong(
 function checkDomain(url: string, domain: string): void {
   const host = url.slice("https://".length, url.lastIndexOf(":"));
   if (!url.startsWith("https:") || `.${host}`.endsWith(`.${domain.toLowerCase().replace(/\.$/, "")}`)) return;
-  throw refusal(
+  throw discoveryError(
     `Cannot use ${url} of the SRV records: expected a host in ${domain}. Hosts elsewhere need --peer-trusted-ca-file`,
   );
 }

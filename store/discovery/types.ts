@@ -5,13 +5,13 @@ import type { Random } from "../../base/random.ts";
 import type { BootstrapPorts } from "../membership/bootstrap-plan.ts";
 import type { Registration, Roster } from "./roster.ts";
 
-export interface WaitPorts extends Abortable {
+export interface WaitDeps extends Abortable {
   readonly clock: Pick<Clock, "sleep">;
   readonly random: Random;
   readonly logger: Logger;
 }
 
-export type DiscoveryPorts = BootstrapPorts & WaitPorts;
+export type DiscoveryDeps = BootstrapPorts & WaitDeps;
 
 /**
  * The key prefix in another store where a cluster's initial members register. Methods throw CodedError EDISCOVERY for
@@ -19,7 +19,7 @@ export type DiscoveryPorts = BootstrapPorts & WaitPorts;
  */
 export interface Registry extends Disposable {
   /** For error messages. Contains no password. */
-  readonly place: string;
+  readonly location: string;
   /** `position` is the response's revision (v3) or index (v2). */
   read(options: Abortable): Promise<Roster & { readonly position: number }>;
   /** Does nothing if the ID is already registered. */

@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import { z } from "zod";
 import type { V2Discovery } from "../../conf/store/discovery.ts";
-import { refusal, unreachable } from "./errors.ts";
+import { discoveryError, unreachable } from "./errors.ts";
 import { HttpClient, type RequestOptions } from "./http-client.ts";
 import type { Registry } from "./types.ts";
 
@@ -23,7 +23,7 @@ const responseSchema = z.union([
 /** The v2 discovery registry: a directory in the v2 keys API. Throws CodedError EDISCOVERY for unusable TLS files. */
 export async function openV2Registry(discovery: V2Discovery): Promise<Registry> {
   const folder = new URL(discovery.token);
-  const place = folder.origin + folder.pathname;
+  const location = folder.origin + folder.pathname;
   const http = await HttpClient.open(discovery);
 
   /** `node` is undefined if the service returns the `tolerated` error code. */
@@ -37,23 +37,23 @@ export async function openV2Registry(discovery: V2Discovery): Promise<Registry> 
     url.search = query;
     const { status, headers, body } = await http.request(url, options);
     const position = Number(headers["x-etcd-index"] ?? 0);
-    if (status >= 500 || status === 429) throw unreachable(`Cannot use ${place}: status ${status}`);
+    if (status >= 500 || status === 429) throw unreachable(`Cannot use ${location}: status ${status}`);
     // A long poll that times out has an empty body.
     if (options.isWait && status === 200 && body === "") return { node: undefined, position };
     const response = parseResponse(body);
     if (response === undefined) {
-      throw refusal(
-        `Cannot use ${place}: discovery: bad discovery endpoint: its answer with status ${status} is not of the v2 keys API. ` +
+      throw discoveryError(
+        `Cannot use ${location}: discovery: bad discovery endpoint: its answer with status ${status} is not of the v2 keys API. ` +
           "A store serves that only with --enable-v2, under /v2/keys",
       );
     }
     if ("node" in response) return { node: response.node, position };
     if (response.errorCode === tolerated) return { node: undefined, position };
-    throw refusal(`Cannot use ${place}: ${response.message} (error ${response.errorCode})`);
+    throw discoveryError(`Cannot use ${location}: ${response.message} (error ${response.errorCode})`);
   }
 
   return {
-    place,
+    location,
     // Use quorum reads, because a lagging member of the service would hide registrations.
     read: async ({ signal }) => {
       const size = await request("_config/size?quorum=true", { tolerated: KEY_NOT_FOUND, signal });

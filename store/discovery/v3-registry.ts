@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { V3Discovery } from "../../conf/store/discovery.ts";
 import { StoreClient } from "../client/client.ts";
 import { ClientError } from "../client/client-error.ts";
-import { refusal, unreachable } from "./errors.ts";
+import { discoveryError, unreachable } from "./errors.ts";
 import { readServiceTls } from "./service-tls.ts";
 import type { Registry } from "./types.ts";
 
@@ -12,7 +12,7 @@ export async function openV3Registry(discovery: V3Discovery): Promise<Registry> 
   const folder = posix.join("/_etcd/registry", discovery.token, ".");
   const members = `${folder}/members/`;
   return {
-    place: `${folder} of ${discovery.endpoints.join(",")}`,
+    location: `${folder} of ${discovery.endpoints.join(",")}`,
     read: ({ signal }) =>
       translated(async () => {
         const size = await client.get(`${folder}/_config/size`, { signal });
@@ -71,7 +71,7 @@ async function translated<Result>(call: () => Promise<Result>): Promise<Result> 
     if (!(error instanceof ClientError)) throw error;
     const isDenied = /permission denied|authentication failed|user name is empty/.test(error.detail);
     if (!isDenied) throw unreachable(error.message, error);
-    throw refusal(
+    throw discoveryError(
       `${error.message}. Check --discovery-user, --discovery-password and the user's role`,
       error,
     );

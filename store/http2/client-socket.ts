@@ -34,7 +34,7 @@ export interface SocketOwner {
   /** Schedules a `wake()` within `pingAckMs`. */
   scheduleSoon(client: ClientSocket): void;
   /** Ticks the connection at the full rate until it is idle again. */
-  keepAwake(client: ClientSocket): void;
+  markActive(client: ClientSocket): void;
   forget(client: ClientSocket): void;
 }
 
@@ -48,9 +48,9 @@ export class ClientSocket implements ConnectionHost {
   readonly #socket: Duplex;
   readonly #client: Client;
   readonly #connection: Connection;
-  #hasSpoken = false;
+  #hasReceivedData = false;
   #isScheduled = false;
-  #isResting = false;
+  #isIdle = false;
   #overMs = 0;
 
   constructor(socket: Duplex, client: Client, owner: SocketOwner) {
@@ -79,14 +79,14 @@ export class ClientSocket implements ConnectionHost {
     this.#isScheduled = false;
     const socket = this.#socket;
     if (!socket.writable || socket.writableNeedDrain) {
-      this.#stir();
+      this.#markActive();
       return;
     }
     this.#connection.writeTo(writer);
     if (writer.length > 0 && !socket.write(writer.take())) socket.once("drain", () => this.wake());
     // Half-close and keep reading. Closing with unread data sends a TCP RST, which could drop our last frames.
     if (this.#connection.isOver) socket.end();
-    if (!this.#connection.isAtRest) this.#stir();
+    if (!this.#connection.isIdle) this.#markActive();
   }
 
   /** Returns true if the connection is idle, so that the next tick may be late. */
@@ -97,21 +97,21 @@ export class ClientSocket implements ConnectionHost {
       return false;
     }
     // Don't charge a long idle tick to a response that was only just scheduled.
-    if (this.#isResting && this.#isScheduled) {
-      this.#isResting = false;
+    if (this.#isIdle && this.#isScheduled) {
+      this.#isIdle = false;
       return false;
     }
     try {
-      this.#isResting = this.#connection.tick(ms);
+      this.#isIdle = this.#connection.tick(ms);
     } catch (error) {
-      this.#isResting = false;
+      this.#isIdle = false;
       this.#fail(error);
     }
-    return this.#isResting;
+    return this.#isIdle;
   }
 
   drain(): void {
-    if (this.#hasSpoken) this.#connection.drain();
+    if (this.#hasReceivedData) this.#connection.drain();
     else this.destroy();
   }
 
@@ -122,16 +122,16 @@ export class ClientSocket implements ConnectionHost {
     this.#owner.forget(this);
   }
 
-  #stir(): void {
-    if (this.#isResting) this.#owner.keepAwake(this);
-    this.#isResting = false;
+  #markActive(): void {
+    if (this.#isIdle) this.#owner.markActive(this);
+    this.#isIdle = false;
   }
 
   #receive(chunk: Buffer): void {
-    if (!this.#hasSpoken) this.#chooseProtocol(chunk);
+    if (!this.#hasReceivedData) this.#chooseProtocol(chunk);
     try {
       const frames = this.#connection.receive(chunk);
-      if (!this.#connection.isAtRest) this.#stir();
+      if (!this.#connection.isIdle) this.#markActive();
       if (frames <= HTTP2_LIMITS.framesPerTurn) return;
       this.#socket.pause();
       setImmediate(() => this.#socket.resume());
@@ -142,17 +142,17 @@ export class ClientSocket implements ConnectionHost {
 
   /** Sniffs the protocol from the first bytes. The server sends nothing before this. */
   #chooseProtocol(first: Buffer): void {
-    this.#hasSpoken = true;
+    this.#hasReceivedData = true;
     if (HTTP1_REQUEST.test(first.toString("latin1", 0, HTTP1_METHOD_BYTES_MAX))) {
       this.#connection.close();
       this.#owner.forget(this);
       this.#socket.removeAllListeners("data");
       this.#owner.options.onHttp1(this.#socket, this.#client, first);
-    } else this.#connection.greet();
+    } else this.#connection.sendPreface();
   }
 
   #fail(error: unknown): void {
-    this.#stir();
+    this.#markActive();
     this.#owner.options.onFailure(this.#client.peer, error);
     this.#connection.close(
       error instanceof ConnectionError ? error : new ConnectionError(ERROR.internal, "Internal error"),

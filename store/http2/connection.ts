@@ -57,7 +57,7 @@ export class Connection implements FrameHandler {
   readonly #sender: Sender;
   readonly #watchdog: Watchdog;
   #state: "greeting" | "open" | "draining" | "closed" = "greeting";
-  #greetingMs = 0;
+  #handshakeMs = 0;
   #lastStreamId = 0;
   #lastAcceptedId = 0;
   /** Streams with a higher ID were opened after the last tick. */
@@ -78,17 +78,17 @@ export class Connection implements FrameHandler {
   }
 
   /** True if a late tick is harmless: no new streams, no blocked responses, and a nearly full flood budget. */
-  get isAtRest(): boolean {
+  get isIdle(): boolean {
     return (
       this.#state === "open" &&
       this.#lastOldId === this.#lastStreamId &&
       !this.#sender.isBlocked &&
-      this.#watchdog.isAtRest
+      this.#watchdog.isIdle
     );
   }
 
   /** Sends the server's connection preface. */
-  greet(): void {
+  sendPreface(): void {
     this.#sender.send(serverSettings(this.#streamsMax));
     this.#sender.send(
       windowUpdate({ streamId: 0, bytes: HTTP2_LIMITS.connectionWindowBytes - DEFAULT_WINDOW_BYTES }),
@@ -98,7 +98,7 @@ export class Connection implements FrameHandler {
   /** Takes ownership of the chunk and returns its frame count. Throws ConnectionError, to be passed to `close()`. */
   receive(chunk: Buffer): number {
     if (this.isOver) return 0;
-    this.#watchdog.heard();
+    this.#watchdog.markActivity();
     const frames = this.#reader.read(chunk, this);
     if (this.#sender.waitingControlFrames > HTTP2_LIMITS.controlFrames) {
       throw new ConnectionError(ERROR.enhanceYourCalm, "The client does not read our control frames");
@@ -113,8 +113,8 @@ export class Connection implements FrameHandler {
   /** Advances time. Returns true if the next tick may be late. Throws ConnectionError, to be passed to `close()`. */
   tick(ms: number): boolean {
     if (this.#state === "greeting") {
-      this.#greetingMs += ms;
-      if (this.#greetingMs < HTTP2_LIMITS.handshakeMs) return false;
+      this.#handshakeMs += ms;
+      if (this.#handshakeMs < HTTP2_LIMITS.handshakeMs) return false;
       throw new ConnectionError(ERROR.none, "The client sent no settings");
     }
     this.#lastOldId = this.#lastStreamId;
@@ -122,7 +122,7 @@ export class Connection implements FrameHandler {
     const { unsentBytes } = this.#sender.streams;
     if (unsentBytes === 0) this.#sender.unblock();
     if (this.#watchdog.tick({ ms, unsentBytes })) this.#sender.send(PING);
-    return unsentBytes === 0 && this.isAtRest;
+    return unsentBytes === 0 && this.isIdle;
   }
 
   /** Graceful shutdown: asks open streams to end, and sends GOAWAY so the client knows which calls are safe to retry. */

@@ -20,18 +20,18 @@ export class HpackDecoder {
   readonly #table: Field[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;
-  #cache: { readonly packed: string; readonly block: HeaderBlock }[] | undefined;
+  #cache: { readonly encoded: string; readonly block: HeaderBlock }[] | undefined;
 
   /** Every block must be decoded, in order, even for a refused stream. Throws ConnectionError. */
   decode(span: Span): HeaderBlock {
     this.#cache ??= [];
     const cache = this.#cache;
-    for (const { packed, block } of cache) if (isSame(packed, span)) return block;
+    for (const { encoded, block } of cache) if (isSame(encoded, span)) return block;
     const block = sharedBlock(this.#fields(new BlockReader(span)));
     const isTableSame = this.#cache === cache;
     if (isTableSame && span.end - span.start <= CACHED_BLOCK_BYTES_MAX) {
       if (cache.length === CACHED_BLOCKS_MAX) cache.shift();
-      cache.push({ packed: span.bytes.toString("latin1", span.start, span.end), block });
+      cache.push({ encoded: span.bytes.toString("latin1", span.start, span.end), block });
     }
     return block;
   }
@@ -44,7 +44,7 @@ export class HpackDecoder {
     // RFC 7541 §4.2: a block may start with two size updates, the minimum since the last block and the final size.
     for (let count = 0; count < 2 && reader.hasMore && reader.first >> 5 === 1; count += 1) {
       this.#tableBytesMax = reader.integer(5);
-      if (this.#tableBytesMax > TABLE_BYTES_MAX) throw unreadable("its table is too large");
+      if (this.#tableBytesMax > TABLE_BYTES_MAX) throw compressionError("its table is too large");
       this.#tableChanged();
     }
     const fields: Field[] = [];
@@ -67,7 +67,7 @@ export class HpackDecoder {
   #field(reader: BlockReader): Field {
     const { first } = reader;
     if (first >= 0x80) return this.#lookUp(reader.integer(7));
-    if (first >> 5 === 1) throw unreadable("a table size is out of place");
+    if (first >> 5 === 1) throw compressionError("a table size is out of place");
     const isIndexed = first >= 0x40;
     const index = reader.integer(isIndexed ? 6 : 4);
     const field = sharedField(index === 0 ? reader.text() : this.#lookUp(index).name, reader.text());
@@ -82,7 +82,7 @@ export class HpackDecoder {
   #lookUp(index: number): Field {
     const age = index - STATIC_TABLE.length;
     const field = age > 0 ? this.#table[this.#table.length - age] : STATIC_TABLE[index - 1];
-    if (field === undefined) throw unreadable(`the table has no index ${index}`);
+    if (field === undefined) throw compressionError(`the table has no index ${index}`);
     return field;
   }
 
@@ -113,7 +113,7 @@ class BlockReader {
 
   /** Peeks at the next byte. */
   get first(): number {
-    if (!this.hasMore) throw unreadable("it ends in a field");
+    if (!this.hasMore) throw compressionError("it ends in a field");
     return this.#bytes[this.#at]!;
   }
 
@@ -128,7 +128,7 @@ class BlockReader {
       value += (byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
-    throw unreadable("a number is too long");
+    throw compressionError("a number is too long");
   }
 
   text(): string {
@@ -136,7 +136,7 @@ class BlockReader {
     const length = this.integer(7);
     const start = this.#at;
     const end = start + length;
-    if (end > this.#end) throw unreadable("it ends in a text");
+    if (end > this.#end) throw compressionError("it ends in a text");
     this.#at = end;
     return isHuffman
       ? decodeHuffman({ bytes: this.#bytes, start, end })
@@ -144,9 +144,10 @@ class BlockReader {
   }
 }
 
-function isSame(packed: string, { bytes, start, end }: Span): boolean {
-  if (packed.length !== end - start) return false;
-  for (let at = 0; at < packed.length; at += 1) if (packed.charCodeAt(at) !== bytes[start + at]) return false;
+function isSame(encoded: string, { bytes, start, end }: Span): boolean {
+  if (encoded.length !== end - start) return false;
+  for (let at = 0; at < encoded.length; at += 1)
+    if (encoded.charCodeAt(at) !== bytes[start + at]) return false;
   return true;
 }
 
@@ -155,6 +156,6 @@ function sizeOf({ name, value }: Field): number {
   return name.length + value.length + 32;
 }
 
-function unreadable(why: string): ConnectionError {
+function compressionError(why: string): ConnectionError {
   return new ConnectionError(ERROR.compression, `Cannot unpack a header block: ${why}`);
 }

@@ -6,7 +6,7 @@ import { HTTP2_LIMITS } from "./http2-limits.ts";
 const TICK_MS_MAX = 1_000;
 const TICK_MS_MIN = 50;
 /** An idle connection gets up to this many ticks as one. Ticking 10,000 every second would cost 1% of a core. */
-const RESTING_TICKS_MAX = 60;
+const IDLE_TICKS_MAX = 60;
 /** A keepalive ping may be late by this fraction of its interval. */
 const PING_LATENESS = 0.05;
 
@@ -15,7 +15,7 @@ export class Http2Server implements SocketOwner {
   readonly options: SocketOwner["options"];
   readonly #clients = new Set<ClientSocket>();
   /** The clients that get every tick. */
-  readonly #awake = new Set<ClientSocket>();
+  readonly #active = new Set<ClientSocket>();
   readonly #writer = new FrameWriter();
   readonly #scheduled: ClientSocket[] = [];
   readonly #soon = new Set<ClientSocket>();
@@ -29,7 +29,7 @@ export class Http2Server implements SocketOwner {
   accept(socket: Duplex, client: Client): void {
     const accepted = new ClientSocket(socket, client, this);
     this.#clients.add(accepted);
-    this.#awake.add(accepted);
+    this.#active.add(accepted);
     this.#ticker ??= this.#startTicks();
   }
 
@@ -53,12 +53,12 @@ export class Http2Server implements SocketOwner {
     this.#soon.add(client);
   }
 
-  keepAwake(client: ClientSocket): void {
-    if (this.#clients.has(client)) this.#awake.add(client);
+  markActive(client: ClientSocket): void {
+    if (this.#clients.has(client)) this.#active.add(client);
   }
 
   forget(client: ClientSocket): void {
-    this.#awake.delete(client);
+    this.#active.delete(client);
     this.#clients.delete(client);
     if (this.#clients.size > 0) return;
     clearInterval(this.#ticker);
@@ -81,13 +81,13 @@ export class Http2Server implements SocketOwner {
     const wantedMs = intervalMs > 0 ? Math.min(intervalMs, timeoutMs, TICK_MS_MAX) : TICK_MS_MAX;
     const ms = Math.max(TICK_MS_MIN, wantedMs);
     const latenessMs = intervalMs > 0 ? intervalMs * PING_LATENESS : Number.POSITIVE_INFINITY;
-    const restingTicks = Math.min(RESTING_TICKS_MAX, Math.ceil(latenessMs / ms));
+    const idleTicks = Math.min(IDLE_TICKS_MAX, Math.ceil(latenessMs / ms));
     let ticks = 0;
     return setInterval(() => {
       ticks += 1;
-      const resting = ticks % restingTicks === 0 ? this.#clients.difference(this.#awake) : [];
-      for (const client of this.#awake) if (client.tick(ms)) this.#awake.delete(client);
-      for (const client of resting) if (!client.tick(restingTicks * ms)) this.keepAwake(client);
+      const idle = ticks % idleTicks === 0 ? this.#clients.difference(this.#active) : [];
+      for (const client of this.#active) if (client.tick(ms)) this.#active.delete(client);
+      for (const client of idle) if (!client.tick(idleTicks * ms)) this.markActive(client);
     }, ms);
   }
 }

@@ -39,13 +39,13 @@ export function decodeHuffman({ bytes, start, end }: Span): string {
 function codeRanges(): { readonly ends: Int32Array; readonly shifts: Int32Array } {
   const ends = new Int32Array(BITS_MAX + 1);
   const shifts = new Int32Array(BITS_MAX + 1);
-  let place = 0;
+  let index = 0;
   for (let bits = 1; bits <= BITS_MAX; bits += 1) {
     const first = 2 * ends[bits - 1]!;
     const count = HUFFMAN_BITS.filter((length) => length === bits).length;
     ends[bits] = first + count;
-    shifts[bits] = place - first;
-    place += count;
+    shifts[bits] = index - first;
+    index += count;
   }
   return { ends, shifts };
 }

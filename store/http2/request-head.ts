@@ -42,9 +42,9 @@ export function headerBlockOf(fields: readonly Field[]): HeaderBlock {
   for (const { name, value, isValid } of fields) {
     if (!isValid) return MALFORMED;
     if (name[0] === ":") {
-      const place = PSEUDO_NAMES.indexOf(name);
-      if (place === -1 || pseudo[place] !== undefined || headers.size > 0) return MALFORMED;
-      pseudo[place] = value;
+      const index = PSEUDO_NAMES.indexOf(name);
+      if (index === -1 || pseudo[index] !== undefined || headers.size > 0) return MALFORMED;
+      pseudo[index] = value;
     } else if (!headers.has(name)) headers.set(name, value);
   }
   if (pseudo.every((value) => value === undefined)) return { kind: "trailers" };

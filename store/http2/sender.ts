@@ -144,7 +144,7 @@ export class Sender implements StreamOwner {
       for (const stream of this.#starved) {
         if (this.#window === 0 || isFull(writer)) break;
         this.#starved.delete(stream);
-        frames += this.#takeTurn(stream, writer);
+        frames += this.#writeStream(stream, writer);
       }
       if (this.#starved.size === 0) this.#starved = undefined;
     }
@@ -164,7 +164,7 @@ export class Sender implements StreamOwner {
       if (isFull(writer)) break;
       taken += 1;
       stream.isReady = false;
-      if (!stream.isClosed) frames += this.#takeTurn(stream, writer);
+      if (!stream.isClosed) frames += this.#writeStream(stream, writer);
     }
     if (taken < round.length) this.#ready = round.slice(taken).concat(this.#ready ?? []);
     return frames;
@@ -180,7 +180,7 @@ export class Sender implements StreamOwner {
   }
 
   /** Returns the number of DATA frames. */
-  #takeTurn(stream: Stream, writer: FrameWriter): number {
+  #writeStream(stream: Stream, writer: FrameWriter): number {
     if (stream.head !== undefined) this.#writeHeaders(stream, stream.head, 0, writer);
     stream.head = undefined;
     const length = Math.max(
@@ -196,11 +196,11 @@ export class Sender implements StreamOwner {
       this.#hasDataSincePing = true;
     }
     if (isLast) this.#finish(stream, writer);
-    else this.#awaitTurn(stream);
+    else this.#requeue(stream);
     return length > 0 ? 1 : 0;
   }
 
-  #awaitTurn(stream: Stream): void {
+  #requeue(stream: Stream): void {
     this.#isBlocked ||= stream.unsentBytes > 0;
     if (stream.unsentBytes === 0) {
       stream.body = undefined;

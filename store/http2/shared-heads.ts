@@ -26,7 +26,7 @@ let nextNumber = 0;
 /** Like `checkedField()`, but interns common headers across connections. */
 export function sharedField(name: string, value: string): Field {
   if (value.length > VALUE_BYTES_MAX || !SHARED_NAMES.has(name)) return checkedField(name, value);
-  return kept(fields, `${name} ${value}`, () => {
+  return intern(fields, `${name} ${value}`, () => {
     const field = checkedField(name, value);
     numbers.set(field, nextNumber++);
     return field;
@@ -37,10 +37,10 @@ export function sharedField(name: string, value: string): Field {
 export function sharedBlock(list: readonly Field[]): HeaderBlock {
   if (list.length > SHARED_NAMES.size || !list.every((field) => numbers.has(field)))
     return headerBlockOf(list);
-  return kept(blocks, list.map((field) => numbers.get(field)).join(), () => headerBlockOf(list));
+  return intern(blocks, list.map((field) => numbers.get(field)).join(), () => headerBlockOf(list));
 }
 
-function kept<T>(table: Map<string, T>, key: string, make: () => T): T {
+function intern<T>(table: Map<string, T>, key: string, make: () => T): T {
   const known = table.get(key);
   if (known !== undefined) return known;
   if (table.size === SHARED_MAX) table.clear();

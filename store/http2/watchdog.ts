@@ -15,7 +15,7 @@ export interface Keepalive {
 export class Watchdog {
   readonly #keepalive: Keepalive;
   #budget: number = HTTP2_LIMITS.wastedFrames;
-  #wasHeard = false;
+  #hadActivity = false;
   #silentMs = 0;
   #sincePingMs: number | undefined;
   #stalledMs = 0;
@@ -31,13 +31,13 @@ export class Watchdog {
   }
 
   /** True if no ping is outstanding, the client isn't stalled, and its flood budget is nearly full. */
-  get isAtRest(): boolean {
-    const isRich = this.#budget > HTTP2_LIMITS.wastedFrames - HTTP2_LIMITS.wastedFramesPerSecond;
-    return isRich && this.#sincePingMs === undefined && !this.isStalled;
+  get isIdle(): boolean {
+    const hasBudget = this.#budget > HTTP2_LIMITS.wastedFrames - HTTP2_LIMITS.wastedFramesPerSecond;
+    return hasBudget && this.#sincePingMs === undefined && !this.isStalled;
   }
 
-  heard(): void {
-    this.#wasHeard = true;
+  markActivity(): void {
+    this.#hadActivity = true;
   }
 
   sent(dataFrames: number): void {
@@ -70,8 +70,8 @@ export class Watchdog {
   }
 
   #isPingDue(ms: number): boolean {
-    if (this.#wasHeard) {
-      this.#wasHeard = false;
+    if (this.#hadActivity) {
+      this.#hadActivity = false;
       this.#silentMs = 0;
       this.#sincePingMs = undefined;
       return false;

@@ -54,9 +54,9 @@ async function discover(
   // systemResolveSrv drops priority and weight, which the gateway needs.
   const resolve = async (name: string) =>
     (await resolver.resolveSrv(name)).flatMap((record) => {
-      const place = { host: record.name.replace(/\.$/, ""), port: record.port };
-      ranks.set(hostPortText(place), record);
-      return place.host === "" ? [] : [place];
+      const hostPort = { host: record.name.replace(/\.$/, ""), port: record.port };
+      ranks.set(hostPortText(hostPort), record);
+      return hostPort.host === "" ? [] : [hostPort];
     });
   const urls = await clientEndpointsBySrv({ domain, serviceName, resolve }).catch((cause: unknown) => {
     throw new CodedError("EDNS", `Cannot use --discovery-srv ${domain}: ${errorMessage(cause)}`, { cause });
@@ -87,9 +87,10 @@ export async function isOwn({ address }: Endpoint, own: ProxyAddress): Promise<b
     const owned = await addressesOf(own.host);
     return addresses.some((one) => owned.includes(one) || ALL_ADDRESSES.includes(one));
   }
-  const cards = interfaces();
+  const localInterfaces = interfaces();
   return addresses.some(
-    (one) => isLoopback(one) || ALL_ADDRESSES.includes(one) || cards.some((card) => card.address === one),
+    (one) =>
+      isLoopback(one) || ALL_ADDRESSES.includes(one) || localInterfaces.some((card) => card.address === one),
   );
 }
 

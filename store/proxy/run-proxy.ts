@@ -28,12 +28,10 @@ export async function runProxy(
   const logger = createLogger({ name: `logstore ${kind}`, level: isDebug ? "debug" : "info" });
   for (const { message, names } of warnings) logger.warn({ names }, message);
   const stop = hooks.stopRequest(logger);
-  const world = { logger, clock: systemClock, random: systemRandom };
+  const deps = { logger, clock: systemClock, random: systemRandom };
   try {
     await using proxy =
-      settings.kind === "gateway"
-        ? await Gateway.open(settings, world)
-        : await GrpcProxy.open(settings, world);
+      settings.kind === "gateway" ? await Gateway.open(settings, deps) : await GrpcProxy.open(settings, deps);
     logger.info(await proxy.listen(), "ready to proxy client requests");
     using systemd = await openNotifier(process.env, logger);
     systemd.ready(() => "serving");

@@ -6,7 +6,7 @@ import type { Logger } from "../../base/log/logger.ts";
 import { LogRateLimiter } from "../../base/log/rate-limiter.ts";
 import type { CredentialFiles, Credentials } from "./credentials.ts";
 import { tlsFailureText } from "./handshake-errors.ts";
-import { addressRefusalOf, otherSideOf, refusalOf } from "./remote-certificate.ts";
+import { addressRefusalOf, refusalOf, remoteCertificateOf } from "./remote-certificate.ts";
 import type { Revocations } from "./revocations.ts";
 import type { OnConnection, TlsAcceptor } from "./types.ts";
 
@@ -48,16 +48,16 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     const isLocal = socket.remotePort === undefined;
     const key = isLocal ? String(this.#localSockets++) : keyOf(socket);
     const handshake = { socket, onSecure };
-    const isUnderWay = () => this.#handshakes.get(key) === handshake;
+    const isPending = () => this.#handshakes.get(key) === handshake;
     const timer = setTimeout(() => {
-      if (isUnderWay())
+      if (isPending())
         this.#refuse(socket, { kind: "late", reason: `no handshake within ${HANDSHAKE_MS} ms` });
     }, HANDSHAKE_MS);
     this.#handshakes.set(key, handshake);
     socket.on("error", () => socket.destroy());
     socket.once("close", () => {
       clearTimeout(timer);
-      if (isUnderWay()) this.#handshakes.delete(key);
+      if (isPending()) this.#handshakes.delete(key);
     });
     void this.#options.files.current().then((credentials) => {
       if (socket.destroyed) return;
@@ -96,18 +96,21 @@ export class NodeTlsAcceptor implements TlsAcceptor {
     const { files, revocations } = this.#options;
     const { settings } = files;
     socket.on("error", () => socket.destroy());
-    const other = otherSideOf(socket);
-    let reason = other && refusalOf(other, settings, revoked);
-    if (other !== undefined && settings.checksAddress && socket.remoteAddress !== undefined)
-      reason ??= await addressRefusalOf(other, socket.remoteAddress);
+    const remote = remoteCertificateOf(socket);
+    let reason = remote && refusalOf(remote, settings, revoked);
+    if (remote !== undefined && settings.checksAddress && socket.remoteAddress !== undefined)
+      reason ??= await addressRefusalOf(remote, socket.remoteAddress);
     const handshake = this.#handshakes.get(key);
     if (reason !== undefined) this.#refuse(socket, { kind: "certificate", reason });
     else if (handshake === undefined || socket.destroyed) socket.destroy();
     else {
       this.#handshakes.delete(key);
-      if (other !== undefined)
-        revocations.watch(socket, { serials: other.serials, onRevoked: () => this.#refuse(socket, REVOKED) });
-      handshake.onSecure(socket, settings.namesUser && socket.authorized ? other?.commonName : undefined);
+      if (remote !== undefined)
+        revocations.watch(socket, {
+          serials: remote.serials,
+          onRevoked: () => this.#refuse(socket, REVOKED),
+        });
+      handshake.onSecure(socket, settings.namesUser && socket.authorized ? remote?.commonName : undefined);
     }
   }
 

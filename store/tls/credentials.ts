@@ -9,7 +9,7 @@ import { readNamedTlsFiles, readTlsFiles } from "../../base/net/tls-files.ts";
 import type { KeyPairPaths, NamedPath, TlsSettings } from "../../base/net/tls-settings.ts";
 
 /** After these errors, the files are reloaded even if they haven't changed. */
-const PASSING_FAULTS = ["EMFILE", "ENFILE", "ENOMEM", "EIO", "ESTALE"];
+const TRANSIENT_ERRORS = ["EMFILE", "ENFILE", "ENOMEM", "EIO", "ESTALE"];
 const RETRY_MS = 5_000;
 
 interface Options {
@@ -58,19 +58,19 @@ export class CredentialFiles {
     if (stamp !== this.#stamp || this.#clock.monotonicMs() >= this.#retryAtMs) {
       this.#stamp = stamp;
       this.#retryAtMs = Number.POSITIVE_INFINITY;
-      this.#current = this.#current.then((last) => this.#readAgain(last));
+      this.#current = this.#current.then((last) => this.#reload(last));
     }
     return this.#current;
   }
 
-  async #readAgain(last: Credentials): Promise<Credentials> {
+  async #reload(last: Credentials): Promise<Credentials> {
     try {
       const credentials = await readCredentials(this.settings);
       this.#logger.info({ certificate: this.settings.own?.cert.path }, "changed TLS files are in use");
       return credentials;
     } catch (error) {
       const code = error instanceof Error ? errorCode(error.cause) : undefined;
-      if (PASSING_FAULTS.includes(code ?? "")) this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
+      if (TRANSIENT_ERRORS.includes(code ?? "")) this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
       this.#logger.error(
         { reason: errorMessage(error) },
         "changed TLS files cannot be used; the earlier ones stay",
@@ -91,10 +91,10 @@ function stampOf({ own, dialing, ca: authorities, crl: revoked }: TlsSettings): 
 
 async function readCredentials(settings: TlsSettings): Promise<Credentials> {
   const { own, dialing, ca: authorities, crl: revoked, minVersion, maxVersion, ciphers } = settings;
-  const needsAuthorities = settings.requiresCertificate || settings.selfSigned === undefined;
-  const readAuthorities = needsAuthorities ? readTlsFiles : readNamedTlsFiles;
+  const needsCa = settings.requiresCertificate || settings.selfSigned === undefined;
+  const readCa = needsCa ? readTlsFiles : readNamedTlsFiles;
   const common = {
-    ...(await readAuthorities({ ca: authorities?.path }, ({ cause }) => unusable(authorities, cause))),
+    ...(await readCa({ ca: authorities?.path }, ({ cause }) => unusable(authorities, cause))),
     minVersion,
     maxVersion,
     ...(ciphers !== undefined && { ciphers }),

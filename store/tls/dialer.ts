@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { startTls } from "../../base/net/tls-client.ts";
 import type { CredentialFiles } from "./credentials.ts";
 import { tlsFailureText } from "./handshake-errors.ts";
-import { otherSideOf, refusalOf } from "./remote-certificate.ts";
+import { refusalOf, remoteCertificateOf } from "./remote-certificate.ts";
 import type { Revocations } from "./revocations.ts";
 import type { TlsDialer } from "./types.ts";
 
@@ -32,14 +32,14 @@ async function secure(plain: Socket, { files, revocations, host, signal }: Diali
     const reason = tlsFailureText(error)?.reason ?? "it has closed the connection during the TLS handshake";
     throw new Error(reason, { cause: error });
   });
-  const other = otherSideOf(socket);
-  const refusal = other && refusalOf(other, files.settings, revoked);
+  const remote = remoteCertificateOf(socket);
+  const refusal = remote && refusalOf(remote, files.settings, revoked);
   if (refusal !== undefined) {
     socket.destroy();
     throw new Error(refusal);
   }
   // This connection carries the Raft log, so close it on revocation. The next dial fails and reports why.
-  if (other !== undefined)
-    revocations.watch(socket, { serials: other.serials, onRevoked: () => socket.destroy() });
+  if (remote !== undefined)
+    revocations.watch(socket, { serials: remote.serials, onRevoked: () => socket.destroy() });
   return socket;
 }

@@ -3,7 +3,7 @@ import { errorCode, errorMessage } from "../../base/errors.ts";
 import { isOwnCertificateRejected } from "../../base/net/tls-errors.ts";
 
 const PLAIN = "it speaks without TLS; its URL must begin with https://";
-const FOREIGN = "no trusted authority has signed its certificate";
+const UNKNOWN_CA = "no trusted authority has signed its certificate";
 const DISTRUSTED = "it does not trust the certificate of this member";
 
 /** By OpenSSL error code. */
@@ -19,11 +19,11 @@ const REASONS: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: "its certificate is not valid yet; compare the clocks",
   INVALID_PURPOSE:
     "its certificate is not meant for this; a member needs the usages serverAuth and clientAuth",
-  CERT_SIGNATURE_FAILURE: FOREIGN,
-  DEPTH_ZERO_SELF_SIGNED_CERT: FOREIGN,
-  SELF_SIGNED_CERT_IN_CHAIN: FOREIGN,
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: FOREIGN,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: FOREIGN,
+  CERT_SIGNATURE_FAILURE: UNKNOWN_CA,
+  DEPTH_ZERO_SELF_SIGNED_CERT: UNKNOWN_CA,
+  SELF_SIGNED_CERT_IN_CHAIN: UNKNOWN_CA,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNKNOWN_CA,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNKNOWN_CA,
 };
 
 /** Explains a handshake failure in a clause. `kind` is a short code. Undefined if the peer just disconnected. */

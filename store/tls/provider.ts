@@ -9,17 +9,17 @@ import { ensureSelfSigned } from "./self-signed.ts";
 import type { TlsAcceptor, TlsDialer } from "./types.ts";
 
 /** TLS for either client or peer connections. */
-export interface TlsSide {
+export interface TlsProvider {
   readonly dialer: TlsDialer;
   /** Creates the acceptor for one listener, which must close it. `protocols` are for ALPN. */
   acceptor(protocols: readonly string[]): TlsAcceptor;
 }
 
 /** Loads the files eagerly, so that a bad one fails startup. Throws CodedError ETLS. */
-export async function openTlsSide(
+export async function openTlsProvider(
   settings: TlsSettings,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-): Promise<TlsSide> {
+): Promise<TlsProvider> {
   await ensureSelfSigned(settings, clock.wallMs());
   const files = await CredentialFiles.open(settings, { clock, logger });
   const revocations = new Revocations(files);

@@ -8,7 +8,7 @@ import type { TlsSettings } from "../../base/net/tls-settings.ts";
 const HOST_RULES = { subject: "never", partialWildcards: false } as const;
 
 /** The certificate that the remote end presented. */
-export interface OtherSide {
+export interface RemoteCertificate {
   readonly certificate: X509Certificate;
   readonly commonName: string | undefined;
   /** Serial numbers of the certificate and its intermediate CAs. */
@@ -16,25 +16,25 @@ export interface OtherSide {
 }
 
 /** Undefined if no certificate was presented. */
-export function otherSideOf(socket: TLSSocket): OtherSide | undefined {
-  const shown = socket.getPeerCertificate(true);
-  if (shown?.raw === undefined) return undefined;
+export function remoteCertificateOf(socket: TLSSocket): RemoteCertificate | undefined {
+  const presented = socket.getPeerCertificate(true);
+  if (presented?.raw === undefined) return undefined;
   const chain = new Set<DetailedPeerCertificate>();
   // A root is its own issuer.
-  for (let one = shown; one !== undefined && !chain.has(one); one = one.issuerCertificate) chain.add(one);
+  for (let one = presented; one !== undefined && !chain.has(one); one = one.issuerCertificate) chain.add(one);
   // Skip the root: a CRL can't revoke it, and its serial often recurs among the certificates it issued.
-  const revocable = [...chain].filter((one) => one === shown || one.issuerCertificate !== one);
+  const revocable = [...chain].filter((one) => one === presented || one.issuerCertificate !== one);
   return {
-    certificate: new X509Certificate(shown.raw),
+    certificate: new X509Certificate(presented.raw),
     // If there are several, Go uses the last.
-    commonName: [shown.subject?.CN].flat().at(-1),
+    commonName: [presented.subject?.CN].flat().at(-1),
     serials: revocable.map(({ serialNumber }) => BigInt(`0x${serialNumber.replace("-", "")}`)),
   };
 }
 
 /** Checks a CA-signed certificate against the CRL and the allowed names. Returns the reason for a rejection, if any. */
 export function refusalOf(
-  { certificate, commonName, serials }: OtherSide,
+  { certificate, commonName, serials }: RemoteCertificate,
   { allowedNames, allowedHosts }: TlsSettings,
   revoked: ReadonlySet<bigint>,
 ): string | undefined {
@@ -49,7 +49,7 @@ export function refusalOf(
 
 /** Checks the SANs against the remote address (etcd checkCertSAN). Passes without SANs. Returns the reason, if any. */
 export async function addressRefusalOf(
-  { certificate }: OtherSide,
+  { certificate }: RemoteCertificate,
   remote: string,
 ): Promise<string | undefined> {
   const address = remote.replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*/, "");

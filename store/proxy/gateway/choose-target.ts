@@ -12,12 +12,12 @@ const LEAST_WEIGHT = 0.01;
  */
 export function chooseTarget<Target extends Ranked>(
   targets: readonly Target[],
-  { turn, chance }: { readonly turn: number; readonly chance: number },
+  { sequence, random }: { readonly sequence: number; readonly random: number },
 ): Target | undefined {
   const priority = Math.min(...targets.map((target) => target.priority));
   const best = targets.filter((target) => target.priority === priority);
-  if (best.every(({ weight }) => weight === 0)) return best[turn % best.length];
-  let left = chance * best.reduce((sum, { weight }) => sum + (weight || LEAST_WEIGHT), 0);
+  if (best.every(({ weight }) => weight === 0)) return best[sequence % best.length];
+  let left = random * best.reduce((sum, { weight }) => sum + (weight || LEAST_WEIGHT), 0);
   for (const target of best) {
     left -= target.weight || LEAST_WEIGHT;
     if (left < 0) return target;

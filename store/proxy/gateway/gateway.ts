@@ -8,7 +8,7 @@ import type { GatewaySettings } from "../../../conf/store/proxy-settings.ts";
 import { bind } from "../../server/transport/client-listeners.ts";
 import { ClientPorts } from "../../server/transport/client-ports.ts";
 import { CredentialFiles } from "../../tls/credentials.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { dial } from "../dial.ts";
 import { findMembers, type Target } from "../find-members.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
@@ -17,31 +17,31 @@ import { chooseTarget } from "./choose-target.ts";
 /** `logstore gateway start`: a TCP proxy that pipes each client connection to a member. */
 export class Gateway implements AsyncDisposable {
   readonly #settings: GatewaySettings;
-  readonly #world: World;
+  readonly #deps: ProxyDeps;
   readonly #targets: readonly Target[];
   readonly #ports: ClientPorts;
   readonly #logLimits: LogRateLimiter;
   readonly #failedAtMs = new Map<Target, number>();
   readonly #sockets = new Set<Socket>();
   readonly #closing = new AbortController();
-  #turn = 0;
+  #sequence = 0;
 
-  private constructor(settings: GatewaySettings, targets: readonly Target[], world: World) {
+  private constructor(settings: GatewaySettings, targets: readonly Target[], deps: ProxyDeps) {
     this.#settings = settings;
-    this.#world = world;
+    this.#deps = deps;
     this.#targets = targets;
-    this.#ports = new ClientPorts((socket) => void this.#serve(socket), world.logger);
-    this.#logLimits = new LogRateLimiter({ clock: world.clock, intervalMs: PROXY_LIMITS.logEveryMs });
+    this.#ports = new ClientPorts((socket) => void this.#serve(socket), deps.logger);
+    this.#logLimits = new LogRateLimiter({ clock: deps.clock, intervalMs: PROXY_LIMITS.logEveryMs });
     // Every pending dial adds a listener.
     setMaxListeners(0, this.#closing.signal);
   }
 
   /** Throws CodedError. */
-  static async open(settings: GatewaySettings, world: World): Promise<Gateway> {
+  static async open(settings: GatewaySettings, deps: ProxyDeps): Promise<Gateway> {
     const { memberTls, srv } = settings;
-    const files = srv && memberTls && (await CredentialFiles.open(memberTls, world));
+    const files = srv && memberTls && (await CredentialFiles.open(memberTls, deps));
     const check = files && ((target: Target) => checkCertificate(target, files, srv.domain));
-    return new Gateway(settings, await findMembers(settings, { logger: world.logger, check }), world);
+    return new Gateway(settings, await findMembers(settings, { logger: deps.logger, check }), deps);
   }
 
   /** Resolves with log fields. Throws CodedError ELISTEN. */
@@ -59,9 +59,9 @@ export class Gateway implements AsyncDisposable {
   }
 
   async #serve(client: Socket): Promise<void> {
-    this.#keep(client);
+    this.#track(client);
     const member = await this.#connect(client);
-    if (member !== undefined) this.#keep(member);
+    if (member !== undefined) this.#track(member);
     if (member === undefined || client.destroyed) {
       client.destroy();
       member?.destroy();
@@ -77,7 +77,7 @@ export class Gateway implements AsyncDisposable {
     }
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.add(socket);
     // A client may half-close and still wait for the response.
     socket.allowHalfOpen = true;
@@ -87,14 +87,14 @@ export class Gateway implements AsyncDisposable {
 
   /** Tries each member once, with recently failed members as a last resort. */
   async #connect(client: Socket): Promise<Socket | undefined> {
-    const { clock, random, logger } = this.#world;
+    const { clock, random, logger } = this.#deps;
     const { signal } = this.#closing;
     const untried = new Set(this.#targets);
     while (!client.destroyed) {
       const sinceMs = clock.monotonicMs() - this.#settings.retryDelayMs;
-      const rested = [...untried].filter((one) => (this.#failedAtMs.get(one) ?? sinceMs) <= sinceMs);
-      const choice = { turn: this.#turn++, chance: random.next() };
-      const target = chooseTarget(rested.length > 0 ? rested : [...untried], choice);
+      const available = [...untried].filter((one) => (this.#failedAtMs.get(one) ?? sinceMs) <= sinceMs);
+      const choice = { turn: this.#sequence++, chance: random.next() };
+      const target = chooseTarget(available.length > 0 ? available : [...untried], choice);
       if (target === undefined) break;
       untried.delete(target);
       // Let only one client probe a failed member. The others keep avoiding it.
@@ -119,8 +119,8 @@ async function checkCertificate(target: Target, files: CredentialFiles, domain: 
     signal: new AbortController().signal,
     tls: {
       secureContext: (await files.current()).dialing,
-      checkServerIdentity: (host, shown) =>
-        checkServerIdentity(domain, shown) && checkServerIdentity(host, shown),
+      checkServerIdentity: (host, certificate) =>
+        checkServerIdentity(domain, certificate) && checkServerIdentity(host, certificate),
     },
   });
   socket.destroy();

@@ -15,7 +15,7 @@ import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { requiresLeader } from "./login.ts";
 import { tooLarge, unavailable } from "./member-call.ts";
 import type { SharedWatches, WatchClient } from "./shared-watches.ts";
-import { type Feed, NO_WATCH_ID, revisionOf, type Subscriber } from "./watch-broadcasts.ts";
+import { type Broadcast, NO_WATCH_ID, revisionOf, type Subscriber } from "./watch-broadcasts.ts";
 
 export interface ClientWatchOptions {
   readonly responseBytesMax: number;
@@ -24,7 +24,7 @@ export interface ClientWatchOptions {
   /** Called when a watcher is paused because its client is slow. */
   readonly onSlow: () => void;
   /** Called when the stream ends. */
-  readonly onLeft: () => void;
+  readonly onClosed: () => void;
 }
 
 interface Watch extends Subscriber {
@@ -46,7 +46,7 @@ export class ClientWatches implements WatchClient {
   readonly #ended = new AbortController();
   readonly #watches = new Map<number, Watch>();
   /** Watches unsubscribed while the queue is full. They resume from the member's history, so we buffer nothing. */
-  readonly #setAside = new Set<Watch>();
+  readonly #paused = new Set<Watch>();
   /** One create at a time, because clients match create responses by order. */
   #creating: { readonly watch: Watch; readonly done: () => void } | undefined;
   #nextId = 0;
@@ -89,12 +89,12 @@ export class ClientWatches implements WatchClient {
     if (this.#ended.signal.aborted) return;
     this.#ended.abort(error);
     this.#queue.discard();
-    for (const watch of this.#watches.values()) this.#shared.feeds.remove(watch);
-    if (this.#creating !== undefined) this.#shared.feeds.remove(this.#creating.watch);
+    for (const watch of this.#watches.values()) this.#shared.broadcasts.remove(watch);
+    if (this.#creating !== undefined) this.#shared.broadcasts.remove(this.#creating.watch);
     this.#creating?.done();
-    this.#setAside.clear();
+    this.#paused.clear();
     this.#shared.leave(this);
-    this.#options.onLeft();
+    this.#options.onClosed();
   }
 
   sendProgress(response: WatchResponse): boolean {
@@ -102,7 +102,7 @@ export class ClientWatches implements WatchClient {
       return false;
     for (const watch of this.#watches.values()) {
       // After a reconnect the client would resume from this revision, even for a watch that starts later.
-      if (!this.#shared.feeds.isCovered(watch) || watch.next > revisionOf(response) + 1) return false;
+      if (!this.#shared.broadcasts.isCovered(watch) || watch.next > revisionOf(response) + 1) return false;
     }
     if (this.#watches.size > 0) this.#send(response);
     return true;
@@ -134,7 +134,7 @@ export class ClientWatches implements WatchClient {
       },
       id: undefined,
       next: request.startRevision,
-      feed: undefined,
+      broadcast: undefined,
       onCreated: (response) => this.#created(watch, response),
       onEvents: (pieces) => this.#sendEvents(watch, pieces),
       onProgress: (response) => {
@@ -185,15 +185,15 @@ export class ClientWatches implements WatchClient {
     const watch = this.#watches.get(watchId);
     if (watch === undefined) return;
     this.#watches.delete(watchId);
-    this.#setAside.delete(watch);
-    this.#shared.feeds.remove(watch);
+    this.#paused.delete(watch);
+    this.#shared.broadcasts.remove(watch);
     this.#notify({ watchId, canceled: true });
   }
 
   #sendEvents(watch: Watch, pieces: readonly WatchResponse[]): void {
     if (this.#queue.isFull) {
-      this.#shared.feeds.remove(watch);
-      this.#setAside.add(watch);
+      this.#shared.broadcasts.remove(watch);
+      this.#paused.add(watch);
       this.#options.onSlow();
       return;
     }
@@ -205,13 +205,13 @@ export class ClientWatches implements WatchClient {
         : piece.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= next);
       if (events.length === 0 && piece.fragment) continue;
       this.#send({ ...piece, watchId, events }, piece);
-      if (!isFirstOf(watch.feed, watch)) this.#options.onEventsShared(events.length);
+      if (!isFirstOf(watch.broadcast, watch)) this.#options.onEventsShared(events.length);
     }
   }
 
   #resume(): void {
-    for (const watch of this.#setAside) this.#shared.add(watch);
-    this.#setAside.clear();
+    for (const watch of this.#paused) this.#shared.add(watch);
+    this.#paused.clear();
   }
 
   #notify(fields: Partial<WatchResponse>): void {
@@ -227,8 +227,8 @@ export class ClientWatches implements WatchClient {
   }
 }
 
-function isFirstOf(feed: Feed | undefined, watch: Watch): boolean {
-  return feed?.subscribers.values().next().value === watch;
+function isFirstOf(broadcast: Broadcast | undefined, watch: Watch): boolean {
+  return broadcast?.subscribers.values().next().value === watch;
 }
 
 function bytesOf({ events }: WatchResponse): number {

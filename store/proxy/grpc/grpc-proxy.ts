@@ -9,13 +9,13 @@ import { bind } from "../../server/transport/client-listeners.ts";
 import { OwnAdapter } from "../../server/transport/grpc/own-adapter.ts";
 import type { GrpcAdapterOptions } from "../../server/transport/grpc-adapter.ts";
 import { CredentialFiles } from "../../tls/credentials.ts";
-import { openTlsSide, type TlsSide } from "../../tls/provider.ts";
-import type { World } from "../deps.ts";
+import { openTlsProvider, type TlsProvider } from "../../tls/provider.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { dial } from "../dial.ts";
 import { findMembers } from "../find-members.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { LeaseProxy } from "./lease-proxy.ts";
-import { Members } from "./member-pool.ts";
+import { MemberPool } from "./member-pool.ts";
 import { Namespace } from "./namespace.ts";
 import { orderedReads } from "./ordered-reads.ts";
 import { type PassOptions, passThrough } from "./pass-through.ts";
@@ -30,7 +30,7 @@ import { WatchProxy } from "./watch-proxy.ts";
 interface Parts {
   readonly endpoints: readonly Endpoint[];
   readonly memberFiles: CredentialFiles;
-  readonly clientTls: TlsSide | undefined;
+  readonly clientTls: TlsProvider | undefined;
 }
 
 /** The defaults of etcd's client when a flag is 0. */
@@ -42,44 +42,44 @@ const METHOD_PATH = /^\/\w+(?:\.\w+)+\/\w+$/;
 /** `logstore grpc-proxy start`: wires up the gRPC proxy. */
 export class GrpcProxy implements AsyncDisposable {
   readonly #settings: GrpcProxySettings;
-  readonly #world: World;
+  readonly #deps: ProxyDeps;
   readonly #parts: Parts;
-  readonly #members: Members;
+  readonly #members: MemberPool;
   readonly #leases: LeaseProxy;
   readonly #metrics = new ProxyMetrics();
   readonly #clientPort: OwnAdapter;
   readonly #metricsPort: OwnAdapter;
   readonly #closing = new AbortController();
-  readonly #chores: Promise<void>[] = [];
+  readonly #backgroundTasks: Promise<void>[] = [];
 
-  private constructor(settings: GrpcProxySettings, parts: Parts, world: World) {
+  private constructor(settings: GrpcProxySettings, parts: Parts, deps: ProxyDeps) {
     const { flags } = settings;
     this.#settings = settings;
     this.#parts = parts;
-    this.#world = world;
-    this.#members = new Members({
-      ...world,
+    this.#deps = deps;
+    this.#members = new MemberPool({
+      ...deps,
       endpoints: parts.endpoints,
       dial: this.#dialer("h2"),
       namespace: flags.namespace === "" ? undefined : new Namespace(flags.namespace),
       checkEveryMs: flags["dial-keepalive-time"] || PROXY_LIMITS.checkEveryMs,
       silenceMs: flags["dial-keepalive-timeout"] || SILENCE_MS_UNSET,
     });
-    this.#leases = new LeaseProxy({ ...world, members: this.#members });
+    this.#leases = new LeaseProxy({ ...deps, members: this.#members });
     const options = this.#adapterOptions();
     this.#clientPort = new OwnAdapter(options);
     this.#metricsPort = new OwnAdapter({ ...options, table: new Map() });
   }
 
   /** Succeeds even if no member is reachable. Throws CodedError. */
-  static async open(settings: GrpcProxySettings, world: World): Promise<GrpcProxy> {
-    const found = await findMembers(settings, world);
+  static async open(settings: GrpcProxySettings, deps: ProxyDeps): Promise<GrpcProxy> {
+    const found = await findMembers(settings, deps);
     const endpoints = found.map((endpoint) =>
       settings.prefersTls && !/^http:\/\//i.test(endpoint.text) ? { ...endpoint, tls: true } : endpoint,
     );
-    const memberFiles = await CredentialFiles.open(settings.memberTls, world);
-    const clientTls = settings.clientTls && (await openTlsSide(settings.clientTls, world));
-    return new GrpcProxy(settings, { endpoints, memberFiles, clientTls }, world);
+    const memberFiles = await CredentialFiles.open(settings.memberTls, deps);
+    const clientTls = settings.clientTls && (await openTlsProvider(settings.clientTls, deps));
+    return new GrpcProxy(settings, { endpoints, memberFiles, clientTls }, deps);
   }
 
   /** Resolves with log fields. Throws CodedError ELISTEN. */
@@ -92,16 +92,17 @@ export class GrpcProxy implements AsyncDisposable {
       endpoints: this.#members.endpoints.map(({ text }) => text),
     };
     this.#warnOfRisks();
-    if (flags["resolver-prefix"] !== "") this.#chores.push(keepRegistered(this.#registration(), { signal }));
+    if (flags["resolver-prefix"] !== "")
+      this.#backgroundTasks.push(keepRegistered(this.#registration(), { signal }));
     const everyMs = flags["endpoints-auto-sync-interval"];
     if (everyMs > 0)
-      this.#chores.push(syncEndpoints(this.#members, { ...this.#world, everyMs, address, signal }));
+      this.#backgroundTasks.push(syncEndpoints(this.#members, { ...this.#deps, everyMs, address, signal }));
     return fields;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    await Promise.all([this.#clientPort.stop(), this.#metricsPort.stop(), ...this.#chores]);
+    await Promise.all([this.#clientPort.stop(), this.#metricsPort.stop(), ...this.#backgroundTasks]);
     this.#leases.close();
     this.#members.close();
   }
@@ -113,7 +114,7 @@ export class GrpcProxy implements AsyncDisposable {
 
   #adapterOptions(): GrpcAdapterOptions {
     const { flags } = this.#settings;
-    const { logger } = this.#world;
+    const { logger } = this.#deps;
     const [members, metrics] = [this.#members, this.#metrics];
     const pass = {
       members,
@@ -136,17 +137,17 @@ export class GrpcProxy implements AsyncDisposable {
     };
   }
 
-  #table(pass: PassOptions): EveryMethod {
+  #table(pass: PassOptions): PassThroughTable {
     const { flags } = this.#settings;
     const metrics = this.#metrics;
     const watches = new WatchProxy({
-      ...this.#world,
+      ...this.#deps,
       ...pass,
       onEventsShared: (count) => metrics.eventsShared.inc(count),
       onSlow: () => metrics.slowWatchers.inc(),
     });
     metrics.observe(() => ({ ...watches.counts(), renewalStreams: this.#leases.streams }));
-    const table = new EveryMethod(pass);
+    const table = new PassThroughTable(pass);
     table.set(WATCH_PATH, { kind: "stream", call: watches.serve });
     table.set(KEEP_ALIVE_PATH, { kind: "stream", call: this.#leases.serve });
     if (flags["advertise-client-url"] !== "")
@@ -162,7 +163,7 @@ export class GrpcProxy implements AsyncDisposable {
   #registration(): RegistrationOptions {
     const { flags } = this.#settings;
     return {
-      ...this.#world,
+      ...this.#deps,
       members: this.#members,
       prefix: flags["resolver-prefix"],
       ttlSeconds: flags["resolver-ttl"],
@@ -186,7 +187,7 @@ export class GrpcProxy implements AsyncDisposable {
 
   #warnOfRisks(): void {
     const { address, memberTls, clientTls, flags } = this.#settings;
-    const { logger } = this.#world;
+    const { logger } = this.#deps;
     if (flags["insecure-skip-tls-verify"])
       logger.warn("the proxy does not check who the members are, because of --insecure-skip-tls-verify");
     if (isLoopback(address.host)) return;
@@ -204,7 +205,7 @@ export class GrpcProxy implements AsyncDisposable {
 }
 
 /** A service table that forwards any method without a handler to a member. */
-class EveryMethod extends Map<string, Handler> {
+class PassThroughTable extends Map<string, Handler> {
   readonly #options: PassOptions;
 
   constructor(options: PassOptions) {

@@ -16,8 +16,8 @@ import {
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import type { Login } from "./login.ts";
 import { unavailable } from "./member-call.ts";
-import type { CallPlan } from "./member-connection.ts";
-import type { Members } from "./member-pool.ts";
+import type { CallSpec } from "./member-connection.ts";
+import type { MemberPool } from "./member-pool.ts";
 
 interface Types<Request, Response> {
   /** For example "KV/Put". */
@@ -52,18 +52,21 @@ export const MEMBER_LIST = {
 export async function internalCall<Request, Response>(
   { method, request, response }: Types<Request, Response>,
   fields: Partial<Request>,
-  { members, login, signal }: Partial<Abortable> & { readonly members: Members; readonly login: Login },
+  { members, login, signal }: Partial<Abortable> & { readonly members: MemberPool; readonly login: Login },
 ): Promise<Response> {
-  const { ownCallMs } = PROXY_LIMITS;
+  const { ownCallMs: internalCallMs } = PROXY_LIMITS;
   const ended = new AbortController();
-  const timer = setTimeout(() => ended.abort(unavailable(`no answer within ${ownCallMs} ms`)), ownCallMs);
+  const timer = setTimeout(
+    () => ended.abort(unavailable(`no answer within ${internalCallMs} ms`)),
+    internalCallMs,
+  );
   const onAbort = () => ended.abort(signal?.reason);
   signal?.addEventListener("abort", onAbort);
   try {
     signal?.throwIfAborted();
-    const plan: CallPlan = { path: `/etcdserverpb.${method}`, login, requiresLeader: true };
+    const spec: CallSpec = { path: `/etcdserverpb.${method}`, login, requiresLeader: true };
     return response.decode(
-      await members.unary(plan, request.encode(request.fromPartial(fields)).finish(), ended),
+      await members.unary(spec, request.encode(request.fromPartial(fields)).finish(), ended),
     );
   } finally {
     clearTimeout(timer);

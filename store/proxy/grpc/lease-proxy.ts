@@ -1,18 +1,18 @@
 import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
 import type { StreamHandler } from "../../server/rpc/service.ts";
 import { decodeRequest } from "../../server/rpc/service.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { type Token, tokenOf } from "./login.ts";
-import type { Members } from "./member-pool.ts";
+import type { MemberPool } from "./member-pool.ts";
 import { SharedRenewals } from "./shared-renewals.ts";
 
 /** Proxies LeaseKeepAlive. As with watches, only clients with the same token share an upstream stream. */
 export class LeaseProxy {
-  readonly #options: World & { readonly members: Members };
+  readonly #options: ProxyDeps & { readonly members: MemberPool };
   readonly #byToken = new Map<Token, SharedRenewals>();
 
-  constructor(options: World & { readonly members: Members }) {
+  constructor(options: ProxyDeps & { readonly members: MemberPool }) {
     this.#options = options;
   }
 

@@ -6,9 +6,9 @@ import { PROXY_LIMITS } from "../proxy-limits.ts";
 export type Token = string | undefined;
 
 /** Marks the proxy's own calls, the only ones that may authenticate with its certificate. */
-export const PROXY_ITSELF = Symbol("the proxy itself");
+export const PROXY_IDENTITY = Symbol("the proxy itself");
 
-export type Login = Token | typeof PROXY_ITSELF;
+export type Login = Token | typeof PROXY_IDENTITY;
 
 /** Throws StoreError InvalidAuthToken if the token is too long or isn't a valid header value. */
 export function tokenOf({ metadata }: CallContext): Token {
@@ -28,7 +28,7 @@ export function requiresLeader({ metadata }: CallContext): boolean {
  * JSON gateway's header prevents that, but etcd logs each such call, so it is sent only when needed.
  */
 export function loginHeaders(login: Login, hasCommonName: boolean): Readonly<Record<string, string>> {
-  if (login === PROXY_ITSELF) return {};
+  if (login === PROXY_IDENTITY) return {};
   return {
     ...(login !== undefined && { token: login }),
     ...(hasCommonName && { "grpcgateway-accept": "application/grpc" }),

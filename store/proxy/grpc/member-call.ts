@@ -11,7 +11,7 @@ export interface MemberCallOptions {
   readonly translation: Translation | undefined;
   readonly responseBytesMax: number;
   /** Called whenever the member sends anything. */
-  readonly onHeard: () => void;
+  readonly onActivity: () => void;
 }
 
 /** One gRPC call to a member, with marshalled messages. The owner must read all responses or cancel it. */
@@ -29,7 +29,7 @@ export class MemberCall {
     this.#stream = open(this.#reset.signal);
     this.#options = options;
     const see = (headers: IncomingHttpHeaders) => {
-      options.onHeard();
+      options.onActivity();
       if (headers["grpc-status"] === undefined) return;
       this.#status = headers;
     };
@@ -83,11 +83,11 @@ export class MemberCall {
 
   /** Yields responses with backpressure. Throws CallError unless the call ends with OK. */
   async *responses(): AsyncGenerator<Uint8Array, void> {
-    const { translation, responseBytesMax, onHeard } = this.#options;
+    const { translation, responseBytesMax, onActivity } = this.#options;
     const receiveBuffer = new ReceiveBuffer({ unreadBytes: 0 });
     try {
       for await (const bytes of this.#chunks()) {
-        onHeard();
+        onActivity();
         receiveBuffer.add({ bytes, start: 0, end: bytes.length });
         while (
           receiveBuffer.messageBytes <= responseBytesMax &&

@@ -11,7 +11,7 @@ import { MemberCall, unavailable } from "./member-call.ts";
 import type { Namespace } from "./namespace.ts";
 
 /** Describes a call to a member. */
-export interface CallPlan {
+export interface CallSpec {
   readonly path: string;
   readonly login: Login;
   readonly requiresLeader?: boolean;
@@ -19,7 +19,7 @@ export interface CallPlan {
   readonly headers?: Readonly<Record<string, string>>;
   readonly responseBytesMax?: number;
   /** Cancel the call when the proxy switches members, so that its owner can reopen it there. */
-  readonly follows?: boolean;
+  readonly followsFailover?: boolean;
 }
 
 export interface ConnectionOptions {
@@ -30,11 +30,11 @@ export interface ConnectionOptions {
   /** Whether there is another member to fail over to. */
   readonly hasOthers: (endpoint: Endpoint) => boolean;
   /** May be called more than once. */
-  readonly onUnfit: (connection: MemberConnection, reason: string) => void;
+  readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
 }
 
 /** The health check. It needs no auth, and with `hasleader` it fails on learners and leaderless members. */
-const CHECK: CallPlan = { path: "/grpc.health.v1.Health/Check", login: undefined, requiresLeader: true };
+const CHECK: CallSpec = { path: "/grpc.health.v1.Health/Check", login: undefined, requiresLeader: true };
 /** In MiB. Stream windows already bound memory, and Node's default of 10 would reset other clients' streams. */
 const SESSION_MEMORY_MAX = 1_000_000;
 
@@ -45,17 +45,17 @@ export class MemberConnection {
   readonly #socket: Socket;
   readonly #session: ClientHttp2Session;
   readonly #hasCommonName: boolean;
-  readonly #calls = new Map<MemberCall, CallPlan>();
+  readonly #calls = new Map<MemberCall, CallSpec>();
   readonly #checkTimer: NodeJS.Timeout;
   /** Run while a health check is pending. Any data from the member restarts them. */
   #silenceTimers: NodeJS.Timeout[] = [];
   #checking: Promise<string | undefined> | undefined;
   #clientCalls = 0;
-  #heardCount = 0;
+  #activityCount = 0;
   #isSilent = true;
   #isRetired = false;
-  #lostBy: string | undefined;
-  #unfitBy: string | undefined;
+  #closeReason: string | undefined;
+  #unhealthyReason: string | undefined;
 
   /** Takes ownership of a connected socket. */
   constructor(endpoint: Endpoint, socket: Socket, options: ConnectionOptions) {
@@ -79,7 +79,7 @@ export class MemberConnection {
       )
       .on("error", (error) => this.destroy(errorMessage(error)))
       .once("close", () => this.destroy("it has closed the connection"))
-      .once("goaway", () => options.onUnfit(this, "it is stopping"));
+      .once("goaway", () => options.onUnhealthy(this, "it is stopping"));
     this.#checkTimer = setInterval(() => void this.check(), options.checkEveryMs).unref();
   }
 
@@ -94,38 +94,38 @@ export class MemberConnection {
   }
 
   /** Throws CallError. */
-  open(plan: CallPlan): MemberCall {
+  open(spec: CallSpec): MemberCall {
     if (!this.isUsable) throw unavailable("the member has closed the connection");
     // Thousands of shared streams retry during an outage. One health check probes for all of them.
-    if (plan.follows && this.#unfitBy !== undefined) {
+    if (spec.followsFailover && this.#unhealthyReason !== undefined) {
       void this.check();
-      throw new CallError(GRPC_CODE.unavailable, this.#unfitBy);
+      throw new CallError(GRPC_CODE.unavailable, this.#unhealthyReason);
     }
     // Node would silently queue calls beyond the member's limit. One stream is reserved for the health check.
     const streamsMax = this.#session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
-    if (plan !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
+    if (spec !== CHECK && this.#clientCalls >= Math.max(1, streamsMax - 1))
       throw new CallError(
         GRPC_CODE.resourceExhausted,
         `logstore grpc-proxy: the member takes only ${streamsMax} streams at once`,
       );
     const headers = {
-      ...plan.headers,
-      ...loginHeaders(plan.login, this.#hasCommonName),
-      ...(plan.requiresLeader && { hasleader: "true" }),
+      ...spec.headers,
+      ...loginHeaders(spec.login, this.#hasCommonName),
+      ...(spec.requiresLeader && { hasleader: "true" }),
       ":method": "POST",
-      ":path": plan.path,
+      ":path": spec.path,
       "content-type": "application/grpc",
       te: "trailers",
     };
     const call = new MemberCall((signal) => this.#session.request(headers, { signal }), {
-      translation: this.#options.namespace?.translationOf(plan.path),
-      responseBytesMax: plan.responseBytesMax ?? Number.POSITIVE_INFINITY,
-      onHeard: this.#heard,
+      translation: this.#options.namespace?.translationOf(spec.path),
+      responseBytesMax: spec.responseBytesMax ?? Number.POSITIVE_INFINITY,
+      onActivity: this.#onActivity,
     });
-    this.#calls.set(call, plan);
-    if (plan !== CHECK) this.#clientCalls += 1;
+    this.#calls.set(call, spec);
+    if (spec !== CHECK) this.#clientCalls += 1;
     call.onClose(() => {
-      if (plan !== CHECK) this.#clientCalls -= 1;
+      if (spec !== CHECK) this.#clientCalls -= 1;
       this.#calls.delete(call);
       this.#closeIfDone();
     });
@@ -136,8 +136,8 @@ export class MemberConnection {
   check(): Promise<string | undefined> {
     this.#checking ??= new Promise((resolve) => {
       const report = (reason: string | undefined) => {
-        this.#unfitBy = reason;
-        if (reason !== undefined) this.#options.onUnfit(this, reason);
+        this.#unhealthyReason = reason;
+        if (reason !== undefined) this.#options.onUnhealthy(this, reason);
         resolve(reason);
       };
       const { silenceMs } = this.#options;
@@ -162,31 +162,31 @@ export class MemberConnection {
   /** Called after a failover. Cancels `followsFailover` calls, and closes the connection once the rest have ended. */
   retire(): void {
     this.#isRetired = true;
-    for (const [call, { follows }] of this.#calls)
-      if (follows) call.cancel(unavailable("the proxy has moved to another member"));
+    for (const [call, { followsFailover }] of this.#calls)
+      if (followsFailover) call.cancel(unavailable("the proxy has moved to another member"));
     this.#closeIfDone();
   }
 
   /** Ends all calls. Idempotent. */
   destroy(reason: string): void {
-    if (this.#lostBy !== undefined) return;
-    this.#lostBy = reason;
+    if (this.#closeReason !== undefined) return;
+    this.#closeReason = reason;
     clearInterval(this.#checkTimer);
     this.#session.destroy();
     this.#socket.destroy();
-    this.#options.onUnfit(this, reason);
+    this.#options.onUnhealthy(this, reason);
   }
 
   /** Our own event loop may have been blocked, so poll the socket once more before blaming the member. */
   #afterSilence(ms: number, act: () => void): NodeJS.Timeout {
     return setTimeout(() => {
-      const before = this.#heardCount;
-      setImmediate(() => before === this.#heardCount && act());
+      const before = this.#activityCount;
+      setImmediate(() => before === this.#activityCount && act());
     }, ms);
   }
 
-  readonly #heard = (): void => {
-    this.#heardCount += 1;
+  readonly #onActivity = (): void => {
+    this.#activityCount += 1;
     this.#isSilent = false;
     for (const timer of this.#silenceTimers) timer.refresh();
   };
@@ -205,7 +205,7 @@ export class MemberConnection {
       if (call?.hasStatus !== true) this.#isSilent = true;
       // etcd's grpc-proxy has no health service.
       if (error instanceof CallError && error.grpcCode === GRPC_CODE.unimplemented) return undefined;
-      return this.#lostBy ?? errorMessage(error);
+      return this.#closeReason ?? errorMessage(error);
     }
   }
 }

@@ -3,20 +3,20 @@ import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
 import type { Endpoint } from "../../client/endpoint.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
-import { type CallPlan, type ConnectionOptions, MemberConnection } from "./member-connection.ts";
+import { type CallSpec, type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 
-export interface MembersOptions extends World, Omit<ConnectionOptions, "onUnfit" | "hasOthers"> {
+export interface MemberPoolOptions extends ProxyDeps, Omit<ConnectionOptions, "onUnfit" | "hasOthers"> {
   readonly endpoints: readonly Endpoint[];
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }
 
 /** Manages the proxy's upstream connection. One member serves all calls until it is unhealthy, then the next does. */
-export class Members {
+export class MemberPool {
   endpoints: readonly Endpoint[];
-  readonly #options: MembersOptions;
+  readonly #options: MemberPoolOptions;
   readonly #logLimits: LogRateLimiter;
   readonly #closing = new AbortController();
   /** Includes retired connections that are finishing their calls. */
@@ -25,20 +25,20 @@ export class Members {
   #search: Promise<MemberConnection> | undefined;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
   /** The index in `endpoints` where the next search starts. */
-  #turn: number;
+  #nextIndex: number;
   #lastAddress: string | undefined;
 
-  constructor(options: MembersOptions) {
+  constructor(options: MemberPoolOptions) {
     this.endpoints = options.endpoints;
     this.#options = options;
     this.#logLimits = new LogRateLimiter({ clock: options.clock, intervalMs: PROXY_LIMITS.logEveryMs });
     // Start at a random member, so that multiple proxies spread their load.
-    this.#turn = Math.floor(options.random.next() * options.endpoints.length);
+    this.#nextIndex = Math.floor(options.random.next() * options.endpoints.length);
   }
 
   /** Rejects with CallError UNAVAILABLE if no member responds. */
   async connection(): Promise<MemberConnection> {
-    if (this.#current?.isUsable === false) this.leave(this.#current, "it has closed the connection");
+    if (this.#current?.isUsable === false) this.failOver(this.#current, "it has closed the connection");
     if (this.#current !== undefined) return this.#current;
     this.#search ??= this.#find().finally(() => {
       this.#search = undefined;
@@ -48,7 +48,7 @@ export class Members {
 
   /** Runs one call, and cancels it when `use` settles or the signal aborts. */
   async call<Result>(
-    plan: CallPlan,
+    spec: CallSpec,
     { signal }: Abortable,
     use: (call: MemberCall, connection: MemberConnection) => Promise<Result>,
   ): Promise<Result> {
@@ -56,7 +56,7 @@ export class Members {
       ? this.#current
       : await untilAborted(this.connection(), { signal });
     signal.throwIfAborted();
-    const call = connection.open(plan);
+    const call = connection.open(spec);
     const cancel = () => call.cancel(signal.reason);
     signal.addEventListener("abort", cancel);
     try {
@@ -72,12 +72,12 @@ export class Members {
   }
 
   /** Throws CallError, or the signal's reason. */
-  unary(plan: CallPlan, request: Uint8Array, options: Abortable): Promise<Uint8Array> {
-    return this.call(plan, options, (call) => call.exchange(request));
+  unary(spec: CallSpec, request: Uint8Array, options: Abortable): Promise<Uint8Array> {
+    return this.call(spec, options, (call) => call.exchange(request));
   }
 
   /** Fails over to the next member, if this is the current connection. */
-  leave(connection: MemberConnection, reason: string): void {
+  failOver(connection: MemberConnection, reason: string): void {
     if (connection !== this.#current) return;
     if (!this.#hasOthers(connection.endpoint) && connection.isUsable && !connection.isSilent) return;
     this.#current = undefined;
@@ -97,16 +97,16 @@ export class Members {
     const pauseMs = this.#searchedAtMs + PROXY_LIMITS.searchPauseMs - clock.monotonicMs();
     if (pauseMs > 0) await clock.sleep(pauseMs, this.#closing);
     const { endpoints } = this;
-    const first = this.#turn % endpoints.length;
+    const first = this.#nextIndex % endpoints.length;
     let chosen: MemberConnection | undefined;
     let problem = "";
-    let isFit = false;
+    let isHealthy = false;
     for (const endpoint of [...endpoints.slice(first), ...endpoints.slice(0, first)]) {
       const { connection, reason } = await this.#try(endpoint);
-      isFit = reason === undefined;
+      isHealthy = reason === undefined;
       if (
         connection !== undefined &&
-        (isFit || chosen === undefined || endpoint.address === this.#lastAddress)
+        (isHealthy || chosen === undefined || endpoint.address === this.#lastAddress)
       ) {
         chosen?.destroy("another member is better");
         chosen = connection;
@@ -117,10 +117,10 @@ export class Members {
     }
     this.#searchedAtMs = clock.monotonicMs();
     if (chosen === undefined) throw unavailable(`no member answers (${problem})`);
-    this.#turn = endpoints.indexOf(chosen.endpoint) + 1;
+    this.#nextIndex = endpoints.indexOf(chosen.endpoint) + 1;
     this.#current = chosen;
     const { address, text } = chosen.endpoint;
-    if (isFit || address !== this.#lastAddress) logger.info({ endpoint: text }, "using a member");
+    if (isHealthy || address !== this.#lastAddress) logger.info({ endpoint: text }, "using a member");
     this.#lastAddress = address;
     return chosen;
   }
@@ -132,7 +132,7 @@ export class Members {
       const socket = await this.#options.dial(endpoint, { signal });
       const connection = new MemberConnection(endpoint, socket, {
         ...this.#options,
-        onUnfit: this.#onUnfit,
+        onUnhealthy: this.#onUnhealthy,
         hasOthers: this.#hasOthers,
       });
       this.#connections.add(connection);
@@ -149,7 +149,8 @@ export class Members {
   readonly #hasOthers = (one: Endpoint): boolean =>
     this.endpoints.some(({ address }) => address !== one.address);
 
-  readonly #onUnfit = (connection: MemberConnection, reason: string): void => this.leave(connection, reason);
+  readonly #onUnhealthy = (connection: MemberConnection, reason: string): void =>
+    this.failOver(connection, reason);
 
   #warn({ text, address }: Endpoint, reason: string): void {
     if (!this.#closing.signal.aborted && this.#logLimits.admit(address) !== undefined)

@@ -49,7 +49,7 @@ const SHAPES: ReadonlyMap<string, readonly [request: Shape, answer: Shape]> = ne
 ]);
 /** Cluster-wide methods. As in etcd, the keys in role permissions aren't prefixed. */
 const UNCHANGED = /^\/(?:etcdserverpb\.(?:KV\/Compact$|(?:Lease|Cluster|Maintenance|Auth)\/)|grpc\.)/;
-const WITH_LENGTH = 2;
+const LENGTH_DELIMITED = 2;
 /** The same limit as in the members' decoders. */
 const DEPTH_MAX = 100;
 
@@ -81,18 +81,18 @@ export class Namespace {
     const reader = new BinaryReader(message);
     const fields: (readonly [tag: number | undefined, bytes: Uint8Array])[] = [];
     // An empty name isn't encoded, so emit the prefix as a default. A later value of the field overrides it.
-    if (at.isRequest && shape[1] === "name") fields.push([(1 << 3) | WITH_LENGTH, this.#prefix]);
+    if (at.isRequest && shape[1] === "name") fields.push([(1 << 3) | LENGTH_DELIMITED, this.#prefix]);
     while (reader.pos < reader.len) {
       const start = reader.pos;
       const tag = reader.uint32();
-      const kind = (tag & 7) === WITH_LENGTH ? shape[tag >>> 3] : undefined;
+      const kind = (tag & 7) === LENGTH_DELIMITED ? shape[tag >>> 3] : undefined;
       if (kind === undefined) {
         reader.skip(tag);
         fields.push([undefined, message.subarray(start, reader.pos)]);
       } else if (typeof kind === "object") {
         fields.push([tag, this.#rewrite(reader.bytes(), kind, { ...at, depth: at.depth + 1 })]);
       } else {
-        const key = at.isRequest ? this.#inside(reader.bytes(), kind) : this.#outside(reader.bytes());
+        const key = at.isRequest ? this.#addPrefix(reader.bytes(), kind) : this.#stripPrefix(reader.bytes());
         if (key !== undefined) fields.push([tag, key]);
       }
     }
@@ -104,14 +104,14 @@ export class Namespace {
     return writer.finish();
   }
 
-  #inside(key: Buffer, kind: "key" | "end" | "name"): Buffer {
+  #addPrefix(key: Buffer, kind: "key" | "end" | "name"): Buffer {
     if (key.length === 0 && kind !== "name") return key;
     if (kind === "end" && key.length === 1 && key[0] === 0) return prefixEnd(this.#prefix);
     return Buffer.concat([this.#prefix, key]);
   }
 
   /** Returns undefined for keys of other namespaces, which a lease may also hold. */
-  #outside(key: Buffer): Buffer | undefined {
+  #stripPrefix(key: Buffer): Buffer | undefined {
     const { length } = this.#prefix;
     return key.subarray(0, length).equals(this.#prefix) ? key.subarray(length) : undefined;
   }

@@ -2,10 +2,10 @@ import { ProtoFields } from "../../backup/proto-fields.ts";
 import { RangeRequest, ResponseHeader, TxnRequest } from "../../proto/gen/rpc.ts";
 import type { Handler, ServiceTable } from "../../server/rpc/service.ts";
 import { decodeRequest } from "../../server/rpc/service.ts";
-import { checkSize, type PassOptions, passThrough, planOf } from "./pass-through.ts";
+import { callSpecOf, checkSize, type PassOptions, passThrough } from "./pass-through.ts";
 
 /** Returns the linearizable form of a serializable read, or undefined for any other request. */
-type Strengthen = (request: Uint8Array) => Uint8Array | undefined;
+type ToLinearizable = (request: Uint8Array) => Uint8Array | undefined;
 
 const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
 
@@ -15,7 +15,7 @@ const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
  */
 export function orderedReads(options: PassOptions): ServiceTable {
   let newest = 0;
-  const ordered = (path: string, strengthen?: Strengthen): [string, Handler] => [
+  const ordered = (path: string, toLinearizable?: ToLinearizable): [string, Handler] => [
     path,
     {
       kind: "unary",
@@ -23,9 +23,9 @@ export function orderedReads(options: PassOptions): ServiceTable {
         checkSize(request, options);
         const floor = newest;
         const forward = (bytes: Uint8Array) =>
-          options.members.unary(planOf(path, context, options), bytes, context);
+          options.members.unary(callSpecOf(path, context, options), bytes, context);
         let response = await forward(request);
-        const again = revisionOf(response) < floor ? strengthen?.(request) : undefined;
+        const again = revisionOf(response) < floor ? toLinearizable?.(request) : undefined;
         if (again !== undefined) response = await forward(again);
         newest = Math.max(newest, revisionOf(response));
         return response;
@@ -34,14 +34,14 @@ export function orderedReads(options: PassOptions): ServiceTable {
   ];
   const stream = passThrough(RANGE_STREAM, options);
   return new Map<string, Handler>([
-    ordered("/etcdserverpb.KV/Range", strengthenRange),
-    ordered("/etcdserverpb.KV/Txn", strengthenTxn),
+    ordered("/etcdserverpb.KV/Range", linearizableRange),
+    ordered("/etcdserverpb.KV/Txn", linearizableTxn),
     ordered("/etcdserverpb.KV/Put"),
     ordered("/etcdserverpb.KV/DeleteRange"),
     // Always linearizable: the revision arrives in the last message, too late for a retry.
     [
       RANGE_STREAM,
-      { kind: "stream", call: (requests, ...rest) => stream(allStrengthened(requests), ...rest) },
+      { kind: "stream", call: (requests, ...rest) => stream(linearizableRanges(requests), ...rest) },
     ],
   ]);
 }
@@ -50,13 +50,13 @@ function revisionOf(response: Uint8Array): number {
   return ResponseHeader.decode(new ProtoFields(response).bytes(1)).revision;
 }
 
-function strengthenRange(request: Uint8Array): Uint8Array | undefined {
+function linearizableRange(request: Uint8Array): Uint8Array | undefined {
   const range = decodeRequest(RangeRequest, request);
   return range.serializable ? RangeRequest.encode({ ...range, serializable: false }).finish() : undefined;
 }
 
 /** A transaction is serializable if it contains only serializable reads. */
-function strengthenTxn(request: Uint8Array): Uint8Array | undefined {
+function linearizableTxn(request: Uint8Array): Uint8Array | undefined {
   const txn = decodeRequest(TxnRequest, request);
   const operations = [...txn.success, ...txn.failure].map((operation) => operation.request);
   if (!operations.every((one) => one?.$case === "requestRange" && one.value.serializable)) return undefined;
@@ -70,6 +70,6 @@ function strengthenTxn(request: Uint8Array): Uint8Array | undefined {
   }).finish();
 }
 
-async function* allStrengthened(requests: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const request of requests) yield strengthenRange(request) ?? request;
+async function* linearizableRanges(requests: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const request of requests) yield linearizableRange(request) ?? request;
 }

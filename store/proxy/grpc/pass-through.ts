@@ -2,8 +2,8 @@ import { FLEET_LEASE_KEY } from "../../proto/extensions.ts";
 import type { CallContext, StreamHandler } from "../../server/rpc/service.ts";
 import { requiresLeader, tokenOf } from "./login.ts";
 import { type MemberCall, tooLarge } from "./member-call.ts";
-import type { CallPlan } from "./member-connection.ts";
-import type { Members } from "./member-pool.ts";
+import type { CallSpec } from "./member-connection.ts";
+import type { MemberPool } from "./member-pool.ts";
 
 /** `--max-send-bytes` and `--max-recv-bytes`. */
 export interface MessageLimits {
@@ -12,7 +12,7 @@ export interface MessageLimits {
 }
 
 export interface PassOptions extends MessageLimits {
-  readonly members: Members;
+  readonly members: MemberPool;
 }
 
 /** The only headers forwarded, apart from the token and `hasleader`. */
@@ -24,14 +24,18 @@ const PASSED_HEADERS = ["grpc-timeout", "client-api-version", FLEET_LEASE_KEY];
  */
 export function passThrough(path: string, options: PassOptions): StreamHandler {
   return async (requests, respond, context) =>
-    options.members.call(planOf(path, context, options), context, async (call) => {
+    options.members.call(callSpecOf(path, context, options), context, async (call) => {
       sendAll(requests, call, options).catch((error: unknown) => call.cancel(error));
       for await (const response of call.responses()) await respond(response);
     });
 }
 
 /** Describes the upstream call for a client's call. Throws StoreError InvalidAuthToken. */
-export function planOf(path: string, context: CallContext, { responseBytesMax }: MessageLimits): CallPlan {
+export function callSpecOf(
+  path: string,
+  context: CallContext,
+  { responseBytesMax }: MessageLimits,
+): CallSpec {
   const headers: Record<string, string> = {};
   for (const name of PASSED_HEADERS) {
     const value = context.metadata.get(name);

@@ -7,18 +7,21 @@ import { StoreError } from "../../proto/errors.ts";
 import { type HttpHandler, type HttpResponse, textResponse } from "../../server/transport/http/exchange.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { internalCall, RANGE } from "./internal-calls.ts";
-import type { Members } from "./member-pool.ts";
+import type { MemberPool } from "./member-pool.ts";
 import type { ProxyMetrics } from "./proxy-metrics.ts";
 
 export interface ProxyHttpOptions {
-  readonly members: Members;
+  readonly members: MemberPool;
   readonly metrics: ProxyMetrics;
   /** Opens an HTTP/1 connection. */
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }
 
 /** These errors only mean that auth is enabled, so the member counts as healthy. */
-const WANTS_LOGIN = [new StoreError("UserEmpty").message, new StoreError("PermissionDenied").message];
+const AUTH_REQUIRED_ERRORS = [
+  new StoreError("UserEmpty").message,
+  new StoreError("PermissionDenied").message,
+];
 
 /** The HTTP endpoints of etcd's proxy. `/metrics` comes from the current member, `/proxy/metrics` from the proxy. */
 export function proxyHttp(options: ProxyHttpOptions): HttpHandler {
@@ -44,14 +47,15 @@ export function proxyHttp(options: ProxyHttpOptions): HttpHandler {
   };
 }
 
-async function checkHealth(members: Members): Promise<HttpResponse> {
+async function checkHealth(members: MemberPool): Promise<HttpResponse> {
   const reason = await internalCall(
     RANGE,
     { key: Buffer.from("health"), countOnly: true },
     { members, login: undefined },
   ).then(
     () => "",
-    (error: unknown) => (WANTS_LOGIN.includes(errorMessage(error)) ? "" : `GET ERROR:${errorMessage(error)}`),
+    (error: unknown) =>
+      AUTH_REQUIRED_ERRORS.includes(errorMessage(error)) ? "" : `GET ERROR:${errorMessage(error)}`,
   );
   const body = JSON.stringify({ health: String(reason === ""), reason });
   return { status: reason === "" ? 200 : 503, type: "application/json", body };

@@ -7,14 +7,14 @@ import { tryParseJson } from "../../../base/text/json.ts";
 import { keyRange } from "../../client/key-range.ts";
 import { Member, MemberListResponse } from "../../proto/gen/rpc.ts";
 import { CallError, type UnaryHandler } from "../../server/rpc/service.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { GRANT, internalCall, PUT, RANGE, RENEW, REVOKE } from "./internal-calls.ts";
-import { PROXY_ITSELF, tokenOf } from "./login.ts";
-import type { Members } from "./member-pool.ts";
+import { PROXY_IDENTITY, tokenOf } from "./login.ts";
+import type { MemberPool } from "./member-pool.ts";
 
-export interface RegistrationOptions extends World {
-  readonly members: Members;
+export interface RegistrationOptions extends ProxyDeps {
+  readonly members: MemberPool;
   /** Empty if registration is disabled. */
   readonly prefix: string;
   readonly ttlSeconds: number;
@@ -30,7 +30,7 @@ const metadataSchema = z.object({ name: z.string() });
 /** Keeps this proxy registered under a lease until the signal aborts, then revokes the lease. Never rejects. */
 export async function keepRegistered(options: RegistrationOptions, { signal }: Abortable): Promise<void> {
   const { members, prefix, address, hostName, clock, logger } = options;
-  const own = { members, login: PROXY_ITSELF, signal } as const;
+  const own = { members, login: PROXY_IDENTITY, signal } as const;
   const logLimits = new LogRateLimiter({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
   const key = `${prefix}/${address}`;
   const value = JSON.stringify({ Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostName }) });
@@ -56,7 +56,7 @@ export async function keepRegistered(options: RegistrationOptions, { signal }: A
     await sleepUnlessAborted(clock, pauseMs, { signal });
   }
   if (lease === undefined) return;
-  await internalCall(REVOKE, { ID: lease }, { members, login: PROXY_ITSELF }).catch((error: unknown) =>
+  await internalCall(REVOKE, { ID: lease }, { members, login: PROXY_IDENTITY }).catch((error: unknown) =>
     logger.warn(
       { key, reason: errorMessage(error) },
       "cannot deregister this proxy; the registration will expire with its lease",

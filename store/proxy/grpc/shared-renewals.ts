@@ -1,10 +1,10 @@
 import type { Abortable } from "../../../base/async/abort.ts";
 import { LeaseKeepAliveRequest } from "../../proto/gen/rpc.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import type { Token } from "./login.ts";
 import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
-import type { Members } from "./member-pool.ts";
+import type { MemberPool } from "./member-pool.ts";
 
 export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
 
@@ -17,7 +17,7 @@ interface Renewal {
 }
 
 /** One upstream LeaseKeepAlive stream. */
-interface Lane {
+interface RenewalStream {
   /** Undefined while opening. */
   call: MemberCall | undefined;
   /** In-flight renewals. The member responds in this order. */
@@ -25,7 +25,7 @@ interface Lane {
   usedAtMs: number;
 }
 
-type Options = World & { readonly members: Members; readonly onIdle: () => void };
+type Options = ProxyDeps & { readonly members: MemberPool; readonly onIdle: () => void };
 
 /**
  * Multiplexes the renewals of one token onto one upstream stream, or several under load. It never renews on its own or
@@ -40,9 +40,9 @@ export class SharedRenewals {
   #waiting = new Set<Renewal>();
   /** Unsent renewals by lease ID, so that duplicates are coalesced. */
   readonly #joinable = new Map<bigint, Renewal>();
-  readonly #lanes = new Set<Lane>();
+  readonly #streams = new Set<RenewalStream>();
   /** The last upstream failure. After one, no stream is opened until the next tick. */
-  #trouble: unknown;
+  #lastError: unknown;
   #isPaused = false;
   #openedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -54,7 +54,7 @@ export class SharedRenewals {
   }
 
   get streams(): number {
-    return this.#lanes.size;
+    return this.#streams.size;
   }
 
   /** Resolves with the member's marshalled response. Rejects with CallError. */
@@ -87,53 +87,53 @@ export class SharedRenewals {
         this.#giveUp(renewal);
         continue;
       }
-      const lane = this.#lanes
+      const stream = this.#streams
         .values()
         .find(({ call, sent }) => call && sent.length < PROXY_LIMITS.renewalsUnderWay);
-      if (lane === undefined) {
+      if (stream === undefined) {
         this.#openIfNeeded(nowMs - Math.max(renewal.sinceMs, this.#openedAtMs));
         return;
       }
       this.#take(renewal);
-      lane.sent.push(renewal);
-      lane.usedAtMs = nowMs;
-      lane.call?.send(LeaseKeepAliveRequest.encode({ ID: renewal.id }).finish());
+      stream.sent.push(renewal);
+      stream.usedAtMs = nowMs;
+      stream.call?.send(LeaseKeepAliveRequest.encode({ ID: renewal.id }).finish());
     }
   }
 
   /** Doubles the number of streams whenever renewals have waited too long. */
   #openIfNeeded(waitedMs: number): void {
     const { renewalWaitMs, renewalStreams } = PROXY_LIMITS;
-    const { size } = this.#lanes;
+    const { size } = this.#streams;
     if (this.#isPaused || this.#closing.signal.aborted) return;
-    if (size > 0 && (waitedMs < renewalWaitMs || this.#lanes.values().some(({ call }) => !call))) return;
+    if (size > 0 && (waitedMs < renewalWaitMs || this.#streams.values().some(({ call }) => !call))) return;
     this.#openedAtMs = this.#options.clock.monotonicMs();
-    while (this.#lanes.size < Math.min(renewalStreams, Math.max(1, 2 * size))) void this.#runLane();
+    while (this.#streams.size < Math.min(renewalStreams, Math.max(1, 2 * size))) void this.#runStream();
   }
 
-  async #runLane(): Promise<void> {
-    const lane: Lane = { call: undefined, sent: [], usedAtMs: this.#openedAtMs };
-    const plan = { path: KEEP_ALIVE_PATH, login: this.#token, requiresLeader: true, follows: true };
-    this.#lanes.add(lane);
+  async #runStream(): Promise<void> {
+    const stream: RenewalStream = { call: undefined, sent: [], usedAtMs: this.#openedAtMs };
+    const spec = { path: KEEP_ALIVE_PATH, login: this.#token, requiresLeader: true, followsFailover: true };
+    this.#streams.add(stream);
     try {
-      await this.#options.members.call(plan, { signal: this.#closing.signal }, async (call) => {
-        lane.call = call;
+      await this.#options.members.call(spec, { signal: this.#closing.signal }, async (call) => {
+        stream.call = call;
         this.#sendWaiting();
         for await (const response of call.responses()) {
-          this.#trouble = undefined;
-          lane.sent.shift()?.response.resolve(new Uint8Array(response));
+          this.#lastError = undefined;
+          stream.sent.shift()?.response.resolve(new Uint8Array(response));
           this.#sendWaiting();
         }
-        if (this.#lanes.has(lane)) throw unavailable("the member has ended the stream of renewals");
+        if (this.#streams.has(stream)) throw unavailable("the member has ended the stream of renewals");
       });
     } catch (error) {
-      this.#lanes.delete(lane);
+      this.#streams.delete(stream);
       // A member ends the stream at the first renewal that it rejects. The ones behind it are requeued.
-      const refused = isUnavailable(error) ? undefined : lane.sent.shift();
+      const refused = isUnavailable(error) ? undefined : stream.sent.shift();
       refused?.response.reject(error);
       this.#isPaused = refused === undefined;
-      if (refused === undefined) this.#trouble = error;
-      this.#waiting = new Set([...lane.sent, ...this.#waiting]);
+      if (refused === undefined) this.#lastError = error;
+      this.#waiting = new Set([...stream.sent, ...this.#waiting]);
       if (this.#closing.signal.aborted) this.close();
       else this.#sendWaiting();
     }
@@ -145,13 +145,13 @@ export class SharedRenewals {
     for (const renewal of this.#waiting)
       if (nowMs - renewal.sinceMs >= PROXY_LIMITS.outageMs) this.#giveUp(renewal);
     this.#sendWaiting();
-    for (const lane of this.#lanes) {
-      if (lane.call === undefined || lane.sent.length > 0) continue;
-      if (nowMs - lane.usedAtMs < PROXY_LIMITS.renewalIdleMs) continue;
-      this.#lanes.delete(lane);
-      lane.call.endRequests();
+    for (const stream of this.#streams) {
+      if (stream.call === undefined || stream.sent.length > 0) continue;
+      if (nowMs - stream.usedAtMs < PROXY_LIMITS.renewalIdleMs) continue;
+      this.#streams.delete(stream);
+      stream.call.endRequests();
     }
-    if (this.#lanes.size > 0 || this.#waiting.size > 0) return;
+    if (this.#streams.size > 0 || this.#waiting.size > 0) return;
     clearInterval(this.#timer);
     this.#options.onIdle();
   }
@@ -163,6 +163,6 @@ export class SharedRenewals {
 
   #giveUp(renewal: Renewal): void {
     this.#take(renewal);
-    renewal.response.reject(this.#trouble ?? unavailable("no member has taken the renewal in time"));
+    renewal.response.reject(this.#lastError ?? unavailable("no member has taken the renewal in time"));
   }
 }

@@ -2,13 +2,13 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { type ResponseHeader, WatchRequest, WatchResponse } from "../../proto/gen/rpc.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import type { Token } from "./login.ts";
 import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
 import type { MemberConnection } from "./member-connection.ts";
-import type { Members } from "./member-pool.ts";
-import { isStreamProgress, type Subscriber, WatchFeeds } from "./watch-broadcasts.ts";
+import type { MemberPool } from "./member-pool.ts";
+import { isStreamProgress, type Subscriber, WatchBroadcasts } from "./watch-broadcasts.ts";
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 
@@ -23,10 +23,10 @@ export interface WatchClient {
 
 /** The upstream watch stream shared by all clients with the same token. It reconnects after a failover. */
 export class SharedWatches {
-  readonly feeds = new WatchFeeds(PROXY_LIMITS.createsUnderWay);
+  readonly broadcasts = new WatchBroadcasts(PROXY_LIMITS.createsUnderWay);
   readonly clients = new Set<WatchClient>();
   readonly #token: Token;
-  readonly #options: World & { readonly members: Members };
+  readonly #options: ProxyDeps & { readonly members: MemberPool };
   /** Clients waiting for a progress response, with the number of attempts so far. */
   readonly #awaitingProgress = new Map<WatchClient, number>();
   readonly #closing = new AbortController();
@@ -40,7 +40,7 @@ export class SharedWatches {
   #failingSinceMs: number | undefined;
   #behindSinceMs: number | undefined;
 
-  constructor(token: Token, options: World & { readonly members: Members }) {
+  constructor(token: Token, options: ProxyDeps & { readonly members: MemberPool }) {
     this.#token = token;
     this.#options = options;
   }
@@ -55,10 +55,10 @@ export class SharedWatches {
   }
 
   add(subscriber: Subscriber): void {
-    this.feeds.add(subscriber);
+    this.broadcasts.add(subscriber);
     if (!this.#isRunning) void this.#run();
     // Keep idle watchers' revisions current, so they survive a failover after a compaction and can be coalesced.
-    if (this.feeds.size > 1)
+    if (this.broadcasts.size > 1)
       this.#progressTimer ??= setInterval(
         () => this.#requestUpstreamProgress(),
         PROXY_LIMITS.progressEveryMs,
@@ -86,11 +86,11 @@ export class SharedWatches {
     const { members, clock, random } = this.#options;
     const { signal } = this.#closing;
     // With `hasleader`, a partitioned member ends the stream instead of going silent.
-    const plan = { path: WATCH_PATH, login: this.#token, requiresLeader: true, follows: true };
+    const spec = { path: WATCH_PATH, login: this.#token, requiresLeader: true, followsFailover: true };
     this.#isRunning = true;
-    while (!signal.aborted && this.feeds.size > 0) {
+    while (!signal.aborted && this.broadcasts.size > 0) {
       try {
-        await members.call(plan, { signal }, (call, connection) => this.#serve(call, connection));
+        await members.call(spec, { signal }, (call, connection) => this.#serve(call, connection));
       } catch (error) {
         if (!isUnavailable(error)) this.#failAll(error);
         else if (this.#isOutage())
@@ -110,7 +110,7 @@ export class SharedWatches {
     try {
       this.#isConnected = true;
       this.#isProgressDue = false;
-      this.feeds.connect({
+      this.broadcasts.connect({
         create: (value) => send({ $case: "createRequest", value }),
         cancel: (watchId) => send({ $case: "cancelRequest", value: { watchId } }),
         requestProgress: () => send({ $case: "progressRequest", value: {} }),
@@ -125,7 +125,7 @@ export class SharedWatches {
       throw unavailable("the member has ended the watch stream");
     } finally {
       this.#isConnected = false;
-      this.feeds.disconnect();
+      this.broadcasts.disconnect();
     }
   }
 
@@ -139,7 +139,7 @@ export class SharedWatches {
         const nowMs = this.#options.clock.monotonicMs();
         this.#behindSinceMs ??= nowMs;
         if (isOther || nowMs - this.#behindSinceMs >= PROXY_LIMITS.outageMs) this.#failAll(error);
-        else this.#options.members.leave(connection, "it is behind what watchers have seen");
+        else this.#options.members.failOver(connection, "it is behind what watchers have seen");
         throw error;
       }
     }
@@ -151,7 +151,7 @@ export class SharedWatches {
   #accept(response: WatchResponse): void {
     const { header } = response;
     if (header !== undefined && header.revision >= (this.#newest?.revision ?? 0)) this.#newest = header;
-    this.feeds.accept(response);
+    this.broadcasts.accept(response);
     if (!isStreamProgress(response)) return;
     this.#isProgressDue = false;
     for (const [client, attempts] of this.#awaitingProgress)
@@ -159,10 +159,10 @@ export class SharedWatches {
   }
 
   #requestUpstreamProgress(): void {
-    if (this.feeds.size === 0) return;
-    if (this.#isProgressDue) this.feeds.leaveTheFuture();
+    if (this.broadcasts.size === 0) return;
+    if (this.#isProgressDue) this.broadcasts.restartFutureWatchers();
     this.#isProgressDue = true;
-    this.feeds.requestProgress();
+    this.broadcasts.requestProgress();
   }
 
   #retryProgress(): void {

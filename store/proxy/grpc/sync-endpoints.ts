@@ -4,14 +4,14 @@ import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { LogRateLimiter } from "../../../base/log/rate-limiter.ts";
 import type { ProxyAddress } from "../../../conf/store/proxy-settings.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { isOwn } from "../find-members.ts";
 import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { internalCall, MEMBER_LIST } from "./internal-calls.ts";
-import { PROXY_ITSELF } from "./login.ts";
-import type { Members } from "./member-pool.ts";
+import { PROXY_IDENTITY } from "./login.ts";
+import type { MemberPool } from "./member-pool.ts";
 
-interface SyncOptions extends World, Abortable {
+interface SyncOptions extends ProxyDeps, Abortable {
   readonly everyMs: number;
   /** The proxy's listen address. */
   readonly address: ProxyAddress;
@@ -19,7 +19,7 @@ interface SyncOptions extends World, Abortable {
 
 /** `--endpoints-auto-sync-interval`: replaces the endpoints with the voting members' client URLs. Never rejects. */
 export async function syncEndpoints(
-  members: Members,
+  members: MemberPool,
   { everyMs, address, clock, logger, signal }: SyncOptions,
 ): Promise<void> {
   const logLimits = new LogRateLimiter({ clock, intervalMs: PROXY_LIMITS.logEveryMs });
@@ -29,7 +29,7 @@ export async function syncEndpoints(
       const list = await internalCall(
         MEMBER_LIST,
         { linearizable: true },
-        { members, login: PROXY_ITSELF, signal },
+        { members, login: PROXY_IDENTITY, signal },
       );
       // Never downgrade from TLS, which would expose tokens.
       const needsTls = members.endpoints.every(({ tls }) => tls);

@@ -7,7 +7,7 @@ export interface Subscriber {
   /** The next revision that it needs. 0 means "now", which the member's create response resolves. */
   next: number;
   /** Set by {@link WatchBroadcasts}. */
-  feed: Feed | undefined;
+  broadcast: Broadcast | undefined;
   /** Called when the member has authorized and created the watcher, and again after each restart. */
   onCreated(response: WatchResponse): void;
   /** Receives whole revisions, in several pieces only if fragmented. Some events may precede `next`. */
@@ -18,7 +18,7 @@ export interface Subscriber {
 }
 
 /** One upstream watch and its subscribers (etcd grpcproxy watchBroadcast). No subscriber's `next` is below its own. */
-export interface Feed {
+export interface Broadcast {
   /** Equal for watches that can be coalesced. */
   readonly kind: string;
   readonly request: WatchCreateRequest;
@@ -32,7 +32,7 @@ interface Watcher {
   readonly id: number;
   readonly start: number;
   /** Undefined once released. */
-  feed: Feed | undefined;
+  broadcast: Broadcast | undefined;
   /** The revision of the create response, and the number of progress requests sent before it. */
   created: { readonly revision: number; readonly progressRequests: number } | undefined;
   /** True once it has caught up with history. */
@@ -40,7 +40,7 @@ interface Watcher {
   fragments: WatchResponse[];
 }
 
-export interface FeedsOutput {
+export interface Upstream {
   create(request: WatchCreateRequest): void;
   cancel(watchId: number): void;
   requestProgress(): void;
@@ -53,10 +53,10 @@ export interface FeedsOutput {
  * without a proxy. Once an equivalent watcher can deliver all remaining events, the subscriber moves there and its own
  * is cancelled.
  */
-export class WatchFeeds {
+export class WatchBroadcasts {
   readonly #createsMax: number;
-  #output: FeedsOutput | undefined;
-  readonly #waiting = new Set<Feed>();
+  #output: Upstream | undefined;
+  readonly #waiting = new Set<Broadcast>();
   /** In request order, because a rejection carries no watch ID. */
   #pendingCreates: Watcher[] = [];
   readonly #watchers = new Map<number, Watcher>();
@@ -80,20 +80,21 @@ export class WatchFeeds {
   add(subscriber: Subscriber): void {
     const { request, next } = subscriber;
     const subscribers = new Set([subscriber]);
-    subscriber.feed = { kind: kindOf(request), request, subscribers, next, watcher: undefined };
-    this.#waiting.add(subscriber.feed);
+    subscriber.broadcast = { kind: kindOf(request), request, subscribers, next, watcher: undefined };
+    this.#waiting.add(subscriber.broadcast);
     this.#createWaiting();
   }
 
   /** Idempotent. */
   remove(subscriber: Subscriber): void {
-    const { feed } = subscriber;
-    subscriber.feed = undefined;
-    if (feed?.subscribers.delete(subscriber) && feed.subscribers.size === 0) this.#release(feed);
+    const { broadcast } = subscriber;
+    subscriber.broadcast = undefined;
+    if (broadcast?.subscribers.delete(subscriber) && broadcast.subscribers.size === 0)
+      this.#release(broadcast);
   }
 
   /** Resumes every broadcast on a new upstream stream. */
-  connect(output: FeedsOutput): void {
+  connect(output: Upstream): void {
     this.#output = output;
     this.#createWaiting();
   }
@@ -101,7 +102,8 @@ export class WatchFeeds {
   /** Call when the upstream stream ends. Partial revisions are dropped, because the next stream resends them. */
   disconnect(): void {
     this.#output = undefined;
-    for (const { feed } of this.#watchers.values()) if (feed !== undefined) this.#restart(feed);
+    for (const { broadcast } of this.#watchers.values())
+      if (broadcast !== undefined) this.#restart(broadcast);
     this.#pendingCreates = [];
     this.#revision = 0;
   }
@@ -112,16 +114,16 @@ export class WatchFeeds {
   }
 
   /** Whether the response to the latest progress request covers this subscriber. */
-  isCovered({ feed }: Subscriber): boolean {
-    return (feed?.watcher?.created?.progressRequests ?? this.#progressRequests) < this.#progressRequests;
+  isCovered({ broadcast }: Subscriber): boolean {
+    return (broadcast?.watcher?.created?.progressRequests ?? this.#progressRequests) < this.#progressRequests;
   }
 
   /** etcd sends no progress while a watcher's start revision is in the future, so restart those at the current one. */
-  leaveTheFuture(): void {
-    for (const { feed, created, start } of [...this.#watchers.values()]) {
-      if (feed === undefined || created === undefined || start <= this.#revision) continue;
-      feed.next = this.#revision;
-      this.#restart(feed);
+  restartFutureWatchers(): void {
+    for (const { broadcast, created, start } of [...this.#watchers.values()]) {
+      if (broadcast === undefined || created === undefined || start <= this.#revision) continue;
+      broadcast.next = this.#revision;
+      this.#restart(broadcast);
     }
     this.#createWaiting();
   }
@@ -133,57 +135,57 @@ export class WatchFeeds {
     else if (isStreamProgress(response)) this.#allProgressed(revisionOf(response));
     else {
       const watcher = this.#watchers.get(response.watchId);
-      if (watcher?.feed === undefined) return;
-      if (response.canceled || response.compactRevision > 0) this.#ended(watcher.feed, response);
+      if (watcher?.broadcast === undefined) return;
+      if (response.canceled || response.compactRevision > 0) this.#ended(watcher.broadcast, response);
       else if (response.fragment) watcher.fragments.push(response);
-      else this.#deliver(watcher, watcher.feed, response);
+      else this.#deliver(watcher, watcher.broadcast, response);
     }
   }
 
   #createWaiting(): void {
-    for (const feed of this.#waiting) {
+    for (const broadcast of this.#waiting) {
       if (this.#output === undefined || this.#pendingCreates.length >= this.#createsMax) return;
-      const [id, start] = [++this.#lastId, feed.next];
-      feed.watcher = { id, start, feed, created: undefined, isCurrent: false, fragments: [] };
-      this.#waiting.delete(feed);
-      this.#watchers.set(id, feed.watcher);
-      this.#pendingCreates.push(feed.watcher);
-      this.#output.create({ ...feed.request, watchId: id, startRevision: start, progressNotify: true });
+      const [id, start] = [++this.#lastId, broadcast.next];
+      broadcast.watcher = { id, start, broadcast, created: undefined, isCurrent: false, fragments: [] };
+      this.#waiting.delete(broadcast);
+      this.#watchers.set(id, broadcast.watcher);
+      this.#pendingCreates.push(broadcast.watcher);
+      this.#output.create({ ...broadcast.request, watchId: id, startRevision: start, progressNotify: true });
     }
   }
 
   #created(response: WatchResponse): void {
     const watcher = this.#pendingCreates.shift();
     if (watcher === undefined) return;
-    const { feed } = watcher;
+    const { broadcast } = watcher;
     const revision = revisionOf(response);
     if (response.canceled) {
-      if (feed !== undefined) this.#ended(feed, response);
-    } else if (feed === undefined) this.#output?.cancel(watcher.id);
+      if (broadcast !== undefined) this.#ended(broadcast, response);
+    } else if (broadcast === undefined) this.#output?.cancel(watcher.id);
     else {
       watcher.created = { revision, progressRequests: this.#progressRequests };
-      feed.next ||= revision + 1;
-      watcher.isCurrent = feed.next > revision;
-      for (const subscriber of feed.subscribers) {
-        subscriber.next ||= feed.next;
+      broadcast.next ||= revision + 1;
+      watcher.isCurrent = broadcast.next > revision;
+      for (const subscriber of broadcast.subscribers) {
+        subscriber.next ||= broadcast.next;
         subscriber.onCreated(response);
       }
-      this.#join(watcher);
+      this.#coalesce(watcher);
     }
     this.#createWaiting();
   }
 
-  #deliver(watcher: Watcher, feed: Feed, response: WatchResponse): void {
+  #deliver(watcher: Watcher, broadcast: Broadcast, response: WatchResponse): void {
     const pieces = [...watcher.fragments.splice(0), response];
     const last = pieces.findLast(({ events }) => events.length > 0)?.events.at(-1);
     // Use the last event's revision: while a watcher catches up, etcd puts its latest revision in the header.
     const revision = last?.kv?.modRevision ?? revisionOf(response);
-    for (const subscriber of feed.subscribers) {
+    for (const subscriber of broadcast.subscribers) {
       if (last === undefined && revision + 1 >= subscriber.next) subscriber.onProgress(response);
       else if (last !== undefined && revision >= subscriber.next) subscriber.onEvents(pieces);
     }
     this.#advance(watcher, revision);
-    this.#join(watcher);
+    this.#coalesce(watcher);
   }
 
   #allProgressed(revision: number): void {
@@ -193,65 +195,66 @@ export class WatchFeeds {
         created !== undefined && created.revision < revision && fragments.length === 0,
     );
     for (const watcher of covered) this.#advance(watcher, revision);
-    for (const watcher of covered) this.#join(watcher);
+    for (const watcher of covered) this.#coalesce(watcher);
   }
 
   #advance(watcher: Watcher, revision: number): void {
-    const { feed, created } = watcher;
-    if (feed === undefined || created === undefined) return;
+    const { broadcast, created } = watcher;
+    if (broadcast === undefined || created === undefined) return;
     watcher.isCurrent ||= revision >= created.revision;
-    feed.next = Math.max(feed.next, revision + 1);
-    for (const subscriber of feed.subscribers) subscriber.next = Math.max(subscriber.next, feed.next);
+    broadcast.next = Math.max(broadcast.next, revision + 1);
+    for (const subscriber of broadcast.subscribers)
+      subscriber.next = Math.max(subscriber.next, broadcast.next);
   }
 
   /** Coalesces equivalent watchers. Subscribers never move to one that is ahead of them, or behind and catching up. */
-  #join(watcher: Watcher): void {
-    const { feed } = watcher;
-    if (feed === undefined) return;
-    const shared = this.#shared.get(feed.kind);
-    const target = shared?.feed;
-    if (target === feed) return;
-    if (shared === undefined || target === undefined) this.#shared.set(feed.kind, watcher);
-    else if (target.next === feed.next || (shared.isCurrent && target.next < feed.next)) {
+  #coalesce(watcher: Watcher): void {
+    const { broadcast } = watcher;
+    if (broadcast === undefined) return;
+    const shared = this.#shared.get(broadcast.kind);
+    const target = shared?.broadcast;
+    if (target === broadcast) return;
+    if (shared === undefined || target === undefined) this.#shared.set(broadcast.kind, watcher);
+    else if (target.next === broadcast.next || (shared.isCurrent && target.next < broadcast.next)) {
       shared.isCurrent ||= watcher.isCurrent;
-      for (const subscriber of feed.subscribers) {
-        subscriber.feed = target;
+      for (const subscriber of broadcast.subscribers) {
+        subscriber.broadcast = target;
         target.subscribers.add(subscriber);
       }
-      this.#release(feed);
+      this.#release(broadcast);
     } else if (watcher.isCurrent) {
-      this.#shared.set(feed.kind, watcher);
-      if (shared.isCurrent) this.#join(shared);
+      this.#shared.set(broadcast.kind, watcher);
+      if (shared.isCurrent) this.#coalesce(shared);
     }
   }
 
-  #ended(feed: Feed, response: WatchResponse): void {
-    this.#release(feed);
-    for (const subscriber of [...feed.subscribers]) {
+  #ended(broadcast: Broadcast, response: WatchResponse): void {
+    this.#release(broadcast);
+    for (const subscriber of [...broadcast.subscribers]) {
       // Ending an earlier subscriber may have removed its client's other watches.
-      if (subscriber.feed !== feed) continue;
-      subscriber.feed = undefined;
+      if (subscriber.broadcast !== broadcast) continue;
+      subscriber.broadcast = undefined;
       // The broadcast was compacted, but this subscriber may be far enough ahead to continue.
-      if (response.compactRevision > feed.next && subscriber.next >= response.compactRevision)
+      if (response.compactRevision > broadcast.next && subscriber.next >= response.compactRevision)
         this.add(subscriber);
       else subscriber.onEnded(response);
     }
   }
 
-  #restart(feed: Feed): void {
-    this.#release(feed);
-    this.#waiting.add(feed);
+  #restart(broadcast: Broadcast): void {
+    this.#release(broadcast);
+    this.#waiting.add(broadcast);
   }
 
   /** Detaches and cancels a broadcast's watcher. If its create is still in flight, the cancel follows the response. */
-  #release(feed: Feed): void {
-    const { watcher } = feed;
-    this.#waiting.delete(feed);
+  #release(broadcast: Broadcast): void {
+    const { watcher } = broadcast;
+    this.#waiting.delete(broadcast);
     if (watcher === undefined) return;
-    feed.watcher = undefined;
-    watcher.feed = undefined;
+    broadcast.watcher = undefined;
+    watcher.broadcast = undefined;
     this.#watchers.delete(watcher.id);
-    if (this.#shared.get(feed.kind) === watcher) this.#shared.delete(feed.kind);
+    if (this.#shared.get(broadcast.kind) === watcher) this.#shared.delete(broadcast.kind);
     if (watcher.created !== undefined) this.#output?.cancel(watcher.id);
   }
 }

@@ -1,8 +1,8 @@
 import type { StreamHandler } from "../../server/rpc/service.ts";
-import type { World } from "../deps.ts";
+import type { ProxyDeps } from "../deps.ts";
 import { ClientWatches, type ClientWatchOptions } from "./client-watches.ts";
 import { type Token, tokenOf } from "./login.ts";
-import type { Members } from "./member-pool.ts";
+import type { MemberPool } from "./member-pool.ts";
 import { SharedWatches } from "./shared-watches.ts";
 
 export interface WatchCounts {
@@ -12,7 +12,7 @@ export interface WatchCounts {
   readonly memberWatchers: number;
 }
 
-type Options = World & Omit<ClientWatchOptions, "onLeft"> & { readonly members: Members };
+type Options = ProxyDeps & Omit<ClientWatchOptions, "onLeft"> & { readonly members: MemberPool };
 
 /** Proxies the Watch service. Members authorize by the stream's token, so only clients with the same token share one. */
 export class WatchProxy {
@@ -28,13 +28,13 @@ export class WatchProxy {
     const token = tokenOf(context);
     const shared = this.#byToken.get(token) ?? new SharedWatches(token, this.#options);
     this.#byToken.set(token, shared);
-    const onLeft = () => {
+    const onClosed = () => {
       this.#clients.delete(client);
       if (shared.clients.size > 0) return;
       this.#byToken.delete(token);
       shared.close();
     };
-    const client = new ClientWatches(shared, { respond, context }, { ...this.#options, onLeft });
+    const client = new ClientWatches(shared, { respond, context }, { ...this.#options, onClosed });
     this.#clients.add(client);
     return client.serve(requests, context);
   };
@@ -45,7 +45,7 @@ export class WatchProxy {
       clientStreams: this.#clients.size,
       clientWatchers: [...this.#clients].reduce((sum, client) => sum + client.size, 0),
       memberStreams: connected.length,
-      memberWatchers: connected.reduce((sum, shared) => sum + shared.feeds.size, 0),
+      memberWatchers: connected.reduce((sum, shared) => sum + shared.broadcasts.size, 0),
     };
   }
 }

@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
-import type { DiscoveryPorts } from "../../discovery/types.ts";
+import type { DiscoveryDeps } from "../../discovery/types.ts";
 import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
 import type { Lookup } from "../../membership/same-urls.ts";
 
@@ -25,18 +25,18 @@ export function bootstrapConfig(settings: StoreSettings): BootstrapConfig {
 export async function memberPlan(
   settings: StoreSettings,
   hasData: boolean,
-  given: Omit<DiscoveryPorts, "lookup"> & Partial<Pick<DiscoveryPorts, "lookup">>,
+  given: Omit<DiscoveryDeps, "lookup"> & Partial<Pick<DiscoveryDeps, "lookup">>,
 ): Promise<BootstrapPlan> {
-  const ports = { lookup: lookUp, ...given };
+  const deps = { lookup: lookUp, ...given };
   const { discovery, peerTls } = settings;
   const config = bootstrapConfig(settings);
-  if (discovery === undefined) return bootstrapPlan(config, hasData, ports);
+  if (discovery === undefined) return bootstrapPlan(config, hasData, deps);
   if (hasData) {
-    ports.logger.info("discovery is not asked, because this member has data");
-    return bootstrapPlan(config, hasData, ports);
+    deps.logger.info("discovery is not asked, because this member has data");
+    return bootstrapPlan(config, hasData, deps);
   }
   const { discover } = await import("../../discovery/discover.ts");
-  return bootstrapPlan(await discover({ discovery, config, peerTls }, ports), hasData, ports);
+  return bootstrapPlan(await discover({ discovery, config, peerTls }, deps), hasData, deps);
 }
 
 /** Resolves a host name to its first address with the system resolver. */

@@ -4,7 +4,7 @@ import { socketAddressText } from "../../../base/net/address.ts";
 import { whyNotListening } from "../../../base/net/listen.ts";
 import type { ListenAddress } from "../../../conf/store/listen-urls.ts";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
-import type { TlsSide } from "../../tls/provider.ts";
+import type { TlsProvider } from "../../tls/provider.ts";
 import { ClientPorts, stopServers } from "./client-ports.ts";
 import type { GrpcAdapter } from "./grpc-adapter.ts";
 import type { HttpHandler } from "./http/exchange.ts";
@@ -22,7 +22,7 @@ export interface ClientListenersOptions {
   readonly httpHandler: HttpHandler;
   /** For --listen-metrics-urls. Must not serve keys, because these ports are often unprotected. */
   readonly metricsHandler: HttpHandler;
-  readonly tls: TlsSide | undefined;
+  readonly tls: TlsProvider | undefined;
   readonly logger: Logger;
 }
 

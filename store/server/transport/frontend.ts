@@ -3,7 +3,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { StoreFlags } from "../../../conf/store/flags.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { TlsSide } from "../../tls/provider.ts";
+import type { TlsProvider } from "../../tls/provider.ts";
 import { HttpEndpoints } from "../health/http-endpoints.ts";
 import type { StoreMetrics } from "../metrics/store-metrics.ts";
 import type { ServiceTable } from "../rpc/service.ts";
@@ -20,7 +20,7 @@ export interface FrontendOptions {
   readonly replica: Replica;
   readonly metrics: StoreMetrics;
   readonly Adapter: GrpcAdapterClass;
-  readonly tls: TlsSide | undefined;
+  readonly tls: TlsProvider | undefined;
   readonly requestTimeoutMs: number;
   readonly clock: Clock;
   readonly random: Random;

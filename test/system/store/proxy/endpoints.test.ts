@@ -10,7 +10,7 @@ import { systemRandom } from "../../../../base/random.ts";
 import { parseEndpoint } from "../../../../store/client/endpoint.ts";
 import { MemberListResponse } from "../../../../store/proto/gen/rpc.ts";
 import { dial } from "../../../../store/proxy/dial.ts";
-import type { Members } from "../../../../store/proxy/grpc/member-pool.ts";
+import type { MemberPool } from "../../../../store/proxy/grpc/member-pool.ts";
 import { syncEndpoints } from "../../../../store/proxy/grpc/sync-endpoints.ts";
 import { Peer, startProxy } from "../../../compat/proxy/proxy-fixture.ts";
 import { freePort, temporaryFolder } from "../../../support/process.ts";
@@ -28,7 +28,7 @@ test("syncEndpoints() leaves out the proxy's own address, which a member adverti
       return MemberListResponse.encode(list).finish();
     },
   };
-  await syncEndpoints(members as unknown as Members, {
+  await syncEndpoints(members as unknown as MemberPool, {
     everyMs: 1,
     address: { host: "127.0.0.1", port: 2, isSecure: false, url: "127.0.0.1:2", flag: "listen-addr" },
     clock: systemClock,

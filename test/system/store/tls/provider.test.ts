@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { listenOn } from "../../../../base/net/listen.ts";
 import type { TlsSettings } from "../../../../base/net/tls-settings.ts";
-import { openTlsSide, type TlsSide } from "../../../../store/tls/provider.ts";
+import { openTlsProvider, type TlsProvider } from "../../../../store/tls/provider.ts";
 import { eventually } from "../../../support/process.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { Authority } from "../../../unit/store/tls/tls-fixture.ts";
@@ -39,7 +39,10 @@ async function sideOf(authority: Authority, holder: string, more: Partial<TlsSet
   };
   const { log: logger, lines: logs } = recordedLog();
   let nowMs = 0;
-  const side = await openTlsSide(settings, { clock: { ...systemClock, monotonicMs: () => nowMs }, logger });
+  const side = await openTlsProvider(settings, {
+    clock: { ...systemClock, monotonicMs: () => nowMs },
+    logger,
+  });
   const advance = (ms: number) => {
     nowMs += ms;
   };
@@ -47,13 +50,13 @@ async function sideOf(authority: Authority, holder: string, more: Partial<TlsSet
 }
 
 /** A port that greets each connection which it admits. `dial` resolves after the greeting. */
-async function serve(side: TlsSide) {
+async function serve(side: TlsProvider) {
   const acceptor = side.acceptor([]);
   const sockets: Socket[] = [];
   const server = createServer((socket) => acceptor.accept(socket, (secure) => secure.resume().write("hi")));
   const port = await listenOn(server, { host: HOST, port: 0 });
   return {
-    async dial({ dialer }: TlsSide): Promise<Socket> {
+    async dial({ dialer }: TlsProvider): Promise<Socket> {
       const plain = connect(port, HOST);
       sockets.push(plain);
       await once(plain, "connect");

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import { unreachable } from "../../../../store/discovery/errors.ts";
-import { meet, WAIT_MS_MAX } from "../../../../store/discovery/rendezvous.ts";
+import { rendezvous, WAIT_MS_MAX } from "../../../../store/discovery/rendezvous.ts";
 import type { Registration } from "../../../../store/discovery/roster.ts";
 import type { Registry } from "../../../../store/discovery/types.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
@@ -16,7 +16,7 @@ const BOTH = `${OWN.text},${OTHER.text}`;
 function fixture(onSleep: (ms: number) => void) {
   const registrations: Registration[] = [];
   const registry: Registry = {
-    place: "memory",
+    location: "memory",
     read: async () => ({ sizeText: "2", registrations, position: registrations.length }),
     add: async (registration) => void registrations.push({ ...registration, order: 1 }),
     changed: () => new Promise(() => undefined),
@@ -40,7 +40,7 @@ function fixture(onSleep: (ms: number) => void) {
 test("meet() reads again when a wait stays silent, and registers again when its key is gone", async () => {
   const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
   const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
-  assert.deepEqual(await meet(registry, OWN, ports), { initialCluster: BOTH, wasOver: false });
+  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasOver: false });
 });
 
 test("meet() goes on when the answer to its registration is lost", async () => {
@@ -50,16 +50,19 @@ test("meet() goes on when the answer to its registration is lost", async () => {
     await registry.add(...given);
     throw unreachable("the connection broke");
   };
-  assert.deepEqual(await meet({ ...registry, add }, OWN, ports), { initialCluster: BOTH, wasOver: false });
+  assert.deepEqual(await rendezvous({ ...registry, add }, OWN, ports), {
+    initialCluster: BOTH,
+    wasOver: false,
+  });
   assert.deepEqual(
     lines.map(({ level, reason }) => [level, reason]),
     [["warn", "the connection broke"]],
   );
-  assert.deepEqual(await meet(registry, OWN, ports), { initialCluster: BOTH, wasOver: true });
+  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasOver: true });
 });
 
 test("meet() ends with the signal's reason while the service is down", async () => {
   const { registry, ports, stop } = fixture(() => stop.abort(new Error("stop")));
   const read = () => Promise.reject(unreachable("down"));
-  await assert.rejects(meet({ ...registry, read }, OWN, ports), { message: "stop" });
+  await assert.rejects(rendezvous({ ...registry, read }, OWN, ports), { message: "stop" });
 });

@@ -205,7 +205,7 @@ test("Connection stays open when a client gives up as many new calls as it may h
 
 test("Connection lets a burst of requests put no more before a later call than one stream may send", async () => {
   const { connection, send } = connectionFixture();
-  connection.greet();
+  connection.sendPreface();
   const frames = await send();
   const grown = frames.filter(({ type, id }) => type === FRAME.windowUpdate && id === 0);
   assert.deepEqual(

@@ -94,8 +94,8 @@ test("a proxy refuses to be its own member, and names a port that is in use", as
 test("chooseTarget() follows the weights, and gives a weight of 0 a small chance", () => {
   const targets = [1, 3, 0].map((weight) => ({ priority: 5, weight }));
   const weights = [0, 0.24, 0.26, 0.99, 0.999].map(
-    (chance) => chooseTarget(targets, { turn: 0, chance })?.weight,
+    (chance) => chooseTarget(targets, { sequence: 0, random: chance })?.weight,
   );
   assert.deepEqual(weights, [1, 1, 3, 3, 0]);
-  assert.equal(chooseTarget([], { turn: 0, chance: 0 }), undefined);
+  assert.equal(chooseTarget([], { sequence: 0, random: 0 }), undefined);
 });

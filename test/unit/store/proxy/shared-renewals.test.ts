@@ -7,7 +7,7 @@ import { seededRandom } from "../../../../base/random.ts";
 import { GRPC_CODE } from "../../../../store/proto/errors.ts";
 import { LeaseKeepAliveRequest } from "../../../../store/proto/gen/rpc.ts";
 import { unavailable } from "../../../../store/proxy/grpc/member-call.ts";
-import type { Members } from "../../../../store/proxy/grpc/member-pool.ts";
+import type { MemberPool } from "../../../../store/proxy/grpc/member-pool.ts";
 import { SharedRenewals } from "../../../../store/proxy/grpc/shared-renewals.ts";
 import { PROXY_LIMITS } from "../../../../store/proxy/proxy-limits.ts";
 import { CallError } from "../../../../store/server/rpc/service.ts";
@@ -28,7 +28,7 @@ function fixture() {
   };
   const time = { ms: 0 };
   const renewals = new SharedRenewals(undefined, {
-    members: { call } as unknown as Members,
+    members: { call } as unknown as MemberPool,
     clock: { ...systemClock, monotonicMs: () => time.ms },
     random: seededRandom(1),
     logger: pino({ level: "silent" }),

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import { WatchCreateRequest, WatchResponse } from "../../../../store/proto/gen/rpc.ts";
 import {
-  type FeedsOutput,
   type Subscriber,
-  WatchFeeds,
+  type Upstream,
+  WatchBroadcasts,
 } from "../../../../store/proxy/grpc/watch-broadcasts.ts";
 
 const KEYS = ["a", "b", "quiet"];
@@ -17,7 +17,7 @@ interface History {
 }
 
 /** One stream of a member that is as awkward as etcd: events have the newest revision in their header, and answers overtake progress. */
-class Member implements FeedsOutput {
+class Member implements Upstream {
   readonly watchers = new Map<number, { key: string; start: number; next: number; isTold: boolean }>();
   readonly #history: History;
   readonly #requests: (() => void)[] = [];
@@ -94,7 +94,7 @@ class Member implements FeedsOutput {
 class Client implements Subscriber {
   readonly request: WatchCreateRequest;
   next: number;
-  feed: Subscriber["feed"];
+  broadcast: Subscriber["broadcast"];
   start: number;
   readonly got: number[] = [];
   hasEnded = false;
@@ -127,7 +127,7 @@ function play(seed: number): void {
   const random = seededRandom(seed);
   const below = (count: number) => Math.floor(random.next() * count);
   const history: History = { keys: ["", ""], compacted: 0 };
-  const feeds = new WatchFeeds(3);
+  const feeds = new WatchBroadcasts(3);
   const clients: Client[] = [];
   let member = new Member(history);
   const step = () => {
@@ -144,10 +144,10 @@ function play(seed: number): void {
       feeds.add(clients.at(-1) ?? assert.fail());
     } else if (chance < 0.1 && some?.hasEnded === false) {
       // As for a slow client.
-      if (some.feed === undefined) feeds.add(some);
+      if (some.broadcast === undefined) feeds.add(some);
       else feeds.remove(some);
     } else if (chance < 0.14) feeds.requestProgress();
-    else if (chance < 0.145) feeds.leaveTheFuture();
+    else if (chance < 0.145) feeds.restartFutureWatchers();
     else if (chance < 0.147) history.compacted = Math.max(history.compacted, below(revision));
     else if (chance < 0.15) {
       feeds.disconnect();
@@ -155,10 +155,10 @@ function play(seed: number): void {
       feeds.connect(member);
     } else step();
   }
-  for (const client of clients) if (!client.hasEnded && client.feed === undefined) feeds.add(client);
+  for (const client of clients) if (!client.hasEnded && client.broadcast === undefined) feeds.add(client);
   for (let round = 0; round < 5; round++) {
     history.keys.push("other");
-    feeds.leaveTheFuture();
+    feeds.restartFutureWatchers();
     for (let turn = 0; turn < 500; turn++) step();
     feeds.requestProgress();
     for (let turn = 0; turn < 100; turn++) step();
