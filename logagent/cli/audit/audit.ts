@@ -86,7 +86,7 @@ export function audit(written: StoredAccounts, { locations, hasAgent }: MachineS
     totals,
     unaccounted: unaccounted(written),
     journals,
-    ports: portAccounts(written),
+    ports: portAccounts(written.buffers ?? [], written.losses),
     problems,
   };
 }

@@ -1,5 +1,4 @@
 import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
-import type { StoredAccounts } from "./read-accounts.ts";
 import type { BufferAccount } from "./read-buffers.ts";
 
 /** The account of a syslog port that has a buffer or losses. */
@@ -11,7 +10,10 @@ export interface PortAccount extends BufferAccount {
   readonly losses: readonly JournaledLoss[];
 }
 
-export function portAccounts({ buffers = [], losses }: StoredAccounts): readonly PortAccount[] {
+export function portAccounts(
+  buffers: readonly BufferAccount[],
+  losses: ReadonlyMap<number, JournaledLoss>,
+): readonly PortAccount[] {
   const held = new Map(buffers.map((buffer) => [buffer.entry, buffer.held]));
   const ofPorts = [...losses.values()].filter(({ reason }) => String(reason).startsWith("syslog:"));
   const byEntry = Map.groupBy(ofPorts.reverse(), ({ entry }) => entry);

@@ -4,9 +4,9 @@ import { z } from "zod";
 import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { versionedFile } from "../../../base/versioned-file.ts";
+import { dataPath } from "../../runtime/own-files/data-files.ts";
 
 // See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
-const BUFFERS_FOLDER = "syslog-buffers";
 const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 const SEGMENT_NAME = /^(\d{16})-[0-9a-z]+\.seg$/;
 const STATE_VERSION = 1;
@@ -21,7 +21,7 @@ export interface BufferAccount {
 
 /** Reports corrupt state files in `damaged`. Throws CodedError "EUNREADABLE", or "EVERSION" for a newer format. */
 export async function readBuffers(dataDir: string, damaged: string[]): Promise<readonly BufferAccount[]> {
-  const buffers = join(dataDir, BUFFERS_FOLDER);
+  const buffers = dataPath(dataDir, "syslogBuffers");
   const accounts: BufferAccount[] = [];
   try {
     for (const name of await namesIn(buffers)) {

@@ -45,32 +45,30 @@ function encoded({ position, ...rest }: Owner & JournalProgress): StoredCursor {
   if (position === undefined) return rest;
   const { last, abandoned } = position;
   const at = last && new Date(last.timeUs / 1000).toISOString();
-  const lastBySeqnumId = [...position.lastBySeqnumId.values()].map(({ text }) => text);
+  const earlier = [...position.lastBySeqnumId.values()].map(({ text }) => text);
   return {
     ...rest,
     place: {
       cursor: last?.text,
       at,
-      earlier: lastBySeqnumId,
+      earlier,
       history: Object.fromEntries(position.initialTails),
       givenUp: abandoned,
     },
   };
 }
 
-function decoded({ place: position, ...rest }: StoredCursor): Owner & JournalProgress {
-  if (position === undefined) return { ...rest, position };
-  const last = position.cursor === undefined ? undefined : parseCursor(position.cursor);
-  const lastBySeqnumId = new Map(
-    position.earlier.map(parseCursor).map((cursor) => [cursor.seqnumId, cursor]),
-  );
+function decoded({ place, ...rest }: StoredCursor): Owner & JournalProgress {
+  if (place === undefined) return { ...rest, position: undefined };
+  const last = place.cursor === undefined ? undefined : parseCursor(place.cursor);
+  const lastBySeqnumId = new Map(place.earlier.map(parseCursor).map((cursor) => [cursor.seqnumId, cursor]));
   return {
     ...rest,
     position: {
       last,
       lastBySeqnumId,
-      initialTails: new Map(Object.entries(position.history)),
-      abandoned: position.givenUp,
+      initialTails: new Map(Object.entries(place.history)),
+      abandoned: place.givenUp,
     },
   };
 }
