@@ -6,7 +6,6 @@ import type { Logger } from "../base/log/logger.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
-import type { VersionedFile } from "../base/versioned-file.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
 import type { Variables } from "../conf/collect/variables.ts";
 import { problem } from "../conf/diagnostics/problems.ts";
@@ -45,6 +44,7 @@ import { WrittenFiles } from "./runtime/own-files/written-files.ts";
 import type { Supervisor } from "./runtime/supervisor.ts";
 import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
 import { DataFolder } from "./state/data-folder.ts";
+import type { VersionedFile } from "./state/versioned-file.ts";
 
 export interface AgentSignals {
   /** Graceful shutdown: stop reading, wait up to `shutdown.drainMs` for acks, then write the checkpoints. */

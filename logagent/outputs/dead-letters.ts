@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../base/fs/disk.ts";
-import { truncateTornLine } from "../../base/torn-line.ts";
+import { truncateTornLine } from "../state/torn-line.ts";
 import { DeliveryError } from "./destination.ts";
 import type { ShippedFile } from "./port.ts";
 import { topicFileName } from "./topic-file-name.ts";

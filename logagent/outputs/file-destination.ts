@@ -3,7 +3,7 @@ import { SharedPromise } from "../../base/async/shared-promise.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { SharedDisk, SharedFile } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import { truncateTornLine } from "../../base/torn-line.ts";
+import { truncateTornLine } from "../state/torn-line.ts";
 import {
   type Batch,
   DeliveryError,

@@ -2,11 +2,11 @@ import { z } from "zod";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { VersionedFile } from "../../../base/versioned-file.ts";
-import { versionedFile } from "../../../base/versioned-file.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import type { Sender } from "../../runtime/types.ts";
+import type { VersionedFile } from "../../state/versioned-file.ts";
+import { versionedFile } from "../../state/versioned-file.ts";
 import type { Condition } from "../status/agent-view.ts";
 import { isSharedAddress } from "./machine.ts";
 

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import type { VersionedFile } from "../../../base/versioned-file.ts";
 import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";
 import type { JournalLosses } from "../../state/losses/journald-losses.ts";
+import type { VersionedFile } from "../../state/versioned-file.ts";
 import { parseCursor } from "./cursor.ts";
 import type { JournalPosition } from "./place.ts";
 

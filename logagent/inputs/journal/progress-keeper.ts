@@ -4,9 +4,9 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { VersionedFile } from "../../../base/versioned-file.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { NO_LOSSES } from "../../state/losses/journald-losses.ts";
+import type { VersionedFile } from "../../state/versioned-file.ts";
 import type { Problems } from "../file/context/problems.ts";
 import { type JournalProgress, type Owner, progressFile, progressPath } from "./progress-file.ts";
 

@@ -3,10 +3,10 @@ import { errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { truncateTornLine } from "../../../base/torn-line.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
 import { readError } from "../checkpoints/checkpoint-file.ts";
+import { truncateTornLine } from "../torn-line.ts";
 import { type Loss, type LossRecord, lostBytes } from "./loss.ts";
 import {
   decodeJournal,

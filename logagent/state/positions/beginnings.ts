@@ -7,7 +7,6 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { isCompressedName, unambiguousLivePaths } from "../../../base/patterns/rotated-names.ts";
-import { type VersionedFile, versionedFile } from "../../../base/versioned-file.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isCompressed } from "../../inputs/file/compressed/unpack.ts";
 import { SourceContext } from "../../inputs/file/context/source-context.ts";
@@ -22,6 +21,7 @@ import { PatternFiles } from "../../inputs/file/matching/pattern-files.ts";
 import { topicOfFile } from "../../pipeline/rules/file-texts.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignored-by-age.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import { type VersionedFile, versionedFile } from "../versioned-file.ts";
 
 /** How often to check whether the checkpoints have taken over, and to retry a failed write. */
 const POLL_MS = 1_000;
@@ -252,7 +252,7 @@ function snapshotFile(
   return { ...initial, writtenAtMs: Math.ceil(glance.mtimeMs), folder: dirname(realPath) };
 }
 
-const VERSION = 1;
+const FILE_VERSION = 1;
 
 const count = z.int().min(0);
 const bigintString = z.codec(z.string().regex(/^-?\d+$/), z.bigint(), { decode: BigInt, encode: String });
@@ -291,7 +291,7 @@ export function beginningsFile(disk: Disk, path: string): VersionedFile<z.output
   return versionedFile({
     disk,
     path,
-    version: VERSION,
+    version: FILE_VERSION,
     parse: (value) => contentSchema.parse(value),
     asJson: (content) => contentSchema.encode(content),
   });

@@ -2,8 +2,8 @@ import { z } from "zod";
 import { errorMessage } from "../../../../base/errors.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import type { VersionedFile } from "../../../../base/versioned-file.ts";
-import { versionedFile } from "../../../../base/versioned-file.ts";
+import type { VersionedFile } from "../../../state/versioned-file.ts";
+import { versionedFile } from "../../../state/versioned-file.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
 

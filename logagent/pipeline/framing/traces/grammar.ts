@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
-import { PatternSet } from "../../../../base/pattern-set.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joining.ts";
+import { PatternSet } from "./pattern-set.ts";
 
 /**
  * A state machine for one language's stack traces.

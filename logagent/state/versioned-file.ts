@@ -1,6 +1,6 @@
-import { CodedError, errorCode, errorMessage } from "./errors.ts";
-import { readWholeFile, writeFileAtomically } from "./fs/atomic-file.ts";
-import type { Disk } from "./fs/disk.ts";
+import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import { readWholeFile, writeFileAtomically } from "../../base/fs/atomic-file.ts";
+import type { Disk } from "../../base/fs/disk.ts";
 
 /** A small JSON file with a format `version` field, replaced atomically. */
 export interface VersionedFile<Content> {

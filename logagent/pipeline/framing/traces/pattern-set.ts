@@ -1,5 +1,5 @@
 import type { RE2Set } from "re2js";
-import { re2 } from "./patterns/re2.ts";
+import { re2 } from "../../../../base/patterns/re2.ts";
 
 /** RE2 patterns that are matched in a single pass, at about the cost of one. */
 export class PatternSet {
