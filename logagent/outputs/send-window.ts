@@ -1,7 +1,9 @@
 import { type BackoffLimits, backoffMs } from "../../base/async/backoff.ts";
+import type { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import type { Random } from "../../base/random.ts";
-import type { DeliveryError, ProducerIdentity, ProducerStamp } from "./destination.ts";
+import type { ProducerIdentity, ProducerStamp } from "./destination.ts";
+import { DeliveryError } from "./destination.ts";
 
 /**
  * Like `max.in.flight.requests.per.connection`, but per partition. A broker remembers a producer's last five batches,
@@ -13,7 +15,7 @@ const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
 const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 const EPOCH_MAX = 0x7fff;
 /** Sequence numbers wrap to 0 after the largest int32. */
-const SEQUENCES = 2 ** 31;
+export const SEQUENCES = 2 ** 31;
 
 export type Step<B> =
   /** Send this batch, and report the result to {@link RetryWindow.completed}. */
@@ -236,8 +238,7 @@ export class SendWindow<B> {
   }
 
   #backOff(error: DeliveryError, now: Now): void {
-    const limits = error.remedy === "wait" ? WAIT_BACKOFF : AGAIN_BACKOFF;
-    this.#notBeforeMs = now.nowMs + backoffMs(this.#failures++, limits, now.random);
+    this.#notBeforeMs = retryAtMs(error, this.#failures++, now);
   }
 
   #nextEpoch(): void {
@@ -259,6 +260,12 @@ export class SendWindow<B> {
     this.#nextSequence = 0;
     for (const slot of this.#slots) slot.sequence = undefined;
   }
+}
+
+/** The time of the next attempt, after `failures` earlier ones. Errors that need an operator back off longer. */
+export function retryAtMs(error: CodedError, failures: number, { nowMs, random }: Now): number {
+  const needsOperator = error instanceof DeliveryError && error.remedy === "wait";
+  return nowMs + backoffMs(failures, needsOperator ? WAIT_BACKOFF : AGAIN_BACKOFF, random);
 }
 
 const FOREVER = { kind: "wait", untilMs: undefined } as const;

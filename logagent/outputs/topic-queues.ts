@@ -1,9 +1,5 @@
-import { backoffMs } from "../../base/async/backoff.ts";
-import { sleepUnlessAborted } from "../../base/async/clock.ts";
-import { invariant } from "../../base/invariant.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
-import type { TopicInfo } from "./destination.ts";
-import { DeliveryError } from "./destination.ts";
+import type { DeliveryError, TopicInfo } from "./destination.ts";
 import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
 import { Gate } from "./gate.ts";
 import { partitionFor, partitionOf } from "./partition-for.ts";
@@ -11,11 +7,8 @@ import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
 import type { QueueHost, QueueParts } from "./queue-host.ts";
 import { sinkProblem } from "./sink-problem.ts";
+import { TopicInfoCache } from "./topic-info-cache.ts";
 import type { TroubleLog } from "./trouble-log.ts";
-
-/** Like `metadata.max.age.ms`. The refresh detects added partitions. */
-export const DESCRIBE_AGAIN_MS = 5 * 60_000;
-export const DESCRIBE_BACKOFF = { baseMs: 250, maxMs: 5_000 };
 
 interface Trouble {
   readonly error: DeliveryError;
@@ -49,11 +42,8 @@ export class TopicQueues implements QueueHost {
   readonly #warned = new Set<string>();
   /** Closed until the first metadata arrives, and while a required refresh keeps failing. */
   readonly #admission = new Gate();
-  #info: TopicInfo | undefined;
+  readonly #metadata: TopicInfoCache;
   #descriptions = 0;
-  #describedAtMs = 0;
-  #isDescribing = false;
-  #isStale = true;
   #waitingDeliveries = 0;
   /** A task has abandoned the topic, and nothing has been delivered since. */
   #isLetGo = false;
@@ -62,6 +52,12 @@ export class TopicQueues implements QueueHost {
     this.name = name;
     this.#parts = parts;
     this.#account = parts.bytes.newAccount(() => this.#stuckBytes());
+    this.#metadata = new TopicInfoCache(name, {
+      ...parts,
+      isUnused: () => this.#isUnused,
+      onUpdate: (info, previous) => this.#onMetadata(info, previous),
+      onError: (error) => this.#onMetadataError(error),
+    });
   }
 
   get status(): TopicStatus {
@@ -73,8 +69,7 @@ export class TopicQueues implements QueueHost {
   }
 
   get info(): TopicInfo {
-    invariant(this.#info !== undefined, "a topic takes lines after it was described");
-    return this.#info;
+    return this.#metadata.info;
   }
 
   get descriptions(): number {
@@ -83,13 +78,12 @@ export class TopicQueues implements QueueHost {
 
   /** Waits until the target partitions accept lines and memory is available, then appends the lines. */
   async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    const { bytes, deps } = this.#parts;
+    const { bytes } = this.#parts;
     const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
     const isPaused = () => !this.#hasRoomFor(shares);
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
-    if (this.#isStale || deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS)
-      void this.#describe();
+    if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
     try {
       if (!this.#admission.isOpen) await this.#admission.wait({ signal });
       while (!bytes.tryTake(this.#account, chargedBytes, isPaused)) {
@@ -135,8 +129,7 @@ export class TopicQueues implements QueueHost {
   }
 
   refresh(): void {
-    this.#isStale = true;
-    void this.#describe();
+    this.#metadata.invalidate();
   }
 
   hasRoomAgain(): void {
@@ -205,40 +198,21 @@ export class TopicQueues implements QueueHost {
     return queue;
   }
 
-  /** Tries until it succeeds, or until nobody needs the topic. */
-  async #describe(): Promise<void> {
-    if (this.#isDescribing) return;
-    const { destination, deps, signal } = this.#parts;
-    this.#isDescribing = true;
-    for (let attempt = 0; !this.#isUnused; attempt++) {
-      try {
-        this.#described(await destination.describe(this.name, { signal }));
-        break;
-      } catch (error) {
-        if (this.#isUnused) break;
-        if (!(error instanceof DeliveryError)) throw error;
-        deps.observer?.onError({ topic: this.name, code: error.code });
-        // An answer that has only aged holds up no line.
-        if (this.#isStale) {
-          this.#admission.shut();
-          this.trouble("topic", error);
-        }
-        await sleepUnlessAborted(deps.clock, backoffMs(attempt, DESCRIBE_BACKOFF, deps.random), { signal });
-      }
-    }
-    this.#isDescribing = false;
+  #onMetadataError(error: DeliveryError): void {
+    this.#parts.deps.observer?.onError({ topic: this.name, code: error.code });
+    if (!this.#metadata.isStale) return;
+    this.#admission.shut();
+    this.trouble("topic", error);
   }
 
-  #described(info: TopicInfo): void {
-    const { clock, logger } = this.#parts.deps;
+  #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
+    const { logger } = this.#parts.deps;
+    const { partitions } = previous ?? info;
     for (const queue of this.#queues.values()) {
-      if (info.partitions !== this.info.partitions) void this.#keepOrderBehind(queue);
+      if (info.partitions !== partitions) void this.#keepOrderBehind(queue, partitions);
       queue.wake();
     }
-    this.#info = info;
     this.#descriptions += 1;
-    this.#describedAtMs = clock.monotonicMs();
-    this.#isStale = false;
     this.#admission.open();
     this.trouble("topic", undefined);
     for (const warning of info.warnings.filter((one) => !this.#warned.has(one))) {
@@ -250,11 +224,11 @@ export class TopicQueues implements QueueHost {
     }
   }
 
-  async #keepOrderBehind(queue: PartitionQueue): Promise<void> {
+  async #keepOrderBehind(queue: PartitionQueue, partitions: number): Promise<void> {
     const paths = new Set(
       queue.ledgers.values().flatMap((ledger) => ledger.ranges().map(({ file }) => file.path)),
     );
-    const leftover = { index: queue.index, partitions: this.info.partitions, paths };
+    const leftover = { index: queue.index, partitions, paths };
     this.#leftovers.add(leftover);
     await queue.drain();
     this.#leftovers.delete(leftover);

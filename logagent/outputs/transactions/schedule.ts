@@ -1,10 +1,3 @@
-import { type BackoffLimits, backoffMs } from "../../../base/async/backoff.ts";
-import type { CodedError } from "../../../base/errors.ts";
-import { DeliveryError } from "../destination.ts";
-import type { Now } from "../send-window.ts";
-
-const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
-const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 /** After a failed trial, the next one waits this multiple of the trial's duration, so healthy topics get the producer. */
 const REST_PER_TRIAL = 4;
 const REST_MS_MAX = 30_000;
@@ -80,12 +73,6 @@ export class Schedule {
   trialFailed({ beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number }): void {
     this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, (nowMs - beganAtMs) * REST_PER_TRIAL);
   }
-}
-
-/** The moment of the next attempt, after so many failures before this one. */
-export function retryAtMs(error: CodedError, failures: number, { nowMs, random }: Now): number {
-  const needsPerson = error instanceof DeliveryError && error.remedy === "wait";
-  return nowMs + backoffMs(failures, needsPerson ? WAIT_BACKOFF : AGAIN_BACKOFF, random);
 }
 
 function firstSuspect<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefined {

@@ -1,6 +1,7 @@
 import type { CodedError } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { DeliveryError } from "../destination.ts";
+import { retryAtMs } from "../send-window.ts";
 import { sinkProblem } from "../sink-problem.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
@@ -9,7 +10,6 @@ import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionParts } from "./parts.ts";
 import type { Verdict } from "./run-mark.ts";
 import { encodeMark, isForeign, judge, markKeyOf, SUPERSEDED } from "./run-mark.ts";
-import { retryAtMs } from "./schedule.ts";
 
 /** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
 export const SUCCESSOR_GRACE_MS = 1_000;

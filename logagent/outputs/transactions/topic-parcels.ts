@@ -1,5 +1,3 @@
-import { backoffMs } from "../../../base/async/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Problem, SinkProblemCode } from "../../../conf/diagnostics/problems.ts";
 import type { Batch, TopicInfo } from "../destination.ts";
@@ -8,12 +6,12 @@ import type { ByteAccount } from "../fair-bytes.ts";
 import { mend } from "../mend.ts";
 import { UNPREPARED_BYTES_MAX } from "../partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
+import { retryAtMs } from "../send-window.ts";
 import { sinkProblem } from "../sink-problem.ts";
-import { DESCRIBE_AGAIN_MS, DESCRIBE_BACKOFF } from "../topic-queues.ts";
+import { TopicInfoCache } from "../topic-info-cache.ts";
 import type { Admitted, ParcelHost, Piece } from "./parcel.ts";
 import { Parcel } from "./parcel.ts";
 import type { SessionParts } from "./parts.ts";
-import { retryAtMs } from "./schedule.ts";
 
 export type TopicParcel = Parcel<TopicParcels>;
 
@@ -25,10 +23,7 @@ export class TopicParcels implements ParcelHost {
   readonly parcels: TopicParcel[] = [];
   readonly #parts: SessionParts;
   readonly #onDescribed: () => void;
-  #info: TopicInfo | undefined;
-  #describedAtMs = 0;
-  #isDescribing = false;
-  #isStale = true;
+  readonly #metadata: TopicInfoCache;
   #trouble: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
   #trialAtMs: number | undefined;
   #failures = 0;
@@ -40,15 +35,25 @@ export class TopicParcels implements ParcelHost {
     this.#parts = parts;
     this.#onDescribed = onDescribed;
     this.account = parts.bytes.newAccount();
+    this.#metadata = new TopicInfoCache(name, {
+      ...parts,
+      destination: parts.log,
+      isUnused: () => this.#isUnused,
+      onUpdate: (info, previous) => this.#onMetadata(info, previous),
+      onError: (error) => {
+        if (this.#metadata.isStale) this.#report(error);
+      },
+    });
   }
 
   get status(): TopicStatus {
     if (this.#trouble !== undefined) return { kind: "waiting", ...this.#trouble };
-    return this.#info === undefined ? { kind: "unknown" } : { kind: "ready", warnings: this.#info.warnings };
+    if (!this.#metadata.isLoaded) return { kind: "unknown" };
+    return { kind: "ready", warnings: this.#metadata.info.warnings };
   }
 
   get partitions(): number {
-    return this.#known.partitions;
+    return this.#metadata.info.partitions;
   }
 
   get trialAtMs(): number | undefined {
@@ -57,19 +62,19 @@ export class TopicParcels implements ParcelHost {
 
   /** Whether it has lines that are ready for a transaction. */
   get isCandidate(): boolean {
-    return this.parcels.length > 0 && !this.#isStale;
+    return this.parcels.length > 0 && !this.#metadata.isStale;
   }
 
   get takesLines(): boolean {
-    return !this.#isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX;
+    return (
+      !this.#metadata.isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX
+    );
   }
 
   /** Acquires memory for a delivery without waiting, or returns false. */
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
-    const { bytes, deps } = this.#parts;
-    if (deps.clock.monotonicMs() - this.#describedAtMs > DESCRIBE_AGAIN_MS && !this.#isStale)
-      void this.#describe();
-    return bytes.tryTake(this.account, chargedBytes, isPaused);
+    if (this.#metadata.isExpired && !this.#metadata.isStale) void this.#metadata.refresh();
+    return this.#parts.bytes.tryTake(this.account, chargedBytes, isPaused);
   }
 
   async admit(
@@ -77,7 +82,7 @@ export class TopicParcels implements ParcelHost {
     options: { readonly signal: AbortSignal; readonly isPaused: () => boolean },
   ): Promise<void> {
     this.#waitingDeliveries += 1;
-    if (this.#isStale) void this.#describe();
+    if (this.#metadata.isStale) void this.#metadata.refresh();
     try {
       await this.#parts.bytes.take(this.account, chargedBytes, options);
     } finally {
@@ -96,7 +101,7 @@ export class TopicParcels implements ParcelHost {
   }
 
   newBatch(compression: Delivery["compression"]): Batch {
-    return this.#parts.log.newBatch(this.#known, compression);
+    return this.#parts.log.newBatch(this.#metadata.info, compression);
   }
 
   async prepare(batch: Batch): Promise<void> {
@@ -138,7 +143,7 @@ export class TopicParcels implements ParcelHost {
       return "held-up";
     }
     this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
-    if (error.isTopicStale) this.#refresh();
+    if (error.isTopicStale) this.#metadata.invalidate();
     return "mended";
   }
 
@@ -149,18 +154,13 @@ export class TopicParcels implements ParcelHost {
       if (parcel.chargedBytes === 0) this.#remove(parcel);
     }
     // Without lines, no trial would ever clear the failure.
-    if (this.parcels.length === 0 && (this.#isUnused || !this.#isStale)) this.#forgetTrouble();
+    if (this.parcels.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#forgetTrouble();
   }
 
   /** Call after the session has ended, with no batch in flight. */
   discard(): void {
     for (const parcel of [...this.parcels]) this.#remove(parcel);
     this.#forgetTrouble();
-  }
-
-  get #known(): TopicInfo {
-    invariant(this.#info !== undefined, "a topic takes lines after it was described");
-    return this.#info;
   }
 
   get #isUnused(): boolean {
@@ -175,7 +175,7 @@ export class TopicParcels implements ParcelHost {
   #holdUp(error: DeliveryError): void {
     this.#report(error);
     this.#trialAtMs = this.#retryAtMs(error, this.#failures++);
-    if (error.isTopicStale) this.#refresh();
+    if (error.isTopicStale) this.#metadata.invalidate();
   }
 
   #report(error: DeliveryError): void {
@@ -206,42 +206,14 @@ export class TopicParcels implements ParcelHost {
     return retryAtMs(error, failures, { nowMs: clock.monotonicMs(), random });
   }
 
-  #refresh(): void {
-    this.#isStale = true;
-    void this.#describe();
-  }
-
-  /** Tries until it succeeds, or until nobody needs the topic. Rejects for bugs only, which end the process. */
-  async #describe(): Promise<void> {
-    if (this.#isDescribing) return;
-    const { log, deps, signal } = this.#parts;
-    this.#isDescribing = true;
-    for (let failures = 0; !this.#isUnused; failures++) {
-      try {
-        this.#described(await log.describe(this.name, { signal }));
-        break;
-      } catch (error) {
-        if (this.#isUnused) break;
-        if (!(error instanceof DeliveryError)) throw error;
-        // An answer that has only aged holds up no line.
-        if (this.#isStale) this.#report(error);
-        await sleepUnlessAborted(deps.clock, backoffMs(failures, DESCRIBE_BACKOFF, deps.random), { signal });
-      }
-    }
-    this.#isDescribing = false;
-  }
-
-  #described(info: TopicInfo): void {
+  #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
     const { deps, bytes } = this.#parts;
-    for (const warning of info.warnings.filter((one) => this.#info?.warnings.includes(one) !== true))
+    for (const warning of info.warnings.filter((one) => previous?.warnings.includes(one) !== true))
       deps.logger.warn(
         { topic: this.name, warning },
         "An acknowledged line of this topic can be lost with one broker",
       );
-    if (info.partitions !== this.#info?.partitions) this.parcels.at(-1)?.close();
-    this.#info = info;
-    this.#describedAtMs = deps.clock.monotonicMs();
-    this.#isStale = false;
+    if (info.partitions !== previous?.partitions) this.parcels.at(-1)?.close();
     if (this.#trialAtMs === undefined || this.parcels.length === 0) this.#recovered();
     bytes.wake();
     this.#onDescribed();

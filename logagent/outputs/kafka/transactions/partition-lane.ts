@@ -1,14 +1,12 @@
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
+import { SENT_MAX, SEQUENCES } from "../../send-window.ts";
 import { SKIPPED } from "../../transaction-log.ts";
 import { isPassing, Patience } from "./patience.ts";
 
-/** A broker knows the last five batches of a producer again. */
-const IN_FLIGHT_MAX = 5;
 /** All other topics wait for the transaction, so a failing partition is retried only this long. */
 const PATIENCE_MS = 2_000;
-const SEQUENCES = 2 ** 31;
 
 export interface LaneHost {
   readonly deps: SinkDeps;
@@ -83,7 +81,7 @@ export class PartitionLane {
   /** Rejects with the error of the first batch that fails. */
   async #sendRound(): Promise<void> {
     // A broker with no state for the producer accepts any sequence, so a second batch could overtake a rejected first.
-    const round = this.#waiting.slice(0, this.#hasConfirmed ? IN_FLIGHT_MAX : 1);
+    const round = this.#waiting.slice(0, this.#hasConfirmed ? SENT_MAX : 1);
     let next = this.sequence;
     const results = await Promise.allSettled(
       round.map(({ batch, records }) => {

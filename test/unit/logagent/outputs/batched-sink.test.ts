@@ -5,7 +5,7 @@ import { BatchedSink } from "../../../../logagent/outputs/batched-sink.ts";
 import { DeliveryError, type Destination } from "../../../../logagent/outputs/destination.ts";
 import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
 import { LineBatch, newlineBytes } from "../../../../logagent/outputs/line-batch.ts";
-import { DESCRIBE_AGAIN_MS } from "../../../../logagent/outputs/topic-queues.ts";
+import { METADATA_MAX_AGE_MS } from "../../../../logagent/outputs/topic-info-cache.ts";
 import type { LineSpans } from "../../../../logagent/pipeline/framing/types.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
@@ -98,7 +98,7 @@ describe("BatchedSink", () => {
     };
     await deliver();
     isKnown = false;
-    await clock.advance(DESCRIBE_AGAIN_MS);
+    await clock.advance(METADATA_MAX_AGE_MS);
     await deliver();
     await deliver();
     assert.equal(sent, 3);
