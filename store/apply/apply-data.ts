@@ -1,5 +1,5 @@
 import { CodedError } from "../../base/errors.ts";
-import { NOBODY } from "../auth/types.ts";
+import { ANONYMOUS } from "../auth/types.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { Entry } from "../raft/types.ts";
@@ -22,7 +22,7 @@ export function applyData(entry: Entry, parts: StateParts): Applied | Generator<
   }
   const requestId = header?.ID ?? NO_REQUEST_ID;
   try {
-    const begun = applyRequest(request, header ?? NOBODY, parts);
+    const begun = applyRequest(request, header ?? ANONYMOUS, parts);
     return begun instanceof Uint8Array ? done(requestId, parts, begun) : finish(requestId, parts, begun);
   } catch (error) {
     return refused(requestId, parts, error);

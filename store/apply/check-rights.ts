@@ -1,31 +1,31 @@
-import type { Permit } from "../auth/permit.ts";
+import type { Authorizer } from "../auth/permit.ts";
 import type { PlainPut, RaftRequest } from "./types.ts";
 
 /**
  * Throws StoreError unless the proposer is authorized for the request. All members agree, because permissions change
  * through the same log. The switch is exhaustive, so a new request type won't compile without a case.
  */
-export function checkRights(request: RaftRequest | PlainPut, permit: Permit): void {
+export function checkPermissions(request: RaftRequest | PlainPut, authorizer: Authorizer): void {
   switch (request.$case) {
     case "plainPut": {
       const start = request.bytes.toString("latin1", request.keyStart, request.keyEnd);
-      permit.checkKeys("write", { start, end: undefined, single: true });
+      authorizer.checkKeys("write", { start, end: undefined, single: true });
       break;
     }
     case "put":
-      permit.checkPut(request.value);
+      authorizer.checkPut(request.value);
       break;
     case "deleteRange":
-      permit.checkDelete(request.value);
+      authorizer.checkDelete(request.value);
       break;
     case "txn":
-      permit.checkTxn(request.value);
+      authorizer.checkTxn(request.value);
       break;
     case "leaseGrant":
-      permit.checkLogin();
+      authorizer.checkLogin();
       break;
     case "leaseRevoke":
-      permit.checkLease("write", request.value.ID);
+      authorizer.checkLease("write", request.value.ID);
       break;
     case "compaction":
     case "alarm":
@@ -40,7 +40,7 @@ export function checkRights(request: RaftRequest | PlainPut, permit: Permit): vo
     case "authRoleDelete":
     case "authRoleGrantPermission":
     case "authRoleRevokePermission":
-      permit.checkRoot();
+      authorizer.checkRoot();
       break;
     // Clients can't propose these directly.
     case "authenticate":

@@ -2,7 +2,7 @@ import type { Backend } from "../backend/port.ts";
 import { readConfState, writeConfState } from "../membership/conf-state-record.ts";
 import { fromConfChange, toMessage } from "../membership/member-codec.ts";
 import type { MemberTable } from "../membership/member-table.ts";
-import { type Member, type MemberChange, unstarted } from "../membership/types.ts";
+import { type Member, type MemberChange, unstartedMember } from "../membership/types.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import type { StoreError } from "../proto/errors.ts";
 import { MemberAddResponse, MemberRemoveResponse } from "../proto/gen/rpc.ts";
@@ -41,7 +41,7 @@ export class MemberChangeApplier {
       return { requestId: 0n, response: EMPTY_BYTES, refusal: undefined };
     }
     const { change, requestId } = carried;
-    const refusal = this.#table.refusal(change);
+    const refusal = this.#table.validate(change);
     if (refusal !== undefined) return { requestId, response: EMPTY_BYTES, refusal };
     this.#keep(configure(confChange));
     this.#table.apply(change);
@@ -64,7 +64,7 @@ export class MemberChangeApplier {
     const members = this.#table.members.map(toMessage);
     if (change.kind !== "add") return MemberRemoveResponse.encode({ header: undefined, members }).finish();
     const { id, peerUrls, isLearner } = change.member;
-    const member = toMessage(unstarted(id, peerUrls, isLearner));
+    const member = toMessage(unstartedMember(id, peerUrls, isLearner));
     return MemberAddResponse.encode({ header: undefined, member, members }).finish();
   }
 }

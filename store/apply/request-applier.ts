@@ -1,7 +1,7 @@
 import { invariant } from "../../base/invariant.ts";
 import { applyAuthRequest } from "../auth/auth-changes.ts";
 import type { AuthStore } from "../auth/auth-store.ts";
-import { Permit } from "../auth/permit.ts";
+import { Authorizer } from "../auth/permit.ts";
 import type { Caller } from "../auth/types.ts";
 import type { ReplicatedLessor } from "../lease/replicated-lessor.ts";
 import type { MemberTable } from "../membership/member-table.ts";
@@ -23,7 +23,7 @@ import {
 } from "../proto/gen/rpc.ts";
 import { type MvccWatchHub, NO_STEPS } from "../watch/mvcc-watch-hub.ts";
 import type { AlarmStore } from "./alarm-store.ts";
-import { checkRights } from "./check-rights.ts";
+import { checkPermissions } from "./check-rights.ts";
 import { requestCostBytes } from "./quota.ts";
 import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encoding.ts";
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";
@@ -49,7 +49,7 @@ type Response = Buffer | Generator<undefined, Buffer>;
  */
 export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, parts: StateParts): Response {
   refuseUnderAlarm(request, parts.alarms);
-  if (parts.auth.isEnabled) checkRights(request, new Permit(caller, parts));
+  if (parts.auth.isEnabled) checkPermissions(request, new Authorizer(caller, parts));
   switch (request.$case) {
     case "plainPut":
       return applyPlainPut(request, parts);

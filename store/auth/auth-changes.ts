@@ -20,7 +20,7 @@ export type AuthRequest = Extract<NonNullable<InternalRaftRequest["request"]>, {
 
 /** Applies an auth request from the Raft log. If it throws StoreError, nothing has changed. */
 export function applyAuthRequest(auth: AuthStore, request: AuthRequest): void {
-  changes(auth)[request.$case](request.value as never);
+  handlers(auth)[request.$case](request.value as never);
 }
 
 /** Bytewise order, as in etcd. */
@@ -28,9 +28,9 @@ export function compareNames(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-type Changes = { readonly [Request in AuthRequest as Request["$case"]]: (value: Request["value"]) => void };
+type Handlers = { readonly [Request in AuthRequest as Request["$case"]]: (value: Request["value"]) => void };
 
-function changes(auth: AuthStore): Changes {
+function handlers(auth: AuthStore): Handlers {
   return {
     authEnable: () => enable(auth),
     authDisable: () => disable(auth),
@@ -53,27 +53,27 @@ function enable(auth: AuthStore): void {
   if (!auth.users.has(ROOT)) throw new StoreError("RootUserNotExist");
   if (!auth.hasRole({ username: ROOT, role: ROOT })) throw new StoreError("RootRoleNotExist");
   auth.setEnabled(true);
-  auth.tellLoss();
+  auth.notifyRevocation();
 }
 
 function disable(auth: AuthStore): void {
   if (!auth.isEnabled) return;
   auth.setEnabled(false);
   auth.nextRevision();
-  auth.tellLoss({ endsAllTokens: true });
+  auth.notifyRevocation({ revokesAllTokens: true });
 }
 
 function logIn(auth: AuthStore, login: { readonly username: string; readonly digest: string }): void {
   if (!auth.isEnabled) throw new StoreError("AuthNotEnabled");
   if (!auth.users.has(login.username)) throw new StoreError("AuthFailed");
-  auth.tellLogin(login);
+  auth.notifyLogin(login);
 }
 
 function addUser(auth: AuthStore, { name, hashedPassword, options }: AuthUserAddRequest): void {
   if (name === "") throw new StoreError("UserEmpty");
   if (auth.users.has(name)) throw new StoreError("UserAlreadyExist");
   const noPassword = options?.noPassword ?? false;
-  const password = noPassword ? EMPTY_BYTES : hashOf(hashedPassword);
+  const password = noPassword ? EMPTY_BYTES : decodeHash(hashedPassword);
   auth.putUser({ name: nameBytes(name), password, roles: [], options: { noPassword } });
   auth.nextRevision();
 }
@@ -83,14 +83,14 @@ function deleteUser(auth: AuthStore, name: string): void {
   userOf(auth, name);
   auth.deleteUser(name);
   auth.nextRevision();
-  auth.tellLoss({ signedOut: new Set([name]) });
+  auth.notifyRevocation({ signedOut: new Set([name]) });
 }
 
 function changePassword(auth: AuthStore, { name, hashedPassword }: AuthUserChangePasswordRequest): void {
   const user = userOf(auth, name);
-  auth.putUser({ ...user, password: user.options?.noPassword ? EMPTY_BYTES : hashOf(hashedPassword) });
+  auth.putUser({ ...user, password: user.options?.noPassword ? EMPTY_BYTES : decodeHash(hashedPassword) });
   auth.nextRevision();
-  auth.tellLoss({ signedOut: new Set([name]) });
+  auth.notifyRevocation({ signedOut: new Set([name]) });
 }
 
 /** The root role can be granted without being created first. */
@@ -108,7 +108,7 @@ function revokeRole(auth: AuthStore, { name, role }: AuthUserRevokeRoleRequest):
   if (!user.roles.includes(role)) throw new StoreError("RoleNotGranted");
   auth.putUser(withoutRole(user, role));
   auth.nextRevision();
-  auth.tellLoss();
+  auth.notifyRevocation();
 }
 
 function addRole(auth: AuthStore, name: string): void {
@@ -125,7 +125,7 @@ function deleteRole(auth: AuthStore, name: string): void {
   for (const user of [...auth.users.values()])
     if (user.roles.includes(name)) auth.putUser(withoutRole(user, name));
   auth.nextRevision();
-  auth.tellLoss();
+  auth.notifyRevocation();
 }
 
 /** Replaces the role's existing permission for the same range, if any. */
@@ -139,7 +139,7 @@ function grantPermission(auth: AuthStore, { name, perm }: AuthRoleGrantPermissio
     : [...role.keyPermission, perm].sort((a, b) => Buffer.compare(a.key, b.key));
   auth.putRole({ ...role, keyPermission });
   auth.nextRevision();
-  if (isKnown) auth.tellLoss();
+  if (isKnown) auth.notifyRevocation();
 }
 
 function revokePermission(auth: AuthStore, request: AuthRoleRevokePermissionRequest): void {
@@ -148,7 +148,7 @@ function revokePermission(auth: AuthStore, request: AuthRoleRevokePermissionRequ
   if (keyPermission.length === role.keyPermission.length) throw new StoreError("PermissionNotGranted");
   auth.putRole({ ...role, keyPermission });
   auth.nextRevision();
-  auth.tellLoss();
+  auth.notifyRevocation();
 }
 
 function userOf(auth: AuthStore, name: string): User {
@@ -173,7 +173,7 @@ function nameBytes(name: string): Buffer {
 }
 
 /** etcd also returns NoPasswordUser for invalid base64. */
-function hashOf(base64: string): Buffer {
+function decodeHash(base64: string): Buffer {
   const hash = Buffer.from(base64, "base64");
   if (hash.toString("base64") !== base64) throw new StoreError("NoPasswordUser");
   return hash;

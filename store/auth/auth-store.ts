@@ -4,8 +4,8 @@ import type { Backend } from "../backend/port.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
 import { Role, User } from "../proto/gen/auth.ts";
-import { KeyRights } from "./key-rights.ts";
-import { type Access, type AuthListener, type AuthView, type Loss, ROOT } from "./types.ts";
+import { RangePermissions } from "./key-rights.ts";
+import { type Access, type AuthListener, type AuthView, type Revocation, ROOT } from "./types.ts";
 
 /** The auth revision before any change to users or roles. It isn't persisted. */
 export const FIRST_AUTH_REVISION = 1;
@@ -21,7 +21,7 @@ export class AuthStore implements AuthView {
   readonly #backend: Backend;
   readonly #listeners: AuthListener[] = [];
   /** Cache by user name, cleared on every change. */
-  readonly #rights = new Map<string, KeyRights>();
+  readonly #permissions = new Map<string, RangePermissions>();
   #users = new Map<string, User>();
   #roles = new Map<string, Role>();
   #isEnabled = false;
@@ -56,12 +56,14 @@ export class AuthStore implements AuthView {
     const user = this.#users.get(username);
     if (user === undefined) return false;
     if (user.roles.includes(ROOT)) return true;
-    let rights = this.#rights.get(username);
-    if (rights === undefined) {
-      rights = new KeyRights(user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []));
-      this.#rights.set(username, rights);
+    let permissions = this.#permissions.get(username);
+    if (permissions === undefined) {
+      permissions = new RangePermissions(
+        user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []),
+      );
+      this.#permissions.set(username, permissions);
     }
-    return rights.covers(access, range);
+    return permissions.covers(access, range);
   }
 
   listen(listener: AuthListener): void {
@@ -78,11 +80,11 @@ export class AuthStore implements AuthView {
     if (this.#revision > FIRST_AUTH_REVISION) writeAuthFormatVersion(this.#backend);
     this.#users = this.#read("authUsers", User);
     this.#roles = this.#read("authRoles", Role);
-    this.#rights.clear();
+    this.#permissions.clear();
     const changed = [...before].filter(
       ([name, { password }]) => !this.#users.get(name)?.password.equals(password),
     );
-    this.tellLoss({ signedOut: new Set(changed.map(([name]) => name)), endsAllTokens: true });
+    this.notifyRevocation({ signedOut: new Set(changed.map(([name]) => name)), revokesAllTokens: true });
   }
 
   setEnabled(isEnabled: boolean): void {
@@ -111,19 +113,19 @@ export class AuthStore implements AuthView {
   /** Completes a change. Key requests proposed at an older auth revision now fail. */
   nextRevision(): void {
     this.#revision += 1;
-    this.#rights.clear();
+    this.#permissions.clear();
     const record = Buffer.alloc(8);
     writeUint64(record, 0, this.#revision);
     this.#backend.put("auth", REVISION_KEY, record);
     writeAuthFormatVersion(this.#backend);
   }
 
-  tellLogin(login: { readonly username: string; readonly digest: string }): void {
+  notifyLogin(login: { readonly username: string; readonly digest: string }): void {
     for (const listener of this.#listeners) listener.onLogin?.(login);
   }
 
-  tellLoss({ signedOut = new Set(), endsAllTokens = false }: Partial<Loss> = {}): void {
-    for (const listener of this.#listeners) listener.onLoss?.({ signedOut, endsAllTokens });
+  notifyRevocation({ signedOut = new Set(), revokesAllTokens = false }: Partial<Revocation> = {}): void {
+    for (const listener of this.#listeners) listener.onRevocation?.({ signedOut, revokesAllTokens });
   }
 
   #read<Record>(bucket: RecordBucket, type: RecordType<Record>): Map<string, Record> {

@@ -20,7 +20,7 @@ export interface JwtKeys {
 export async function readJwtKeys(files: JwtKeyFiles): Promise<JwtKeys> {
   try {
     const keys = await keysOf(files);
-    await tryOut(keys);
+    await validateKeys(keys);
     return keys;
   } catch (error) {
     const names = [files.privateKeyFile, files.publicKeyFile]
@@ -48,7 +48,7 @@ async function keysOf({ method, privateKeyFile, publicKeyFile }: JwtKeyFiles): P
 }
 
 /** Verifies a dummy token, so that a key of the wrong type or size fails at startup and not at the first login. */
-async function tryOut({ method, verifying }: JwtKeys): Promise<void> {
+async function validateKeys({ method, verifying }: JwtKeys): Promise<void> {
   const { compactVerify, errors } = await import("jose");
   const unsigned = `${Buffer.from(JSON.stringify({ alg: method })).toString("base64url")}.e30.AAAA`;
   await compactVerify(unsigned, verifying).catch((error: unknown) => {

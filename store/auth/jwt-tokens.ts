@@ -8,7 +8,7 @@ import type { AuthView, Caller, Tokens } from "./types.ts";
 export const VERIFIED_TOKENS_MAX = 50_000;
 
 /** Unauthenticated clients can trigger verification, and it shares the thread pool with the WAL. */
-export const SIGNATURES_AT_ONCE_MAX = 1;
+export const CONCURRENT_VERIFICATIONS_MAX = 1;
 
 export interface JwtTokensOptions {
   readonly auth: AuthView;
@@ -21,7 +21,7 @@ export interface JwtTokensOptions {
 
 interface Verified {
   readonly caller: Caller;
-  readonly endMs: number;
+  readonly expiresAtMs: number;
 }
 
 /**
@@ -32,7 +32,7 @@ export class JwtTokens implements Tokens {
   readonly #options: JwtTokensOptions;
   /** In insertion order. */
   readonly #verified = new Map<string, Verified>();
-  readonly #threads = new ByteSemaphore(SIGNATURES_AT_ONCE_MAX);
+  readonly #threads = new ByteSemaphore(CONCURRENT_VERIFICATIONS_MAX);
 
   constructor(options: JwtTokensOptions) {
     this.#options = options;
@@ -47,24 +47,24 @@ export class JwtTokens implements Tokens {
   }
 
   prepare(token: string, options: { readonly signal: AbortSignal }): Promise<void> | undefined {
-    return this.#verified.has(token) ? undefined : this.#learn(token, options);
+    return this.#verified.has(token) ? undefined : this.#verifyAndCache(token, options);
   }
 
   callerOf(token: string): Caller | undefined {
     const verified = this.#verified.get(token);
-    return verified !== undefined && this.#options.clock.wallMs() < verified.endMs
+    return verified !== undefined && this.#options.clock.wallMs() < verified.expiresAtMs
       ? verified.caller
       : undefined;
   }
 
-  async #learn(token: string, options: { readonly signal: AbortSignal }): Promise<void> {
+  async #verifyAndCache(token: string, options: { readonly signal: AbortSignal }): Promise<void> {
     const { auth, clock, catchUp } = this.#options;
     await this.#threads.acquire(1, options);
     const verified = await this.#verify(token).finally(() => this.#threads.release(1));
     if (verified === undefined) return;
     if (verified.caller.authRevision > auth.revision) await catchUp(options);
-    for (const [oldest, { endMs }] of this.#verified) {
-      if (endMs > clock.wallMs() && this.#verified.size < VERIFIED_TOKENS_MAX) break;
+    for (const [oldest, { expiresAtMs }] of this.#verified) {
+      if (expiresAtMs > clock.wallMs() && this.#verified.size < VERIFIED_TOKENS_MAX) break;
       this.#verified.delete(oldest);
     }
     this.#verified.set(token, verified);
@@ -79,7 +79,7 @@ export class JwtTokens implements Tokens {
       if (typeof username !== "string" || !isRevision(revision)) return undefined;
       return {
         caller: { username, authRevision: revision },
-        endMs: (exp ?? Number.POSITIVE_INFINITY) * 1_000,
+        expiresAtMs: (exp ?? Number.POSITIVE_INFINITY) * 1_000,
       };
     } catch (error) {
       if (error instanceof errors.JOSEError) return undefined;

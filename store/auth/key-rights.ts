@@ -13,12 +13,12 @@ interface Span {
 const NO_END = "\u0100";
 
 /** The union of a set of key permissions (etcd unifiedRangePermissions). Adjacent ranges are merged. */
-export class KeyRights {
+export class RangePermissions {
   readonly #spans: Readonly<Record<Access, readonly Span[]>>;
 
   constructor(permissions: readonly Permission[]) {
     const spansOf = (type: Permission_Type) =>
-      joined(
+      mergeSpans(
         permissions.filter(({ permType }) => permType === type || permType === Permission_Type.READWRITE),
       );
     this.#spans = { read: spansOf(Permission_Type.READ), write: spansOf(Permission_Type.WRITE) };
@@ -26,12 +26,12 @@ export class KeyRights {
 
   /** An inverted range is empty, but still requires permission on its start key. */
   covers(access: Access, { start, end = NO_END, single }: KeyRange): boolean {
-    const span = lastFrom(this.#spans[access], start);
+    const span = findSpan(this.#spans[access], start);
     return span !== undefined && start < span.end && (single || end <= span.end);
   }
 }
 
-function joined(permissions: readonly Permission[]): Span[] {
+function mergeSpans(permissions: readonly Permission[]): Span[] {
   const spans: Span[] = [];
   for (const span of permissions.map(spanOf).sort((a, b) => compareLatin1(a.start, b.start))) {
     const last = spans.at(-1);
@@ -47,7 +47,7 @@ function spanOf({ key, rangeEnd }: Permission): Span {
 }
 
 /** Returns the last span that starts at or before `key`. */
-function lastFrom(spans: readonly Span[], key: string): Span | undefined {
+function findSpan(spans: readonly Span[], key: string): Span | undefined {
   let low = 0;
   let high = spans.length;
   while (low < high) {

@@ -7,9 +7,9 @@ export const FAILURE_MS_MIN = 250;
 /** Below etcdctl's two-second login timeout, so that the user still sees the real error. */
 export const FAILURE_MS_MAX = 1_000;
 /** The queue limit for a source whose last attempt failed. */
-export const TRIES_BEHIND_FAILURE_MAX = 8;
+export const QUEUED_AFTER_FAILURE_MAX = 8;
 /** Queued and running attempts across all sources. */
-export const TRIES_MAX = 20_000;
+export const ATTEMPTS_MAX = 20_000;
 /** Sources whose failures are tracked. The least recently failed one is evicted first. */
 export const SOURCES_MAX = 10_000;
 
@@ -17,14 +17,14 @@ export const SOURCES_MAX = 10_000;
  * Slows down password guessing. Attempts from one source are serialized, and a failure delays its queue even if the
  * client disconnects, so neither parallel connections nor short deadlines allow more guesses.
  */
-export class LoginBrake {
+export class LoginThrottle {
   readonly #clock: Clock;
   readonly #stopping: { readonly signal: AbortSignal };
   /** One queue for each source with an attempt in progress. */
-  readonly #lines = new Map<string, ByteSemaphore>();
+  readonly #queues = new Map<string, ByteSemaphore>();
   /** Consecutive failures by source. */
   readonly #failures = new Map<string, number>();
-  #tries = 0;
+  #attempts = 0;
 
   /** Aborting `signal` cancels all delays. */
   constructor({ clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal }) {
@@ -38,34 +38,34 @@ export class LoginBrake {
     check: () => Promise<boolean>,
     options: { readonly signal: AbortSignal },
   ): Promise<boolean> {
-    const line = this.#lines.get(source) ?? new ByteSemaphore(1);
-    const isLineFull = this.#failures.has(source) && line.waiting >= TRIES_BEHIND_FAILURE_MAX;
-    if (isLineFull || this.#tries >= TRIES_MAX) throw new StoreError("TooManyRequests");
-    this.#lines.set(source, line);
-    this.#tries += 1;
+    const queue = this.#queues.get(source) ?? new ByteSemaphore(1);
+    const isQueueFull = this.#failures.has(source) && queue.waiting >= QUEUED_AFTER_FAILURE_MAX;
+    if (isQueueFull || this.#attempts >= ATTEMPTS_MAX) throw new StoreError("TooManyRequests");
+    this.#queues.set(source, queue);
+    this.#attempts += 1;
     try {
-      await line.acquire(1, options);
-      return await this.#check(source, check).finally(() => line.release(1));
+      await queue.acquire(1, options);
+      return await this.#check(source, check).finally(() => queue.release(1));
     } finally {
-      this.#tries -= 1;
-      if (line.heldBytes === 0 && this.#lines.get(source) === line) this.#lines.delete(source);
+      this.#attempts -= 1;
+      if (queue.heldBytes === 0 && this.#queues.get(source) === queue) this.#queues.delete(source);
     }
   }
 
   /** An aborted check counts as a failure, because its timing may already have revealed the result. */
   async #check(source: string, check: () => Promise<boolean>): Promise<boolean> {
     const startMs = this.#clock.monotonicMs();
-    let isRight = false;
+    let isValid = false;
     try {
-      isRight = await check();
-      return isRight;
+      isValid = await check();
+      return isValid;
     } finally {
-      if (isRight) this.#failures.delete(source);
-      else await this.#holdUp(source, startMs);
+      if (isValid) this.#failures.delete(source);
+      else await this.#delayAfterFailure(source, startMs);
     }
   }
 
-  #holdUp(source: string, startMs: number): Promise<void> {
+  #delayAfterFailure(source: string, startMs: number): Promise<void> {
     const failures = this.#failures.get(source) ?? 0;
     this.#failures.delete(source);
     const [oldest] = this.#failures.keys();

@@ -8,12 +8,12 @@ type Bcrypt = typeof import("@node-rs/bcrypt");
 /** bcrypt's input limit. As in etcd, a longer password is rejected when set and truncated when verified. */
 export const PASSWORD_BYTES_MAX = 72;
 /** libuv's pool has four threads, and the WAL and the backend need the other two. */
-export const HASHES_AT_ONCE_MAX = 2;
+export const CONCURRENT_HASHES_MAX = 2;
 
 /** Computes and verifies bcrypt hashes off the main thread. */
 export class Passwords {
   readonly #cost: number;
-  readonly #threads = new ByteSemaphore(HASHES_AT_ONCE_MAX);
+  readonly #threads = new ByteSemaphore(CONCURRENT_HASHES_MAX);
   /**
    * Caches an HMAC of the password that matched each hash. A role change makes every agent with a JWT log in again,
    * which would take minutes with bcrypt.

@@ -9,7 +9,7 @@ import { type Access, type AuthView, type Caller, ROOT } from "./types.ts";
  * Checks one caller's permissions by etcd's rules, and throws StoreError on denial. Use it only while auth is enabled,
  * and don't keep it across applied entries.
  */
-export class Permit {
+export class Authorizer {
   readonly caller: Caller;
   readonly #auth: AuthView;
   readonly #lessor: Pick<Lessor, "lookup">;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { Clock } from "../../base/async/clock.ts";
 import type { Random } from "../../base/random.ts";
-import type { AuthView, Caller, Loss, Tokens } from "./types.ts";
+import type { AuthView, Caller, Revocation, Tokens } from "./types.ts";
 
 /** Tokens per member. The least recently used one is evicted first. */
 export const SIMPLE_TOKENS_MAX = 200_000;
@@ -36,11 +36,14 @@ export interface SimpleTokensOptions {
 export class SimpleTokens implements Tokens {
   readonly #options: SimpleTokensOptions;
   /** By digest, in approximate expiry order. */
-  readonly #sessions = new Map<string, { readonly username: string; endMs: number; movedMs: number }>();
+  readonly #sessions = new Map<string, { readonly username: string; expiresAtMs: number; movedMs: number }>();
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options;
-    options.auth.listen({ onLogin: (login) => this.#add(login), onLoss: (loss) => this.#forget(loss) });
+    options.auth.listen({
+      onLogin: (login) => this.#add(login),
+      onRevocation: (revocation) => this.#revoke(revocation),
+    });
   }
 
   async issue(username: string, options: { readonly signal: AbortSignal }): Promise<string> {
@@ -63,8 +66,8 @@ export class SimpleTokens implements Tokens {
     const digest = digestOf(secret);
     const session = this.#sessions.get(digest);
     const nowMs = clock.monotonicMs();
-    if (session === undefined || session.endMs <= nowMs) return undefined;
-    session.endMs = nowMs + ttlMs;
+    if (session === undefined || session.expiresAtMs <= nowMs) return undefined;
+    session.expiresAtMs = nowMs + ttlMs;
     // Reorder only occasionally, because doing it on every call would cost as much as the digest.
     if (nowMs - session.movedMs > ttlMs / 10) {
       session.movedMs = nowMs;
@@ -76,15 +79,15 @@ export class SimpleTokens implements Tokens {
 
   #add({ username, digest }: { readonly username: string; readonly digest: string }): void {
     const nowMs = this.#options.clock.monotonicMs();
-    for (const [oldest, { endMs }] of this.#sessions) {
-      if (endMs > nowMs && this.#sessions.size < SIMPLE_TOKENS_MAX) break;
+    for (const [oldest, { expiresAtMs }] of this.#sessions) {
+      if (expiresAtMs > nowMs && this.#sessions.size < SIMPLE_TOKENS_MAX) break;
       this.#sessions.delete(oldest);
     }
-    this.#sessions.set(digest, { username, endMs: nowMs + this.#options.ttlMs, movedMs: nowMs });
+    this.#sessions.set(digest, { username, expiresAtMs: nowMs + this.#options.ttlMs, movedMs: nowMs });
   }
 
-  #forget({ signedOut, endsAllTokens }: Loss): void {
-    if (endsAllTokens) this.#sessions.clear();
+  #revoke({ signedOut, revokesAllTokens }: Revocation): void {
+    if (revokesAllTokens) this.#sessions.clear();
     if (signedOut.size === 0) return;
     for (const [digest, { username }] of this.#sessions)
       if (signedOut.has(username)) this.#sessions.delete(digest);

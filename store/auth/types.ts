@@ -11,10 +11,10 @@ export interface Caller {
   readonly authRevision: number;
 }
 
-export const NOBODY: Caller = { username: "", authRevision: 0 };
+export const ANONYMOUS: Caller = { username: "", authRevision: 0 };
 
 /** The identity of a member's own proposals. It can revoke leases, compact and raise alarms, but not access keys. */
-export const THE_MEMBER: Caller = { username: ROOT, authRevision: 0 };
+export const INTERNAL_CALLER: Caller = { username: ROOT, authRevision: 0 };
 
 export type Access = "read" | "write";
 
@@ -37,14 +37,14 @@ export interface AuthListener {
   /** A member has verified a password and issued a token with this digest. */
   onLogin?(login: { readonly username: string; readonly digest: string }): void;
   /** Called when any user may have lost a permission. */
-  onLoss?(loss: Loss): void;
+  onRevocation?(revocation: Revocation): void;
 }
 
-export interface Loss {
+export interface Revocation {
   /** Users that were deleted or whose password changed. */
   readonly signedOut: ReadonlySet<string>;
   /** Whether all existing simple tokens are now invalid. */
-  readonly endsAllTokens: boolean;
+  readonly revokesAllTokens: boolean;
 }
 
 /** Issues and resolves auth tokens (etcd TokenProvider). */

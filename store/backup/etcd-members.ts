@@ -1,5 +1,5 @@
 import type { BackendPair } from "../backend/port.ts";
-import { byId, type Member } from "../membership/types.ts";
+import { type Member, sortById } from "../membership/types.ts";
 import { idText } from "../raft/id-text.ts";
 import { type Content, damaged, readBucket } from "./content.ts";
 
@@ -33,7 +33,7 @@ export async function readEtcdMembership(content: Content): Promise<Membership> 
     throw damaged(content.path, `the record of member ${key} is not JSON with its name and URLs`);
   });
   const removed = await readBucket(content, "members_removed");
-  return { members: byId(members), removed: new Set(Array.from(removed.keys(), idOf)) };
+  return { members: sortById(members), removed: new Set(Array.from(removed.keys(), idOf)) };
 }
 
 function parseMember(id: bigint, text: string): Member | undefined {

@@ -4,7 +4,7 @@ import { UsageError } from "../../conf/store/command-line.ts";
 import type { Discovery, SrvDiscovery, V2Discovery, V3Discovery } from "../../conf/store/discovery.ts";
 import { parseInitialCluster } from "../../conf/store/initial-cluster.ts";
 import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
-import type { FirstMembers } from "../membership/first-members.ts";
+import type { InitialCluster } from "../membership/first-members.ts";
 import { memberId } from "../membership/member-id.ts";
 import { idText } from "../raft/id-text.ts";
 import { discoveryError, retryUntilReachable } from "./errors.ts";
@@ -94,7 +94,7 @@ async function openRegistry(discovery: V3Discovery | V2Discovery): Promise<Regis
   return (await import("./v2-registry.ts")).openV2Registry(discovery);
 }
 
-function readMembers(text: string, { location }: Registry): FirstMembers {
+function readMembers(text: string, { location }: Registry): InitialCluster {
   try {
     return parseInitialCluster(text);
   } catch (error) {

@@ -2,7 +2,7 @@ import { untilAborted } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { hostPortText } from "../../base/net/address.ts";
 import { type SrvQuery, srvName } from "../../base/net/srv-records.ts";
-import type { BootstrapPorts, NewClusterConfig } from "../membership/bootstrap-plan.ts";
+import type { BootstrapDeps, NewClusterConfig } from "../membership/bootstrap-plan.ts";
 import { sameUrls } from "../membership/same-urls.ts";
 import { discoveryError, unreachable } from "./errors.ts";
 
@@ -15,7 +15,7 @@ export interface SrvMembersQuery extends SrvQuery {
 }
 
 type Own = Pick<NewClusterConfig, "name" | "advertisePeerUrls">;
-type Deps = Pick<BootstrapPorts, "lookup" | "signal">;
+type Deps = Pick<BootstrapDeps, "lookup" | "signal">;
 
 /**
  * Returns the peer URLs from a domain's SRV records, and this member's among them. Hosts that don't resolve yet are

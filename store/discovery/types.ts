@@ -2,7 +2,7 @@ import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
-import type { BootstrapPorts } from "../membership/bootstrap-plan.ts";
+import type { BootstrapDeps } from "../membership/bootstrap-plan.ts";
 import type { Registration, Roster } from "./roster.ts";
 
 export interface WaitDeps extends Abortable {
@@ -11,7 +11,7 @@ export interface WaitDeps extends Abortable {
   readonly logger: Logger;
 }
 
-export type DiscoveryDeps = BootstrapPorts & WaitDeps;
+export type DiscoveryDeps = BootstrapDeps & WaitDeps;
 
 /**
  * The key prefix in another store where a cluster's initial members register. Methods throw CodedError EDISCOVERY for

@@ -1,7 +1,7 @@
 import { encodeConfChange } from "../raft/conf-change.ts";
 import type { Entry } from "../raft/types.ts";
 import { toConfChange } from "./member-codec.ts";
-import { byId, type Member } from "./types.ts";
+import { type Member, sortById } from "./types.ts";
 
 /** No client waits for a bootstrap entry. */
 const NO_REQUEST_ID = 0n;
@@ -12,7 +12,7 @@ const BOOTSTRAP_TERM = 1;
  * (etcd raft Bootstrap). They count as committed without an election.
  */
 export function bootstrapEntries(members: readonly Member[]): Entry[] {
-  return byId(members).map((member, position) => ({
+  return sortById(members).map((member, position) => ({
     term: BOOTSTRAP_TERM,
     index: position + 1,
     kind: "confChange",

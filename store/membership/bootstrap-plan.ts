@@ -2,15 +2,15 @@ import { CodedError, errorMessage } from "../../base/errors.ts";
 import { idText } from "../raft/id-text.ts";
 import type { Entry } from "../raft/types.ts";
 import { bootstrapEntries } from "./bootstrap-entries.ts";
-import { checkAdvertised, checkDuplicateUrls, checkLocalName, type FirstMembers } from "./first-members.ts";
+import { checkAdvertised, checkDuplicateUrls, checkLocalName, type InitialCluster } from "./first-members.ts";
 import { clusterId, memberId } from "./member-id.ts";
 import { describeCluster, type FetchMembers, fetchCluster, type RemoteCluster } from "./remote-cluster.ts";
 import { type Lookup, sameUrls } from "./same-urls.ts";
-import { byId, findMember, type Member } from "./types.ts";
+import { findMember, type Member, sortById } from "./types.ts";
 
 /** Timeouts per peer request (etcd server/etcdserver/cluster_util.go, config.go). */
 const JOIN_TIMEOUT_MS = 10_000;
-const SECOND_BEGINNING_TIMEOUT_MS = 1_000;
+const BOOTSTRAP_CHECK_TIMEOUT_MS = 1_000;
 
 /** The flags that apply to a member without data. */
 export interface BootstrapConfig {
@@ -18,7 +18,7 @@ export interface BootstrapConfig {
   /** `--initial-advertise-peer-urls`. */
   readonly advertisePeerUrls: readonly string[];
   /** `--initial-cluster`. */
-  readonly initialCluster: FirstMembers;
+  readonly initialCluster: InitialCluster;
   readonly clusterToken: string;
   /** Whether `--initial-cluster-state` is "new", as opposed to "existing". */
   readonly isNew: boolean;
@@ -28,7 +28,7 @@ export interface BootstrapConfig {
 /** The flags that determine the ids of a new cluster. */
 export type NewClusterConfig = Omit<BootstrapConfig, "isNew" | "learnersMax">;
 
-export interface BootstrapPorts {
+export interface BootstrapDeps {
   readonly fetchMembers: FetchMembers;
   readonly lookup: Lookup;
   readonly signal: AbortSignal;
@@ -57,95 +57,95 @@ export interface BootstrapIdentity {
 export async function bootstrapPlan(
   config: BootstrapConfig,
   hasData: boolean,
-  ports: BootstrapPorts,
+  deps: BootstrapDeps,
 ): Promise<BootstrapPlan> {
   if (hasData) return { kind: "restart" };
-  return config.isNew ? newCluster(config, ports) : existingCluster(config, ports);
+  return config.isNew ? newCluster(config, deps) : existingCluster(config, deps);
 }
 
 /** Validates the flags of a new cluster and derives its ids. Throws CodedError EBOOTSTRAP with etcd's messages. */
 export async function newIdentity(
   config: NewClusterConfig,
-  ports: Omit<BootstrapPorts, "fetchMembers">,
+  deps: Omit<BootstrapDeps, "fetchMembers">,
 ): Promise<BootstrapIdentity> {
   checkLocalName(config);
-  await checkAdvertised(config, ports);
+  await checkAdvertised(config, deps);
   checkDuplicateUrls(config.initialCluster);
-  const members = firstMembers(config);
+  const members = initialMembers(config);
   return { clusterId: clusterId(members.map(({ id }) => id)), memberId: ownId(config, members), members };
 }
 
-async function newCluster(config: BootstrapConfig, ports: BootstrapPorts): Promise<BootstrapPlan> {
-  const identity = await newIdentity(config, ports);
-  await refuseSecondBeginning(config, identity.memberId, ports);
+async function newCluster(config: BootstrapConfig, deps: BootstrapDeps): Promise<BootstrapPlan> {
+  const identity = await newIdentity(config, deps);
+  await checkNotBootstrapped(config, identity.memberId, deps);
   return { kind: "new", ...identity, entries: bootstrapEntries(identity.members) };
 }
 
-async function existingCluster(config: BootstrapConfig, ports: BootstrapPorts): Promise<BootstrapPlan> {
+async function existingCluster(config: BootstrapConfig, deps: BootstrapDeps): Promise<BootstrapPlan> {
   checkLocalName(config);
   checkDuplicateUrls(config.initialCluster);
-  const local = firstMembers(config);
-  const cluster = await fetchCluster(remotePeerUrls(config), { ...ports, timeoutMs: JOIN_TIMEOUT_MS }).catch(
+  const local = initialMembers(config);
+  const cluster = await fetchCluster(remotePeerUrls(config), { ...deps, timeoutMs: JOIN_TIMEOUT_MS }).catch(
     (error: unknown) => {
-      ports.signal.throwIfAborted();
-      throw refusal(`cannot fetch cluster info from peer urls: ${errorMessage(error)}`, error);
+      deps.signal.throwIfAborted();
+      throw bootstrapError(`cannot fetch cluster info from peer urls: ${errorMessage(error)}`, error);
     },
   );
-  const ids = await matchMembers(local, cluster, ports);
+  const ids = await matchMembers(local, cluster, deps);
   if (cluster.members.filter(({ isLearner }) => isLearner).length > config.learnersMax) {
-    throw refusal("membership: too many learner members in cluster");
+    throw bootstrapError("membership: too many learner members in cluster");
   }
   const own = ids.get(config.name);
-  if (own === undefined) throw refusal(`couldn't find local name "${config.name}" in the cluster`);
-  refuseStarted(own, cluster);
-  return { kind: "join", clusterId: cluster.clusterId, memberId: own, members: byId(cluster.members) };
+  if (own === undefined) throw bootstrapError(`couldn't find local name "${config.name}" in the cluster`);
+  checkNotStarted(own, cluster);
+  return { kind: "join", clusterId: cluster.clusterId, memberId: own, members: sortById(cluster.members) };
 }
 
 /** The cluster id and bootstrap entries that the flags imply. A joining member gets no entries. */
-export function firstLog(config: BootstrapConfig): {
+export function initialLog(config: BootstrapConfig): {
   readonly clusterId: bigint;
   readonly entries: readonly Entry[];
 } {
-  const members = config.isNew ? firstMembers(config) : [];
+  const members = config.isNew ? initialMembers(config) : [];
   return { clusterId: clusterId(members.map(({ id }) => id)), entries: bootstrapEntries(members) };
 }
 
-function firstMembers({ initialCluster, clusterToken }: NewClusterConfig): Member[] {
+function initialMembers({ initialCluster, clusterToken }: NewClusterConfig): Member[] {
   const members = Array.from(initialCluster, ([name, peerUrls]) => {
     return { id: memberId(peerUrls, clusterToken), name, peerUrls, clientUrls: [], isLearner: false };
   });
-  return byId(members);
+  return sortById(members);
 }
 
 function ownId({ name }: NewClusterConfig, members: readonly Member[]): bigint {
   const own = members.find((member) => member.name === name);
   if (own === undefined)
-    throw refusal(`couldn't find local name "${name}" in the initial cluster configuration`);
+    throw bootstrapError(`couldn't find local name "${name}" in the initial cluster configuration`);
   return own.id;
 }
 
 /** Applies {@link checkNotStarted} if a peer responds. If none does, the cluster is assumed to be new. */
-async function refuseSecondBeginning(
+async function checkNotBootstrapped(
   config: BootstrapConfig,
   own: bigint,
-  ports: BootstrapPorts,
+  deps: BootstrapDeps,
 ): Promise<void> {
   const urls = remotePeerUrls(config);
-  const cluster = await fetchCluster(urls, { ...ports, timeoutMs: SECOND_BEGINNING_TIMEOUT_MS }).catch(() => {
-    ports.signal.throwIfAborted();
+  const cluster = await fetchCluster(urls, { ...deps, timeoutMs: BOOTSTRAP_CHECK_TIMEOUT_MS }).catch(() => {
+    deps.signal.throwIfAborted();
     return undefined;
   });
-  if (cluster !== undefined) refuseStarted(own, cluster);
+  if (cluster !== undefined) checkNotStarted(own, cluster);
 }
 
 /**
  * A member that lost its disk has forgotten its votes, and one that is still running would exist twice. etcd rejects
  * this only for a new cluster, and panics later for a joining member.
  */
-function refuseStarted(own: bigint, { members }: RemoteCluster): void {
+function checkNotStarted(own: bigint, { members }: RemoteCluster): void {
   const known = findMember(members, own);
   if (known !== undefined && known.clientUrls.length > 0) {
-    throw refusal(`member ${idText(own)} has already been bootstrapped`);
+    throw bootstrapError(`member ${idText(own)} has already been bootstrapped`);
   }
 }
 
@@ -157,15 +157,16 @@ function remotePeerUrls({ initialCluster, name }: BootstrapConfig): string[] {
 async function matchMembers(
   local: readonly Member[],
   cluster: RemoteCluster,
-  ports: BootstrapPorts,
+  deps: BootstrapDeps,
 ): Promise<ReadonlyMap<string, bigint>> {
-  const mismatch = (why: string) => refusal(`error validating peerURLs ${describeCluster(cluster)}: ${why}`);
+  const mismatch = (why: string) =>
+    bootstrapError(`error validating peerURLs ${describeCluster(cluster)}: ${why}`);
   if (cluster.members.length !== local.length) throw mismatch("member count is unequal");
   const ids = new Map<string, bigint>();
-  for (const { id, peerUrls } of byId(cluster.members)) {
+  for (const { id, peerUrls } of sortById(cluster.members)) {
     let reason = "";
     for (const { name, peerUrls: own } of local) {
-      const result = await sameUrls(peerUrls, own, ports);
+      const result = await sameUrls(peerUrls, own, deps);
       if (result.same) {
         ids.set(name, id);
         reason = "";
@@ -182,6 +183,6 @@ async function matchMembers(
   return ids;
 }
 
-function refusal(message: string, cause?: unknown): CodedError {
+function bootstrapError(message: string, cause?: unknown): CodedError {
   return new CodedError("EBOOTSTRAP", message, { cause });
 }

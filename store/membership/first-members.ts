@@ -2,23 +2,23 @@ import { CodedError } from "../../base/errors.ts";
 import { type Lookup, sameUrls } from "./same-urls.ts";
 
 /** Peer URLs by member name, from `--initial-cluster`. */
-export type FirstMembers = ReadonlyMap<string, readonly string[]>;
+export type InitialCluster = ReadonlyMap<string, readonly string[]>;
 
-interface Named {
+interface LocalMemberConfig {
   readonly name: string;
   readonly advertisePeerUrls: readonly string[];
-  readonly initialCluster: FirstMembers;
+  readonly initialCluster: InitialCluster;
 }
 
 /** This check and the next two throw CodedError EBOOTSTRAP with etcd's messages (server/config/config.go). */
-export function checkLocalName({ name, initialCluster }: Named): void {
+export function checkLocalName({ name, initialCluster }: LocalMemberConfig): void {
   if (initialCluster.has(name)) return;
   throw refusal(`couldn't find local name "${name}" in the initial cluster configuration`);
 }
 
 /** Checks that this member's URLs in --initial-cluster match its advertised peer URLs. */
 export async function checkAdvertised(
-  { name, advertisePeerUrls, initialCluster }: Named,
+  { name, advertisePeerUrls, initialCluster }: LocalMemberConfig,
   options: { readonly lookup: Lookup; readonly signal: AbortSignal },
 ): Promise<void> {
   const listed = initialCluster.get(name) ?? [];
@@ -39,7 +39,7 @@ export async function checkAdvertised(
   );
 }
 
-export function checkDuplicateUrls(initialCluster: FirstMembers): void {
+export function checkDuplicateUrls(initialCluster: InitialCluster): void {
   const urls = [...initialCluster.values()].flat();
   if (new Set(urls).size === urls.length) return;
   const pairs = [...initialCluster].flatMap(([name, of]) => of.map((url) => `${name}=${url}`));

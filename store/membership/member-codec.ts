@@ -5,7 +5,7 @@ import {
 } from "../proto/gen/configuration.ts";
 import type { Member as MemberMessage } from "../proto/gen/rpc.ts";
 import type { ConfChange, SingleChange } from "../raft/conf-change.ts";
-import { type Member, type MemberChange, unstarted } from "./types.ts";
+import { type Member, type MemberChange, unstartedMember } from "./types.ts";
 
 /** Converts to the rpc.proto Member. */
 export function toMessage({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberMessage {
@@ -42,7 +42,7 @@ export function fromConfChange({
   const expected = singleChange(change);
   const [found, ...more] = changes;
   if (found === undefined || more.length > 0 || found.kind !== expected.kind || found.id !== expected.id) {
-    throw unknown(
+    throw unknownEntryError(
       `its change is ${JSON.stringify(changes, bigintText)}, its member's ${JSON.stringify(expected, bigintText)}`,
     );
   }
@@ -71,18 +71,18 @@ function encodeContext(change: MemberChange, requestID: bigint): Uint8Array {
     case "add":
       return encode(Kind.ADD, change.member, change.learnersMax);
     case "promote":
-      return encode(Kind.PROMOTE, unstarted(change.id, []));
+      return encode(Kind.PROMOTE, unstartedMember(change.id, []));
     case "remove":
-      return encode(Kind.REMOVE, unstarted(change.id, []));
+      return encode(Kind.REMOVE, unstartedMember(change.id, []));
     case "update":
-      return encode(Kind.UPDATE, unstarted(change.id, change.peerUrls));
+      return encode(Kind.UPDATE, unstartedMember(change.id, change.peerUrls));
     default:
       return change satisfies never;
   }
 }
 
 function memberChange({ kind, member: message, maxLearners }: MemberChangeMessage): MemberChange {
-  if (message === undefined) throw unknown("it names no member");
+  if (message === undefined) throw unknownEntryError("it names no member");
   const member = fromMessage(message);
   switch (kind) {
     case Kind.ADD:
@@ -94,11 +94,11 @@ function memberChange({ kind, member: message, maxLearners }: MemberChangeMessag
     case Kind.UPDATE:
       return { kind: "update", id: member.id, peerUrls: member.peerUrls };
     default:
-      throw unknown(`kind ${String(kind)}, expected at most ${Kind.UPDATE}`);
+      throw unknownEntryError(`kind ${String(kind)}, expected at most ${Kind.UPDATE}`);
   }
 }
 
-function unknown(why: string): CodedError {
+function unknownEntryError(why: string): CodedError {
   return new CodedError("EUNKNOWNENTRY", `Cannot apply a change of the members: ${why}`);
 }
 

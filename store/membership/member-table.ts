@@ -3,7 +3,7 @@ import type { Backend } from "../backend/port.ts";
 import { StoreError, type StoreErrorCode } from "../proto/errors.ts";
 import { Member as MemberMessage } from "../proto/gen/rpc.ts";
 import { fromMessage, toMessage } from "./member-codec.ts";
-import { byId, type Member, type MemberAttributes, type MemberChange } from "./types.ts";
+import { type Member, type MemberAttributes, type MemberChange, sortById } from "./types.ts";
 
 /**
  * The membership as of the applied index, stored in the buckets "members" and "members_removed" (etcd
@@ -27,7 +27,7 @@ export class MemberTable {
         asBuffer(key).readBigUInt64BE(),
       ),
     );
-    this.#members = byId(records);
+    this.#members = sortById(records);
   }
 
   /** Sorted by id. */
@@ -47,8 +47,8 @@ export class MemberTable {
    * Returns the error that rejects a change, if any, identically on every member (etcd ValidateConfigurationChange).
    * Also rejects removing the last voter, which would be unrecoverable.
    */
-  refusal(change: MemberChange): StoreError | undefined {
-    const code = this.#refusalCode(change);
+  validate(change: MemberChange): StoreError | undefined {
+    const code = this.#validateChange(change);
     return code === undefined ? undefined : new StoreError(code);
   }
 
@@ -73,20 +73,20 @@ export class MemberTable {
       default:
         change satisfies never;
     }
-    this.#members = byId(this.#byId.values());
+    this.#members = sortById(this.#byId.values());
   }
 
   /** Records the attributes that a member publishes at startup. Ignores an unknown id. */
   setAttributes(id: bigint, { name, clientUrls }: MemberAttributes): void {
     this.#change(id, { name, clientUrls });
-    this.#members = byId(this.#byId.values());
+    this.#members = sortById(this.#byId.values());
   }
 
-  #refusalCode(change: MemberChange): StoreErrorCode | undefined {
+  #validateChange(change: MemberChange): StoreErrorCode | undefined {
     const id = change.kind === "add" ? change.member.id : change.id;
     if (this.#removed.has(id)) return "MemberNotFound";
     const member = this.#byId.get(id);
-    if (change.kind === "add") return member === undefined ? this.#addRefusal(change) : "MemberExist";
+    if (change.kind === "add") return member === undefined ? this.#validateAdd(change) : "MemberExist";
     if (member === undefined) return "MemberNotFound";
     switch (change.kind) {
       case "promote":
@@ -94,19 +94,19 @@ export class MemberTable {
       case "remove":
         return this.#isLastVoter(member) ? "MemberNotEnoughStarted" : undefined;
       case "update":
-        return this.#haveUrl(change.peerUrls, id) ? "PeerURLExist" : undefined;
+        return this.#isUrlInUse(change.peerUrls, id) ? "PeerURLExist" : undefined;
       default:
         return change satisfies never;
     }
   }
 
-  #addRefusal({ member, learnersMax }: Extract<MemberChange, { kind: "add" }>): StoreErrorCode | undefined {
-    if (this.#haveUrl(member.peerUrls, member.id)) return "PeerURLExist";
+  #validateAdd({ member, learnersMax }: Extract<MemberChange, { kind: "add" }>): StoreErrorCode | undefined {
+    if (this.#isUrlInUse(member.peerUrls, member.id)) return "PeerURLExist";
     const learners = this.#members.filter(({ isLearner }) => isLearner).length;
     return member.isLearner && learners + 1 > learnersMax ? "TooManyLearners" : undefined;
   }
 
-  #haveUrl(urls: readonly string[], exceptId: bigint): boolean {
+  #isUrlInUse(urls: readonly string[], exceptId: bigint): boolean {
     return this.#members.some(
       ({ id, peerUrls }) => id !== exceptId && peerUrls.some((url) => urls.includes(url)),
     );

@@ -5,7 +5,7 @@ import type { Member } from "./types.ts";
  * Whether the started voters would still form a quorum (etcd membership/cluster.go IsReadyTo…). A member that has never
  * started may have a mistyped URL, and so never vote. `members` is the whole cluster.
  */
-export function mayAddVoter(members: readonly Member[]): boolean {
+export function isReadyToAddVoter(members: readonly Member[]): boolean {
   const voters = votersOf(members);
   const started = startedCount(voters);
   // Lets a cluster that was restored from one member grow again.
@@ -13,13 +13,13 @@ export function mayAddVoter(members: readonly Member[]): boolean {
   return started >= majority(voters.length + 1);
 }
 
-export function mayRemoveVoter(members: readonly Member[], id: bigint): boolean {
+export function isReadyToRemoveVoter(members: readonly Member[], id: bigint): boolean {
   const rest = votersOf(members).filter((member) => member.id !== id);
   return startedCount(rest) >= majority(rest.length);
 }
 
 /** The promoted learner counts as started, because it has caught up. */
-export function mayPromote(members: readonly Member[]): boolean {
+export function isReadyToPromote(members: readonly Member[]): boolean {
   const voters = votersOf(members);
   return startedCount(voters) + 1 >= majority(voters.length + 1);
 }

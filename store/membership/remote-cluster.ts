@@ -1,5 +1,5 @@
 import { idText } from "../raft/id-text.ts";
-import { byId, type Member } from "./types.ts";
+import { type Member, sortById } from "./types.ts";
 
 /** The membership that a peer reports. */
 export interface RemoteCluster {
@@ -36,7 +36,7 @@ export async function fetchCluster(
 
 /** Formats a cluster as etcd does (membership/cluster.go String). */
 export function describeCluster({ clusterId, members }: RemoteCluster): string {
-  return `{ClusterID:${idText(clusterId)} Members:[${byId(members).map(describeMember).join(" ")}] RemovedMemberIDs:[]}`;
+  return `{ClusterID:${idText(clusterId)} Members:[${sortById(members).map(describeMember).join(" ")}] RemovedMemberIDs:[]}`;
 }
 
 function describeMember({ id, name, peerUrls, clientUrls, isLearner }: Member): string {

@@ -16,7 +16,7 @@ export async function sameUrls(
   if (one.length !== other.length) {
     return { same: false, reason: `len(${quotedList(one)}) != len(${quotedList(other)})` };
   }
-  if (differing(sortedPlaces(one), sortedPlaces(other)) === undefined) return { same: true };
+  if (firstDifference(normalizeUrls(one), normalizeUrls(other)) === undefined) return { same: true };
   let resolved: string[][];
   try {
     resolved = await Promise.all(
@@ -26,8 +26,8 @@ export async function sameUrls(
     options.signal.throwIfAborted();
     return { same: false, reason: errorMessage(error) };
   }
-  const [first = [], second = []] = resolved.map((urls) => sortedPlaces(urls));
-  const at = differing(first, second);
+  const [first = [], second = []] = resolved.map((urls) => normalizeUrls(urls));
+  const at = firstDifference(first, second);
   if (at === undefined) return { same: true };
   return { same: false, reason: `resolved urls: "${first[at]}" != "${second[at]}"` };
 }
@@ -37,12 +37,12 @@ function quotedList(texts: readonly string[]): string {
   return `[${texts.map((text) => `"${text}"`).join(" ")}]`;
 }
 
-function differing(one: readonly string[], other: readonly string[]): number | undefined {
+function firstDifference(one: readonly string[], other: readonly string[]): number | undefined {
   const at = one.findIndex((url, index) => url !== other[index]);
   return at === -1 ? undefined : at;
 }
 
-function sortedPlaces(urls: readonly string[]): string[] {
+function normalizeUrls(urls: readonly string[]): string[] {
   return urls.map((url) => withHost(url, canonicalHost(hostOf(url)))).sort();
 }
 

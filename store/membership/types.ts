@@ -22,12 +22,12 @@ export type MemberChange =
   | { readonly kind: "update"; readonly id: bigint; readonly peerUrls: readonly string[] };
 
 /** A member that hasn't published its attributes yet. */
-export function unstarted(id: bigint, peerUrls: readonly string[], isLearner = false): Member {
+export function unstartedMember(id: bigint, peerUrls: readonly string[], isLearner = false): Member {
   return { id, name: "", peerUrls, clientUrls: [], isLearner };
 }
 
 /** Returns a sorted copy. All member lists use this order. */
-export function byId(members: Iterable<Member>): Member[] {
+export function sortById(members: Iterable<Member>): Member[] {
   return [...members].sort((one, other) => (one.id < other.id ? -1 : 1));
 }
 

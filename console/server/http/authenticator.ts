@@ -6,7 +6,7 @@ import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { ApiError, isStoreUnavailable } from "./api-error.ts";
-import { LoginBrake } from "./login-brake.ts";
+import { LoginThrottle } from "./login-brake.ts";
 import { type Requester, requesterOf } from "./requester.ts";
 import { hasHash, newSecret } from "./secrets.ts";
 import { endSession, type Session, sessionCookie } from "./sessions.ts";
@@ -59,7 +59,7 @@ export class Authenticator {
   readonly secret: string | undefined;
   readonly #options: AuthOptions;
   readonly #users: Users;
-  readonly #throttle: LoginBrake;
+  readonly #throttle: LoginThrottle;
   /** Caches that auth is enabled. Otherwise every anonymous request would open a new connection to the store. */
   #authEnabledUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -69,7 +69,7 @@ export class Authenticator {
     this.secret = hasLink ? newSecret() : undefined;
     this.#options = options;
     this.#users = users;
-    this.#throttle = new LoginBrake(options.clock);
+    this.#throttle = new LoginThrottle(options.clock);
   }
 
   /** Throws ApiError or ClientError. */

@@ -3,7 +3,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { ApiError } from "./api-error.ts";
 
 /** Failures allowed before any delay: per name and address, per address, and per name across all addresses. */
-export const FREE_TRIES = { name: 5, address: 30, anywhere: 20 };
+export const FREE_ATTEMPTS = { name: 5, address: 30, anywhere: 20 };
 const WAIT = { baseMs: 1_000, maxMs: 60_000 };
 /** Kept short, because an attacker's guesses also delay the real user. */
 export const WAIT_ANYWHERE = { baseMs: 1_000, maxMs: 5_000 };
@@ -11,7 +11,7 @@ export const FORGET_AFTER_MS = 15 * 60_000;
 /** The size limit of the counter map and of the known-login map. The oldest entry is evicted first. */
 export const REMEMBERED_MAX = 10_000;
 /** Each attempt holds a connection to the store. */
-const AT_ONCE_MAX = 32;
+const CONCURRENT_MAX = 32;
 
 interface Attempt {
   readonly address: string;
@@ -32,11 +32,11 @@ interface Counter {
  * attempt counts as failed from its start, so parallel connections gain nothing. A local process can claim any address,
  * so failures are also counted per name, except from addresses where that name has logged in before.
  */
-export class LoginBrake {
+export class LoginThrottle {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #counts = new Map<string, { readonly tries: number; readonly lastMs: number }>();
-  readonly #provenPlaces = new Map<string, true>();
-  #atOnce = 0;
+  readonly #counts = new Map<string, { readonly attempts: number; readonly lastMs: number }>();
+  readonly #knownLogins = new Map<string, true>();
+  #concurrent = 0;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -47,28 +47,28 @@ export class LoginBrake {
     { address, name, signal }: Attempt,
     check: () => Promise<Result | undefined>,
   ): Promise<Result | undefined> {
-    const place = JSON.stringify({ address, name });
+    const login = JSON.stringify({ address, name });
     const counters: Counter[] = [
-      { key: place, free: FREE_TRIES.name, wait: WAIT },
-      { key: JSON.stringify({ address }), free: FREE_TRIES.address, wait: WAIT },
+      { key: login, free: FREE_ATTEMPTS.name, wait: WAIT },
+      { key: JSON.stringify({ address }), free: FREE_ATTEMPTS.address, wait: WAIT },
     ];
-    if (name !== "" && !this.#provenPlaces.has(place))
-      counters.push({ key: JSON.stringify({ name }), free: FREE_TRIES.anywhere, wait: WAIT_ANYWHERE });
+    if (name !== "" && !this.#knownLogins.has(login))
+      counters.push({ key: JSON.stringify({ name }), free: FREE_ATTEMPTS.anywhere, wait: WAIT_ANYWHERE });
     this.#count(counters);
-    this.#atOnce += 1;
+    this.#concurrent += 1;
     try {
       const result = await check();
       if (result === undefined) return undefined;
-      this.#takeBack(counters);
-      this.#counts.delete(place);
-      remember(this.#provenPlaces, place, true);
+      this.#refund(counters);
+      this.#counts.delete(login);
+      remember(this.#knownLogins, login, true);
       return result;
     } catch (error) {
       // An aborted attempt stays counted, because its timing may already have revealed the result.
-      if (!signal?.aborted) this.#takeBack(counters);
+      if (!signal?.aborted) this.#refund(counters);
       throw error;
     } finally {
-      this.#atOnce -= 1;
+      this.#concurrent -= 1;
     }
   }
 
@@ -78,20 +78,23 @@ export class LoginBrake {
     const counted = counters.map(({ key, free, wait }) => {
       const known = this.#counts.get(key);
       if (known === undefined || nowMs - known.lastMs >= FORGET_AFTER_MS) return { key, tries: 0, dueMs: 0 };
-      const { tries, lastMs } = known;
-      return { key, tries, dueMs: tries < free ? 0 : lastMs + doubledMs(tries - free, wait) };
+      const { attempts, lastMs } = known;
+      return { key, tries: attempts, dueMs: attempts < free ? 0 : lastMs + doubledMs(attempts - free, wait) };
     });
     const seconds = Math.ceil((Math.max(...counted.map(({ dueMs }) => dueMs)) - nowMs) / 1_000);
     if (seconds > 0)
       throw new ApiError("busy", `There were too many wrong tries. Try again in ${seconds} s.`);
-    if (this.#atOnce >= AT_ONCE_MAX) throw new ApiError("busy", "Too many people log in at once. Try again.");
-    for (const { key, tries } of counted) remember(this.#counts, key, { tries: tries + 1, lastMs: nowMs });
+    if (this.#concurrent >= CONCURRENT_MAX)
+      throw new ApiError("busy", "Too many people log in at once. Try again.");
+    for (const { key, tries: attempts } of counted)
+      remember(this.#counts, key, { attempts: attempts + 1, lastMs: nowMs });
   }
 
-  #takeBack(counters: readonly Counter[]): void {
+  #refund(counters: readonly Counter[]): void {
     for (const { key } of counters) {
       const count = this.#counts.get(key);
-      if (count !== undefined && count.tries > 1) this.#counts.set(key, { ...count, tries: count.tries - 1 });
+      if (count !== undefined && count.attempts > 1)
+        this.#counts.set(key, { ...count, attempts: count.attempts - 1 });
       else this.#counts.delete(key);
     }
   }

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { NAME_BYTES_MAX } from "../../auth/auth-changes.ts";
-import { LoginBrake } from "../../auth/login-brake.ts";
+import { LoginThrottle } from "../../auth/login-brake.ts";
 import type { Passwords } from "../../auth/passwords.ts";
 import type { Tokens } from "../../auth/types.ts";
 import { StoreError } from "../../proto/errors.ts";
@@ -26,13 +26,13 @@ export interface AuthenticatorOptions {
 /** Verifies a user name and password, and issues a token. */
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
-  readonly #throttle: LoginBrake;
+  readonly #throttle: LoginThrottle;
   #loggedMs = Number.NEGATIVE_INFINITY;
   #refusals = 0;
 
   constructor(options: AuthenticatorOptions) {
     this.#options = options;
-    this.#throttle = new LoginBrake(options);
+    this.#throttle = new LoginThrottle(options);
   }
 
   /** Throws StoreError. */

@@ -1,5 +1,5 @@
-import { Permit } from "../../auth/permit.ts";
-import { type AuthView, type Caller, NOBODY, type Tokens } from "../../auth/types.ts";
+import { Authorizer } from "../../auth/permit.ts";
+import { ANONYMOUS, type AuthView, type Caller, type Tokens } from "../../auth/types.ts";
 import type { Lessor } from "../../lease/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import type { CallContext } from "../rpc/service.ts";
@@ -44,8 +44,10 @@ export class Callers {
   }
 
   /** The caller's current permissions. Undefined if auth is disabled. Throws StoreError InvalidAuthToken. */
-  permitOf(context: CallContext): Permit | undefined {
-    return this.auth.isEnabled ? new Permit(this.callerOf(context) ?? NOBODY, this.#options) : undefined;
+  permitOf(context: CallContext): Authorizer | undefined {
+    return this.auth.isEnabled
+      ? new Authorizer(this.callerOf(context) ?? ANONYMOUS, this.#options)
+      : undefined;
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Loss } from "../../auth/types.ts";
+import type { Revocation } from "../../auth/types.ts";
 import { type KeyRange, keyRange } from "../../mvcc/key-range.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
 import type { WatchSpec } from "../../watch/types.ts";
@@ -28,7 +28,7 @@ export class WatchGuard {
 
   constructor(callers: Callers) {
     this.#callers = callers;
-    callers.auth.listen({ onLoss: (loss) => this.#checkAll(loss) });
+    callers.auth.listen({ onRevocation: (loss) => this.#checkAll(loss) });
   }
 
   add(stream: GuardedStream): void {
@@ -59,7 +59,7 @@ export class WatchGuard {
     }
   }
 
-  #checkAll({ signedOut }: Loss): void {
+  #checkAll({ signedOut }: Revocation): void {
     const { auth } = this.#callers;
     const reasonOf = (owner: WatchOwner | undefined) => {
       if (owner?.hasToken && signedOut.has(owner.username)) return SIGNED_OUT;

@@ -13,7 +13,7 @@ import type { Backend } from "../../backend/port.ts";
 import { MEMBER_FOLDER } from "../../backup/data-folder.ts";
 import { takeOverFromEtcd } from "../../backup/take-over.ts";
 import type { Lessor } from "../../lease/types.ts";
-import { type BootstrapConfig, type BootstrapPlan, firstLog } from "../../membership/bootstrap-plan.ts";
+import { type BootstrapConfig, type BootstrapPlan, initialLog } from "../../membership/bootstrap-plan.ts";
 import { findMember, type Member } from "../../membership/types.ts";
 import type { CallHandler } from "../../peer/peer-call.ts";
 import type { TcpTransport } from "../../peer/tcp-transport.ts";
@@ -147,7 +147,7 @@ async function startMember(
     peers,
     first: {
       entries: [],
-      ...(plan.kind === "restart" ? { ...firstLog(options.bootstrap), memberId: 0n } : plan),
+      ...(plan.kind === "restart" ? { ...initialLog(options.bootstrap), memberId: 0n } : plan),
     },
     loneMember: (id) => loneMember(options, id),
     checkOwner: (identity) => checkOwner(options, state, identity),

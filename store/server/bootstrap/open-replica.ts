@@ -9,7 +9,7 @@ import { openStateMachine } from "../../apply/state-machine.ts";
 import type { OpenedStateMachine, StateMachine } from "../../apply/types.ts";
 import { readLogId, writeLogId } from "../../backend/log-id.ts";
 import type { Backend } from "../../backend/port.ts";
-import { changesToAlone } from "../../membership/force-new-cluster.ts";
+import { forceNewClusterChanges } from "../../membership/force-new-cluster.ts";
 import type { Member } from "../../membership/types.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import type { Entry } from "../../raft/types.ts";
@@ -99,7 +99,8 @@ export function openMemberReplica(options: MemberReplicaOptions): Promise<ReadyL
     memberId: first.memberId,
     firstEntries: first.entries,
     ...(options.isForced === true && {
-      force: (unapplied, { memberId }) => changesToAlone(memberId, { members: state.members, unapplied }),
+      force: (unapplied, { memberId }) =>
+        forceNewClusterChanges(memberId, { members: state.members, unapplied }),
     }),
     snapshots: memberSnapshots({ folder: memberState.snapshots, state, clock, later }),
     connect: (handler, identity) => {

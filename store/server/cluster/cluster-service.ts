@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { parsePeerUrls } from "../../../conf/store/peer-urls.ts";
 import { toMessage } from "../../membership/member-codec.ts";
 import { memberId } from "../../membership/member-id.ts";
-import { unstarted } from "../../membership/types.ts";
+import { unstartedMember } from "../../membership/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import {
   MemberAddRequest,
@@ -64,7 +64,7 @@ const add: Method = async ({ changes, clock }, bytes, context) => {
   const peerUrls = checkedUrls(peerURLs);
   // The ID includes the time, so re-adding the same URLs creates a new member (etcd v3rpc/member.go).
   const id = memberId(peerUrls, "", Math.floor(clock.wallMs() / 1_000));
-  return changes.add(unstarted(id, peerUrls, isLearner), context);
+  return changes.add(unstartedMember(id, peerUrls, isLearner), context);
 };
 
 const remove: Method = async ({ changes }, bytes, context) =>

@@ -1,5 +1,10 @@
 import { toConfChange } from "../../membership/member-codec.ts";
-import { mayAddVoter, mayPromote, mayRemoveVoter, votersOf } from "../../membership/quorum-rules.ts";
+import {
+  isReadyToAddVoter,
+  isReadyToPromote,
+  isReadyToRemoveVoter,
+  votersOf,
+} from "../../membership/quorum-rules.ts";
 import { findMember, type Member, type MemberChange } from "../../membership/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -60,7 +65,7 @@ export class MemberChanges {
     // The local membership may be stale.
     if (replica.status.role === "leader") await replica.readIndex(options);
     this.#checkLearner(id);
-    if (isStrict && !mayPromote(replica.state.members)) throw new StoreError("MemberNotEnoughStarted");
+    if (isStrict && !isReadyToPromote(replica.state.members)) throw new StoreError("MemberNotEnoughStarted");
     return this.#propose({ kind: "promote", id }, options);
   }
 
@@ -74,7 +79,7 @@ export class MemberChanges {
 
   #checkAdd({ isLearner }: Member): void {
     const { members } = this.#options.replica.state;
-    if (!isLearner && !mayAddVoter(members)) throw new StoreError("MemberNotEnoughStarted");
+    if (!isLearner && !isReadyToAddVoter(members)) throw new StoreError("MemberNotEnoughStarted");
     const voters = votersOf(members);
     // The new member counts as offline. A single-member cluster may always grow.
     if (voters.length !== 1 && this.#connected(voters) < majority(voters.length + 1)) {
@@ -86,7 +91,7 @@ export class MemberChanges {
     const { replica, isConnected } = this.#options;
     const { members } = replica.state;
     if (findMember(members, id)?.isLearner) return;
-    if (!mayRemoveVoter(members, id)) throw new StoreError("MemberNotEnoughStarted");
+    if (!isReadyToRemoveVoter(members, id)) throw new StoreError("MemberNotEnoughStarted");
     // Removing an offline member doesn't reduce the active quorum.
     if (id !== replica.memberId && !isConnected(id, 0)) return;
     const voters = votersOf(members);

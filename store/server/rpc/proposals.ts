@@ -1,5 +1,5 @@
 import type { ApplyOutcome, PlainPut, RaftRequest } from "../../apply/types.ts";
-import { type Caller, THE_MEMBER } from "../../auth/types.ts";
+import { type Caller, INTERNAL_CALLER } from "../../auth/types.ts";
 import { StoreError } from "../../proto/errors.ts";
 import { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } from "../../proto/gen/rpc.ts";
 import type { ProposeOptions, Replica } from "../../replica/replica.ts";
@@ -48,7 +48,7 @@ export class Proposals {
    * an error from {@link Replica.propose} or from apply.
    */
   async propose(kind: OwnKind, request: Uint8Array, options: ProposeOptions): Promise<Done> {
-    const caller = isCall(options) ? this.#callers.callerOf(options) : THE_MEMBER;
+    const caller = isCall(options) ? this.#callers.callerOf(options) : INTERNAL_CALLER;
     return this.#done(await this.#send(kind, request, caller, options).catch(this.#failed));
   }
 

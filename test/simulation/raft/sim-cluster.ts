@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../base/errors.ts";
-import { type Member, unstarted } from "../../../store/membership/types.ts";
+import { type Member, unstartedMember } from "../../../store/membership/types.ts";
 import { Violation } from "../../support/violation.ts";
 import { closeEndpoint, type Endpoint } from "./caller.ts";
 import type { Chance } from "./chance.ts";
@@ -40,7 +40,7 @@ export class SimCluster {
     this.#options = options;
     this.outside = this.#process("outside");
     const ids = Array.from({ length: options.members }, (_, i) => BigInt(0xa1 + i));
-    this.#firstMembers = ids.map((id) => unstarted(id, [urlOf(id)]));
+    this.#firstMembers = ids.map((id) => unstartedMember(id, [urlOf(id)]));
     for (const id of ids) {
       this.#addMachine(id, this.#firstMembers);
       this.start(id);

@@ -2,7 +2,7 @@ import { type Logger, pino } from "pino";
 import type { OpenedStateMachine, StateMachine } from "../../../store/apply/types.ts";
 import { MemBackend } from "../../../store/backend/mem-backend.ts";
 import { bootstrapEntries } from "../../../store/membership/bootstrap-entries.ts";
-import { type Member, unstarted } from "../../../store/membership/types.ts";
+import { type Member, unstartedMember } from "../../../store/membership/types.ts";
 import { StoreError } from "../../../store/proto/errors.ts";
 import type { ReadyLoop } from "../../../store/replica/ready-loop.ts";
 import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "../../../store/replica/replica-limits.ts";
@@ -125,7 +125,7 @@ export class SimMember {
         memberId: machine.id,
         entries: bootstrapEntries(options.firstMembers),
       },
-      loneMember: (id) => unstarted(id, [machine.peerUrl]),
+      loneMember: (id) => unstartedMember(id, [machine.peerUrl]),
       checkOwner: () => undefined,
     });
     services = new MemberServices({

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   FORGET_AFTER_MS,
-  FREE_TRIES,
-  LoginBrake,
+  FREE_ATTEMPTS,
+  LoginThrottle,
   REMEMBERED_MAX,
   WAIT_ANYWHERE,
 } from "../../../../console/server/http/login-brake.ts";
@@ -14,9 +14,9 @@ const [wrong, right] = [async () => undefined, async () => true];
 
 test("LoginBrake.try() doubles the wait after the free tries, also for those that come at once", async () => {
   const clock = new ManualClock();
-  const brake = new LoginBrake(clock);
+  const brake = new LoginThrottle(clock);
   const tries = await Promise.allSettled(Array.from({ length: 20 }, () => brake.try(ANN, wrong)));
-  assert.equal(tries.filter(({ status }) => status === "fulfilled").length, FREE_TRIES.name);
+  assert.equal(tries.filter(({ status }) => status === "fulfilled").length, FREE_ATTEMPTS.name);
   await assert.rejects(brake.try(ANN, right), /in 1 s/);
   clock.advance(1_000);
   await brake.try(ANN, wrong);
@@ -28,8 +28,8 @@ test("LoginBrake.try() doubles the wait after the free tries, also for those tha
 });
 
 test("LoginBrake.try() slows an address that tries many names, although it knows one password", async () => {
-  const brake = new LoginBrake(new ManualClock());
-  for (let index = 0; index < FREE_TRIES.address; index++) {
+  const brake = new LoginThrottle(new ManualClock());
+  for (let index = 0; index < FREE_ATTEMPTS.address; index++) {
     await brake.try(ANN, right);
     await brake.try({ ...ANN, name: `user${index}` }, wrong);
   }
@@ -37,8 +37,8 @@ test("LoginBrake.try() slows an address that tries many names, although it knows
 });
 
 test("LoginBrake.try() does not count a try that the store has not answered", async () => {
-  const brake = new LoginBrake(new ManualClock());
-  for (let index = 0; index < 2 * FREE_TRIES.address; index++)
+  const brake = new LoginThrottle(new ManualClock());
+  for (let index = 0; index < 2 * FREE_ATTEMPTS.address; index++)
     await assert.rejects(
       brake.try(ANN, () => Promise.reject(new Error("away"))),
       /away/,
@@ -47,11 +47,11 @@ test("LoginBrake.try() does not count a try that the store has not answered", as
 
 test("LoginBrake.try() slows the guesses at a name from ever new addresses, and still lets the real person in", async () => {
   const clock = new ManualClock();
-  const brake = new LoginBrake(clock);
+  const brake = new LoginThrottle(clock);
   let addresses = 0;
   const fromNewAddress = () => ({ ...ANN, address: `10.1.0.${addresses++}` });
   await brake.try(ANN, right);
-  for (let count = 0; count < FREE_TRIES.anywhere; count++) await brake.try(fromNewAddress(), wrong);
+  for (let count = 0; count < FREE_ATTEMPTS.anywhere; count++) await brake.try(fromNewAddress(), wrong);
   for (let count = 0; count < 10; count++) {
     await assert.rejects(brake.try(fromNewAddress(), wrong), { code: "busy" });
     assert.ok(await brake.try(ANN, right));
@@ -63,17 +63,17 @@ test("LoginBrake.try() slows the guesses at a name from ever new addresses, and 
 });
 
 test("LoginBrake.try() forgets no count for the tries that it refuses", async () => {
-  const brake = new LoginBrake(new ManualClock());
-  for (let count = 0; count < FREE_TRIES.name; count++) await brake.try(ANN, wrong);
-  for (let count = 0; count < FREE_TRIES.address + REMEMBERED_MAX; count++)
+  const brake = new LoginThrottle(new ManualClock());
+  for (let count = 0; count < FREE_ATTEMPTS.name; count++) await brake.try(ANN, wrong);
+  for (let count = 0; count < FREE_ATTEMPTS.address + REMEMBERED_MAX; count++)
     await brake.try({ address: "10.0.0.2", name: `user${count}` }, wrong).catch(() => undefined);
   await assert.rejects(brake.try(ANN, right), { code: "busy" });
 });
 
 test("LoginBrake.try() counts a try that was given up as wrong", async () => {
-  const brake = new LoginBrake(new ManualClock());
+  const brake = new LoginThrottle(new ManualClock());
   const gone = () => Promise.reject(new Error("gone"));
-  for (let count = 0; count < FREE_TRIES.name; count++)
+  for (let count = 0; count < FREE_ATTEMPTS.name; count++)
     await assert.rejects(brake.try({ ...ANN, signal: AbortSignal.abort() }, gone), /gone/);
   await assert.rejects(brake.try(ANN, right), { code: "busy" });
 });

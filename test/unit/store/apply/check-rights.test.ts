@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAtOnce } from "../../../../base/async/steps.ts";
-import { type Caller, NOBODY, THE_MEMBER } from "../../../../store/auth/types.ts";
+import { ANONYMOUS, type Caller, INTERNAL_CALLER } from "../../../../store/auth/types.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
@@ -35,13 +35,13 @@ function now({ state }: MemberFixture, username: string): Caller {
 function withUsers(fixture = new MemberFixture()): MemberFixture {
   const perm = { ...keys("a", "b"), permType: Permission_Type.READWRITE };
   const outcomes = [
-    apply(fixture, NOBODY, "authUserAdd", { name: "root", hashedPassword: HASH }),
-    apply(fixture, NOBODY, "authUserGrantRole", { user: "root", role: "root" }),
-    apply(fixture, NOBODY, "authUserAdd", { name: "ann", hashedPassword: HASH }),
-    apply(fixture, NOBODY, "authRoleAdd", { name: "r" }),
-    apply(fixture, NOBODY, "authRoleGrantPermission", { name: "r", perm }),
-    apply(fixture, NOBODY, "authUserGrantRole", { user: "ann", role: "r" }),
-    apply(fixture, NOBODY, "authEnable"),
+    apply(fixture, ANONYMOUS, "authUserAdd", { name: "root", hashedPassword: HASH }),
+    apply(fixture, ANONYMOUS, "authUserGrantRole", { user: "root", role: "root" }),
+    apply(fixture, ANONYMOUS, "authUserAdd", { name: "ann", hashedPassword: HASH }),
+    apply(fixture, ANONYMOUS, "authRoleAdd", { name: "r" }),
+    apply(fixture, ANONYMOUS, "authRoleGrantPermission", { name: "r", perm }),
+    apply(fixture, ANONYMOUS, "authUserGrantRole", { user: "ann", role: "r" }),
+    apply(fixture, ANONYMOUS, "authEnable"),
   ];
   assert.deepEqual(new Set(outcomes), new Set(["done"]));
   return fixture;
@@ -60,12 +60,12 @@ test("apply refuses a write that was proposed under older rights", () => {
 test("apply refuses what was proposed without a name before logins were required", () => {
   const fixture = withUsers();
   const put = { ...keys("a"), value };
-  assert.equal(apply(fixture, NOBODY, "put", put), "UserEmpty");
+  assert.equal(apply(fixture, ANONYMOUS, "put", put), "UserEmpty");
   assert.equal(
-    apply(fixture, NOBODY, "txn", { success: [{ request: { $case: "requestPut", value: put } }] }),
+    apply(fixture, ANONYMOUS, "txn", { success: [{ request: { $case: "requestPut", value: put } }] }),
     "UserEmpty",
   );
-  assert.equal(apply(fixture, NOBODY, "deleteRange", keys("a")), "UserEmpty");
+  assert.equal(apply(fixture, ANONYMOUS, "deleteRange", keys("a")), "UserEmpty");
   for (const kind of [
     "leaseGrant",
     "leaseRevoke",
@@ -74,7 +74,7 @@ test("apply refuses what was proposed without a name before logins were required
     "authDisable",
     "authUserAdd",
   ] as const)
-    assert.equal(apply(fixture, NOBODY, kind), "UserEmpty", kind);
+    assert.equal(apply(fixture, ANONYMOUS, kind), "UserEmpty", kind);
 });
 
 test("apply refuses a change of users by one who has lost the role root meanwhile", () => {
@@ -92,14 +92,14 @@ test("the member itself may end a lease and compact, and may not write keys", ()
   const fixture = withUsers();
   apply(fixture, now(fixture, "ann"), "leaseGrant", { ID: 7n, TTL: 60 });
   apply(fixture, now(fixture, "ann"), "put", { ...keys("a"), lease: 7n });
-  assert.equal(apply(fixture, THE_MEMBER, "leaseRevoke", { ID: 7n }), "done");
-  assert.equal(apply(fixture, THE_MEMBER, "compaction", { revision: 2 }), "done");
-  assert.equal(apply(fixture, THE_MEMBER, "put", { ...keys("a"), value }), "UserEmpty");
+  assert.equal(apply(fixture, INTERNAL_CALLER, "leaseRevoke", { ID: 7n }), "done");
+  assert.equal(apply(fixture, INTERNAL_CALLER, "compaction", { revision: 2 }), "done");
+  assert.equal(apply(fixture, INTERNAL_CALLER, "put", { ...keys("a"), value }), "UserEmpty");
 });
 
 test("users can be changed under an alarm", () => {
   const fixture = withUsers();
-  apply(fixture, THE_MEMBER, "alarm", {
+  apply(fixture, INTERNAL_CALLER, "alarm", {
     action: AlarmRequest_AlarmAction.ACTIVATE,
     memberID: 1n,
     alarm: AlarmType.CORRUPT,
@@ -111,8 +111,8 @@ test("users can be changed under an alarm", () => {
 test("a name that the backend could not take as a key is refused", () => {
   const fixture = new MemberFixture();
   for (const kind of ["authUserAdd", "authRoleAdd"] as const) {
-    assert.equal(apply(fixture, NOBODY, kind, { name: "é".repeat(513) }), "NameTooLong");
-    assert.equal(apply(fixture, NOBODY, kind, { name: "é".repeat(512) }), "done");
+    assert.equal(apply(fixture, ANONYMOUS, kind, { name: "é".repeat(513) }), "NameTooLong");
+    assert.equal(apply(fixture, ANONYMOUS, kind, { name: "é".repeat(512) }), "done");
   }
 });
 
@@ -155,7 +155,7 @@ test("a snapshot brings its users and rights, and tells who was signed out in it
   apply(ahead, now(ahead, "root"), "authUserChangePassword", { name: "ann", hashedPassword: "AAAA" });
   apply(ahead, now(ahead, "root"), "authRoleDelete", { role: "r" });
   const signedOut: string[] = [];
-  behind.state.auth.listen({ onLoss: (loss) => signedOut.push(...loss.signedOut) });
+  behind.state.auth.listen({ onRevocation: (loss) => signedOut.push(...loss.signedOut) });
   await ahead.copyTo("/copies/1");
   await behind.state.install("/copies/1", countedSteps().run);
   assert.deepEqual(signedOut, ["ann"]);

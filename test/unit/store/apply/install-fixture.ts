@@ -5,7 +5,7 @@ import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";
 import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
-import { unstarted } from "../../../../store/membership/types.ts";
+import { unstartedMember } from "../../../../store/membership/types.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
 import {
   AlarmRequest,
@@ -62,7 +62,7 @@ export class Log {
   }
 
   addMember(id: bigint): Entry {
-    const member = unstarted(id, [`http://10.0.0.${id}:2380`]);
+    const member = unstartedMember(id, [`http://10.0.0.${id}:2380`]);
     const data = encodeConfChange(toConfChange({ kind: "add", member, learnersMax: 1 }, 0n));
     const index = this.entries.length + 1;
     return this.#push({ term: 1 + Math.floor(index / 40), index, kind: "confChange", data });

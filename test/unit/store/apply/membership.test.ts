@@ -3,18 +3,18 @@ import { test } from "node:test";
 import { runAtOnce } from "../../../../base/async/steps.ts";
 import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
-import { type Member, type MemberChange, unstarted } from "../../../../store/membership/types.ts";
+import { type Member, type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
 import { AlarmRequest_AlarmAction, AlarmType, MemberAddResponse } from "../../../../store/proto/gen/rpc.ts";
 import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import { configurer } from "../membership/configurer.ts";
 import { refusal, responseOf, StateFixture } from "./state-fixture.ts";
 
 const first: Member[] = [
-  { ...unstarted(30n, ["http://c:2380"]), name: "c" },
-  { ...unstarted(10n, ["http://a:2380"]), name: "a" },
-  { ...unstarted(20n, ["http://b:2380"]), name: "b" },
+  { ...unstartedMember(30n, ["http://c:2380"]), name: "c" },
+  { ...unstartedMember(10n, ["http://a:2380"]), name: "a" },
+  { ...unstartedMember(20n, ["http://b:2380"]), name: "b" },
 ];
-const newcomer = unstarted(40n, ["http://d:2380"], true);
+const newcomer = unstartedMember(40n, ["http://d:2380"], true);
 
 function begun(): StateFixture {
   const fixture = new StateFixture();
@@ -126,7 +126,7 @@ test("StateMachine.apply() notes what a started member tells of itself, also und
   const memberAttributes = { name: "renamed", clientUrls: ["http://b:2379"] };
   fixture.apply({ $case: "clusterMemberAttrSet", value: { memberID: 20n, memberAttributes } });
   assert.deepEqual(fixture.state.members[1], {
-    ...unstarted(20n, ["http://b:2380"]),
+    ...unstartedMember(20n, ["http://b:2380"]),
     ...memberAttributes,
   });
 });
@@ -134,11 +134,11 @@ test("StateMachine.apply() notes what a started member tells of itself, also und
 test("StateMachine.adoptLoneMember() names the member of a former release, and nobody in any other backend", () => {
   const former = new StateFixture();
   former.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
-  const lone = { ...unstarted(10n, ["http://a:2380"]), name: "a" };
+  const lone = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };
   former.state.adoptLoneMember(lone);
   assert.deepEqual(former.state.members, [lone]);
   assert.deepEqual(former.state.confState.voters, [10n]);
-  former.state.adoptLoneMember(unstarted(11n, ["http://x:2380"]));
+  former.state.adoptLoneMember(unstartedMember(11n, ["http://x:2380"]));
   assert.deepEqual(former.state.members, [lone]);
   const fresh = new StateFixture();
   fresh.state.adoptLoneMember(lone);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { KeyRights } from "../../../../store/auth/key-rights.ts";
+import { RangePermissions } from "../../../../store/auth/key-rights.ts";
 import { type KeyRange, keyRange } from "../../../../store/mvcc/key-range.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 
@@ -32,7 +32,7 @@ test("KeyRights.covers() is true if each key of the range has a permission", () 
         .map(({ key, rangeEnd }) => keyRange(key, rangeEnd));
       const range = keyRange(asked.key, asked.rangeEnd);
       const expected = KEYS.every((key) => !has(range, key) || allowed.some((one) => has(one, key)));
-      assert.equal(new KeyRights(held).covers(access, range), expected);
+      assert.equal(new RangePermissions(held).covers(access, range), expected);
     }),
     { numRuns: 3_000 },
   );

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { LoginBrake, TRIES_BEHIND_FAILURE_MAX } from "../../../../store/auth/login-brake.ts";
+import { LoginThrottle, QUEUED_AFTER_FAILURE_MAX } from "../../../../store/auth/login-brake.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 const NEVER = new AbortController().signal;
 
 function fixture() {
   const clock = new ManualClock();
-  const brake = new LoginBrake({ clock, signal: NEVER });
+  const brake = new LoginThrottle({ clock, signal: NEVER });
   const checkedAtMs: number[] = [];
   const guess = (source: string, isRight: boolean, signal = NEVER) =>
     brake.try(source, async () => checkedAtMs.push(clock.monotonicMs()) > 0 && isRight, { signal });
@@ -55,7 +55,7 @@ test("LoginBrake refuses a long line behind a wrong password, and frees the plac
   const leaving = new AbortController();
   void guess("a", false);
   await pass(50);
-  const waiting = Array.from({ length: TRIES_BEHIND_FAILURE_MAX }, () => guess("a", false, leaving.signal));
+  const waiting = Array.from({ length: QUEUED_AFTER_FAILURE_MAX }, () => guess("a", false, leaving.signal));
   await assert.rejects(guess("a", true), { code: "TooManyRequests" });
   leaving.abort();
   await Promise.allSettled(waiting);

@@ -36,7 +36,7 @@ suite("SimpleTokens", () => {
         catchUp: async () => void seen.catchUps++,
         propose: async (login) => {
           seen.digests.push(login.digest);
-          auth.tellLogin(login);
+          auth.notifyLogin(login);
         },
       },
     });
@@ -58,7 +58,7 @@ suite("SimpleTokens", () => {
     const { auth, tokens } = fixture();
     const issued = await Promise.all(["ann", "bob", "ann"].map((name) => tokens.issue(name, options)));
     const users = () => Promise.all(issued.map((token) => userOf(tokens, token)));
-    auth.tellLoss({ signedOut: new Set(["ann"]) });
+    auth.notifyRevocation({ signedOut: new Set(["ann"]) });
     assert.deepEqual(await users(), [undefined, "bob", undefined]);
     auth.reload();
     assert.deepEqual(await users(), [undefined, undefined, undefined]);

@@ -4,7 +4,7 @@ import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries
 import { type BootstrapConfig, bootstrapPlan } from "../../../../store/membership/bootstrap-plan.ts";
 import { clusterId, memberId } from "../../../../store/membership/member-id.ts";
 import type { RemoteCluster } from "../../../../store/membership/remote-cluster.ts";
-import { type Member, unstarted } from "../../../../store/membership/types.ts";
+import { type Member, unstartedMember } from "../../../../store/membership/types.ts";
 
 const TOKEN = "token";
 const THREE = new Map([
@@ -58,9 +58,13 @@ function refused(what: string, config: Partial<BootstrapConfig>, message: string
 const running: RemoteCluster = {
   clusterId: 0xc1n,
   members: [
-    { ...unstarted(0xbn, ["http://b:2381", "http://b:2380"]), name: "b", clientUrls: ["http://b:2379"] },
-    { ...unstarted(0xan, ["http://a:2380"]), name: "" },
-    { ...unstarted(0xcn, ["http://c:2380"], true), name: "c", clientUrls: ["http://c:2379"] },
+    {
+      ...unstartedMember(0xbn, ["http://b:2381", "http://b:2380"]),
+      name: "b",
+      clientUrls: ["http://b:2379"],
+    },
+    { ...unstartedMember(0xan, ["http://a:2380"]), name: "" },
+    { ...unstartedMember(0xcn, ["http://c:2380"], true), name: "c", clientUrls: ["http://c:2379"] },
   ],
 };
 
@@ -149,7 +153,10 @@ refused(
   const own = memberId(["http://a:2380"], TOKEN);
   const known = (clientUrls: readonly string[]): World => ({
     clusters: {
-      "http://c:2380": { clusterId: 1n, members: [{ ...unstarted(own, ["http://a:2380"]), clientUrls }] },
+      "http://c:2380": {
+        clusterId: 1n,
+        members: [{ ...unstartedMember(own, ["http://a:2380"]), clientUrls }],
+      },
     },
   });
   refused(

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changesToAlone } from "../../../../store/membership/force-new-cluster.ts";
+import { forceNewClusterChanges } from "../../../../store/membership/force-new-cluster.ts";
 import { fromConfChange, toConfChange } from "../../../../store/membership/member-codec.ts";
-import { type MemberChange, unstarted } from "../../../../store/membership/types.ts";
+import { type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
 import { decodeConfChange, encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
 
-const [a, b, c, d] = [1n, 2n, 3n, 4n].map((id) => unstarted(id, [`http://m${id}:2380`])) as [
-  ReturnType<typeof unstarted>,
-  ReturnType<typeof unstarted>,
-  ReturnType<typeof unstarted>,
-  ReturnType<typeof unstarted>,
+const [a, b, c, d] = [1n, 2n, 3n, 4n].map((id) => unstartedMember(id, [`http://m${id}:2380`])) as [
+  ReturnType<typeof unstartedMember>,
+  ReturnType<typeof unstartedMember>,
+  ReturnType<typeof unstartedMember>,
+  ReturnType<typeof unstartedMember>,
 ];
 
 function entriesOf(...changes: readonly MemberChange[]): Entry[] {
@@ -26,7 +26,7 @@ function texts(changes: readonly Uint8Array[]): string[] {
 }
 
 test("changesToAlone() removes the others of the applied state", () => {
-  assert.deepEqual(texts(changesToAlone(2n, { members: [a, b, c], unapplied: [] })), [
+  assert.deepEqual(texts(forceNewClusterChanges(2n, { members: [a, b, c], unapplied: [] })), [
     "remove 1",
     "remove 3",
   ]);
@@ -39,30 +39,33 @@ test("changesToAlone() counts what is in the log and not applied, and passes ove
     { kind: "update", id: 3n, peerUrls: ["http://elsewhere:2380"] },
   );
   const put: Entry = { kind: "normal", term: 3, index: 13, data: Buffer.from("put") };
-  const changes = changesToAlone(2n, { members: [a, b, c], unapplied: [...entries, put] });
+  const changes = forceNewClusterChanges(2n, { members: [a, b, c], unapplied: [...entries, put] });
   assert.deepEqual(texts(changes), ["remove 3", "remove 4"]);
 });
 
 test("changesToAlone() gives a learner the vote before the others lose theirs", () => {
   const members = [a, b, { ...c, isLearner: true }];
-  assert.deepEqual(texts(changesToAlone(3n, { members, unapplied: [] })), [
+  assert.deepEqual(texts(forceNewClusterChanges(3n, { members, unapplied: [] })), [
     "promote 3",
     "remove 1",
     "remove 2",
   ]);
   const promoted = entriesOf({ kind: "promote", id: 3n });
-  assert.deepEqual(texts(changesToAlone(3n, { members, unapplied: promoted })), ["remove 1", "remove 2"]);
+  assert.deepEqual(texts(forceNewClusterChanges(3n, { members, unapplied: promoted })), [
+    "remove 1",
+    "remove 2",
+  ]);
 });
 
 test("changesToAlone() has nothing to do for a member that is alone", () => {
-  assert.deepEqual(changesToAlone(1n, { members: [a], unapplied: [] }), []);
+  assert.deepEqual(forceNewClusterChanges(1n, { members: [a], unapplied: [] }), []);
   const left = entriesOf({ kind: "remove", id: 2n });
-  assert.deepEqual(changesToAlone(1n, { members: [a, b], unapplied: left }), []);
+  assert.deepEqual(forceNewClusterChanges(1n, { members: [a, b], unapplied: left }), []);
 });
 
 test("changesToAlone() refuses a member that was removed", () => {
   assert.throws(
-    () => changesToAlone(1n, { members: [a, b], unapplied: entriesOf({ kind: "remove", id: 1n }) }),
+    () => forceNewClusterChanges(1n, { members: [a, b], unapplied: entriesOf({ kind: "remove", id: 1n }) }),
     {
       code: "EBOOTSTRAP",
       message:

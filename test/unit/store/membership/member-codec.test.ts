@@ -1,17 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromConfChange, toConfChange } from "../../../../store/membership/member-codec.ts";
-import { type MemberChange, unstarted } from "../../../../store/membership/types.ts";
+import { type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
 import { MemberChange as MemberChangeMessage } from "../../../../store/proto/gen/configuration.ts";
 import { decodeConfChange, encodeConfChange } from "../../../../store/raft/conf-change.ts";
 
 const ID = 0xfedc_ba98_7654_3210n;
 const changes: readonly [MemberChange, coreKind: string][] = [
   [
-    { kind: "add", member: { ...unstarted(ID, ["http://a:1", "http://b:2"]), name: "a" }, learnersMax: 3 },
+    {
+      kind: "add",
+      member: { ...unstartedMember(ID, ["http://a:1", "http://b:2"]), name: "a" },
+      learnersMax: 3,
+    },
     "addVoter",
   ],
-  [{ kind: "add", member: unstarted(ID, ["http://a:1"], true), learnersMax: 1 }, "addLearner"],
+  [{ kind: "add", member: unstartedMember(ID, ["http://a:1"], true), learnersMax: 1 }, "addLearner"],
   [{ kind: "promote", id: ID }, "addVoter"],
   [{ kind: "remove", id: ID }, "remove"],
   [{ kind: "update", id: ID, peerUrls: ["http://c:3"] }, "update"],

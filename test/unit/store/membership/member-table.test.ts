@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import { MemberTable } from "../../../../store/membership/member-table.ts";
-import { type Member, type MemberChange, unstarted } from "../../../../store/membership/types.ts";
+import { type Member, type MemberChange, unstartedMember } from "../../../../store/membership/types.ts";
 
-const one: Member = { ...unstarted(0xffff_0000_0000_0001n, ["http://one:2380"]), name: "one" };
-const two = unstarted(2n, ["http://two:2380", "http://two:2382"]);
-const learner = unstarted(3n, ["http://three:2380"], true);
+const one: Member = { ...unstartedMember(0xffff_0000_0000_0001n, ["http://one:2380"]), name: "one" };
+const two = unstartedMember(2n, ["http://two:2380", "http://two:2382"]);
+const learner = unstartedMember(3n, ["http://three:2380"], true);
 
 function add(member: Member, learnersMax = 1): MemberChange {
   return { kind: "add", member, learnersMax };
@@ -23,13 +23,13 @@ const refused: readonly [what: string, MemberTable, MemberChange, expected: stri
   [
     "a peer URL that another has",
     tableOf(one, two),
-    add(unstarted(9n, ["http://new:1", "http://two:2382"])),
+    add(unstartedMember(9n, ["http://new:1", "http://two:2382"])),
     "etcdserver: Peer URLs already exists",
   ],
   [
     "a learner above the limit",
     tableOf(one, learner),
-    add(unstarted(9n, ["http://new:1"], true)),
+    add(unstartedMember(9n, ["http://new:1"], true)),
     "etcdserver: too many learner members in cluster",
   ],
   ["the promotion of nobody", tableOf(one), { kind: "promote", id: 9n }, "etcdserver: member not found"],
@@ -62,25 +62,25 @@ const refused: readonly [what: string, MemberTable, MemberChange, expected: stri
 
 for (const [what, table, change, expected] of refused) {
   test(`MemberTable.refusal() refuses ${what}`, () => {
-    assert.equal(table.refusal(change)?.message, expected);
+    assert.equal(table.validate(change)?.message, expected);
   });
 }
 
 test("MemberTable.refusal() lets pass what fits, and a second learner where the limit is two", () => {
   const table = tableOf(one, two, learner);
-  assert.equal(table.refusal(add(unstarted(9n, ["http://new:1"]))), undefined);
-  assert.equal(table.refusal(add(unstarted(9n, ["http://new:1"], true), 2)), undefined);
-  assert.equal(table.refusal({ kind: "promote", id: 3n }), undefined);
-  assert.equal(table.refusal({ kind: "remove", id: 3n }), undefined);
-  assert.equal(table.refusal({ kind: "remove", id: 2n }), undefined);
-  assert.equal(table.refusal({ kind: "update", id: 2n, peerUrls: ["http://two:2380"] }), undefined);
+  assert.equal(table.validate(add(unstartedMember(9n, ["http://new:1"]))), undefined);
+  assert.equal(table.validate(add(unstartedMember(9n, ["http://new:1"], true), 2)), undefined);
+  assert.equal(table.validate({ kind: "promote", id: 3n }), undefined);
+  assert.equal(table.validate({ kind: "remove", id: 3n }), undefined);
+  assert.equal(table.validate({ kind: "remove", id: 2n }), undefined);
+  assert.equal(table.validate({ kind: "update", id: 2n, peerUrls: ["http://two:2380"] }), undefined);
 });
 
 test("MemberTable.refusal() never takes a removed id back", () => {
   const table = tableOf(one, two);
   table.apply({ kind: "remove", id: 2n });
   const changes: MemberChange[] = [add(two), { kind: "remove", id: 2n }, { kind: "promote", id: 2n }];
-  for (const change of changes) assert.equal(table.refusal(change)?.message, "etcdserver: member not found");
+  for (const change of changes) assert.equal(table.validate(change)?.message, "etcdserver: member not found");
 });
 
 test("MemberTable.apply() keeps members ascending by id, and what it keeps survives a restart", async () => {

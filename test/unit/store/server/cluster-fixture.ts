@@ -3,7 +3,7 @@ import type { ApplyOutcome } from "../../../../store/apply/types.ts";
 import { bootstrapEntries } from "../../../../store/membership/bootstrap-entries.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
 import { votersOf } from "../../../../store/membership/quorum-rules.ts";
-import { type Member, unstarted } from "../../../../store/membership/types.ts";
+import { type Member, unstartedMember } from "../../../../store/membership/types.ts";
 import { type ConfChange, encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { ProgressView } from "../../../../store/raft/progress.ts";
 import type { RaftStatus } from "../../../../store/raft/types.ts";
@@ -18,7 +18,7 @@ export const CLUSTER = 0xc1n;
 /** A started member: 1n is "one", at http://one:2380. */
 export function started(id: bigint, isLearner = false): Member {
   const name = `m${id}`;
-  return { ...unstarted(id, [`http://${name}:2380`], isLearner), name };
+  return { ...unstartedMember(id, [`http://${name}:2380`], isLearner), name };
 }
 
 /** A real state behind a log that commits at once: what is proposed is applied. The member is 1n. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberId } from "../../../../store/membership/member-id.ts";
-import { unstarted } from "../../../../store/membership/types.ts";
+import { unstartedMember } from "../../../../store/membership/types.ts";
 import { StoreError } from "../../../../store/proto/errors.ts";
 import {
   MemberAddRequest,
@@ -86,7 +86,7 @@ test("MemberAdd refuses URLs that a member has, and more learners than there may
 });
 
 test("MemberAdd refuses a voter while too few have started, unless the check is off", async () => {
-  const fixture = new ClusterFixture([started(1n), unstarted(2n, ["http://m2:2380"])]);
+  const fixture = new ClusterFixture([started(1n), unstartedMember(2n, ["http://m2:2380"])]);
   const fields = { peerURLs: ["http://new:2380"] };
   await assert.rejects(call(fixture.table(), "MemberAdd", ADD, fields), notEnough);
   assert.deepEqual(fixture.proposed, []);
@@ -144,7 +144,7 @@ test("MemberRemove refuses what would lose the quorum, and does not ask that of 
   const half = new ClusterFixture([
     started(1n),
     started(2n),
-    unstarted(3n, ["http://m3:2380"]),
+    unstartedMember(3n, ["http://m3:2380"]),
     started(4n, true),
   ]);
   await assert.rejects(call(half.table(), "MemberRemove", REMOVE, { ID: 2n }), notEnough);
@@ -201,8 +201,8 @@ test("MemberPromote refuses a voter, somebody unknown, and what too few members 
   });
   const few = new ClusterFixture([
     started(1n),
-    unstarted(2n, ["http://m2:2380"]),
-    unstarted(3n, ["http://m3:2380"]),
+    unstartedMember(2n, ["http://m2:2380"]),
+    unstartedMember(3n, ["http://m3:2380"]),
     started(4n, true),
   ]);
   few.matches({ 1: 10, 4: 10 });

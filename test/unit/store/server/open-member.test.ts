@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
 import { systemRandom } from "../../../../base/random.ts";
 import type { BootstrapPlan } from "../../../../store/membership/bootstrap-plan.ts";
-import { unstarted } from "../../../../store/membership/types.ts";
+import { unstartedMember } from "../../../../store/membership/types.ts";
 import { PutRequest } from "../../../../store/proto/gen/rpc.ts";
 import { type OpenedMember, openMember } from "../../../../store/server/bootstrap/open-member.ts";
 import { encodeRaftRequest } from "../../../../store/server/rpc/raft-request.ts";
@@ -59,7 +59,7 @@ const JOIN: BootstrapPlan = {
   kind: "join",
   clusterId: CLUSTER_ID,
   memberId: MEMBER_ID,
-  members: [unstarted(OTHER_ID, ["http://127.0.0.1:9"]), unstarted(MEMBER_ID, ["http://p:2380"])],
+  members: [unstartedMember(OTHER_ID, ["http://127.0.0.1:9"]), unstartedMember(MEMBER_ID, ["http://p:2380"])],
 };
 
 /** Opens one that joins a cluster, and closes it; gives whom it knows, and what its plan was asked. */
