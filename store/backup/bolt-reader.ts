@@ -137,11 +137,11 @@ async function readNode({ file, meta: { pages, pageBytes } }: Bolt, id: number):
 }
 
 /** Keys and values are views of the node's buffer. */
-export type BoltNode =
+type BoltNode =
   | { readonly kind: "leaf"; readonly elements: readonly LeafElement[] }
   | { readonly kind: "branch"; readonly elements: readonly BranchElement[] };
 
-export interface LeafElement {
+interface LeafElement {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly isBucket: boolean;
@@ -154,7 +154,7 @@ interface BranchElement {
 }
 
 /** The key range that a node's parent assigns to it: `from` <= key < `to`. Undefined means unbounded. */
-export interface KeyBounds {
+interface KeyBounds {
   readonly from: Buffer | undefined;
   readonly to: Buffer | undefined;
 }

@@ -6,7 +6,7 @@ import { PeerError } from "./peer-error.ts";
 export const FRAME_TYPE = {
   /** The dialler's first frame, and the listener's response. */
   hello: 1,
-  answer: 2,
+  helloResponse: 2,
   message: 3,
   ping: 4,
   pong: 5,

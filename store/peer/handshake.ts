@@ -93,7 +93,7 @@ export function decodeHello(frame: Frame): Hello {
 }
 
 export function encodeHelloResponse(response: Omit<HelloResponse, "version">): Buffer {
-  return encodeFrame(FRAME_TYPE.answer, (target) => {
+  return encodeFrame(FRAME_TYPE.helloResponse, (target) => {
     writeStart(target);
     target.uint8(response.refusal === undefined ? 0 : 1 + REFUSALS.indexOf(response.refusal));
     target.uint64(response.clusterId);
@@ -103,7 +103,7 @@ export function encodeHelloResponse(response: Omit<HelloResponse, "version">): B
 
 /** Throws PeerError EPEERMESSAGE. Ignores trailing fields from a newer version. */
 export function decodeHelloResponse(frame: Frame): HelloResponse {
-  const source = startOf(frame, FRAME_TYPE.answer, "a peer's answer");
+  const source = startOf(frame, FRAME_TYPE.helloResponse, "a peer's answer");
   const version = source.uint16();
   const code = source.uint8();
   const refusal = code === 0 ? undefined : REFUSALS[code - 1];

@@ -11,6 +11,7 @@ import { PeerError } from "./peer-error.ts";
 import { IdleWatchdog } from "./timeouts.ts";
 
 const PING = encodeFrame(FRAME_TYPE.ping);
+const PONG = encodeFrame(FRAME_TYPE.pong);
 
 /**
  * An established outbound message connection. Only pongs and dial-back requests come back on it. It is closed if the
@@ -95,8 +96,6 @@ export class MessageLink {
     );
   }
 }
-
-const PONG = encodeFrame(FRAME_TYPE.pong);
 
 /**
  * Passes a peer's inbound messages to the handler, and resolves with the reason when the connection closes. Accepts

@@ -198,7 +198,7 @@ interface Queued {
 }
 
 /** A FIFO queue of messages with entries that wait for the socket. The caller enforces its limits. */
-export class OutgoingEntries {
+class OutgoingEntries {
   #queued: Queued[] = [];
   #bytes = 0;
 

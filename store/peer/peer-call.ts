@@ -102,14 +102,14 @@ function encodeCall({ method, body }: PeerCall): Buffer {
 }
 
 /** Throws PeerError EPEERMESSAGE. */
-export function decodeCall(frame: Frame): PeerCall {
+function decodeCall(frame: Frame): PeerCall {
   const source = new FieldReader(frame.body, "a peer's call");
   if (frame.type !== FRAME_TYPE.call) throw source.malformed(`a frame of type ${frame.type} came`);
   return { method: source.string(), body: source.bytes(source.remaining) };
 }
 
 /** Sends EPEERTOOLARGE instead of a response larger than {@link RESPONSE_BYTES_MAX}. */
-export function writeCallResponse(channel: FrameChannel, result: Uint8Array | CodedError): void {
+function writeCallResponse(channel: FrameChannel, result: Uint8Array | CodedError): void {
   const response = result instanceof CodedError ? result : limitResponse(result);
   const frame = encodeFrame(FRAME_TYPE.callResponse, (target) => {
     if (response instanceof Uint8Array) {

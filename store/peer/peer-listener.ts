@@ -164,7 +164,7 @@ const REFUSING: Readonly<Record<Refusal, string>> = {
 };
 
 /** Guesses from its first bytes what kind of client connected to the peer port. */
-export function describeClient(head: Buffer): string {
+function describeClient(head: Buffer): string {
   const text = head.toString("latin1");
   if (text.startsWith("PRI * HTTP/2"))
     return "an HTTP/2 client, as gRPC ones are: the client port is another one";
@@ -174,12 +174,12 @@ export function describeClient(head: Buffer): string {
   return head.length === 0 ? "nothing" : `bytes 0x${head.toString("hex")}`;
 }
 
-export function isHttp(head: Buffer): boolean {
+function isHttp(head: Buffer): boolean {
   return /^(?:GET|POST|PUT|HEAD|DELETE|OPTIONS|PATCH|CONNECT|TRACE) /.test(head.toString("latin1"));
 }
 
 /** The response to a browser or `curl` on the peer port. */
-export const HTTP_REFUSAL = Buffer.from(
+const HTTP_REFUSAL = Buffer.from(
   [
     "HTTP/1.1 400 Bad Request",
     "content-type: text/plain",

@@ -11,7 +11,10 @@ import { IdleWatchdog } from "./timeouts.ts";
 import type { SnapshotContent } from "./transport.ts";
 
 /** The number of idle checks that `snapshotStallMs` is divided into. */
-export const STALL_CHECKS = 5;
+const STALL_CHECKS = 5;
+const PING = encodeFrame(FRAME_TYPE.ping);
+/** A refusal's reason is truncated to this many characters. */
+const REASON_LENGTH_MAX = 1_000;
 
 interface SendOptions {
   /** Opens the connection. Aborts with `signal`. */
@@ -68,7 +71,7 @@ class SnapshotSender {
   }
 
   async run(message: SnapshotMessage, bytes: number, body: AsyncIterator<Uint8Array>): Promise<void> {
-    const { snapshotStallMs, snapshotInstallMs: snapshotTakeMs } = this.#context.limits;
+    const { snapshotStallMs, snapshotInstallMs } = this.#context.limits;
     // While sending, progress means that chunks drain. Afterwards it means that the receiver's pings arrive.
     const activity = () => (this.#isSent ? this.#channel.readCount : this.#chunksSent);
     const watchdog = new IdleWatchdog(activity, {
@@ -79,8 +82,8 @@ class SnapshotSender {
     let timer: NodeJS.Timeout | undefined;
     const result = this.#awaitResult();
     const sent = this.#send(message, bytes, body).then(() => {
-      const onLate = () => this.#giveUp(`the receiver did not take it within ${snapshotTakeMs} ms`);
-      timer = setTimeout(onLate, snapshotTakeMs);
+      const onLate = () => this.#giveUp(`the receiver did not take it within ${snapshotInstallMs} ms`);
+      timer = setTimeout(onLate, snapshotInstallMs);
       return result;
     });
     try {
@@ -153,10 +156,6 @@ async function closeBody(body: AsyncIterator<Uint8Array>, limitMs: number): Prom
   await Promise.race([closed, limit.promise]);
   clearTimeout(timer);
 }
-
-const PING = encodeFrame(FRAME_TYPE.ping);
-/** A refusal's reason is truncated to this many characters. */
-const REASON_LENGTH_MAX = 1_000;
 
 /** Passes an inbound snapshot to the handler and reports the outcome to the sender. */
 export async function receiveSnapshot(

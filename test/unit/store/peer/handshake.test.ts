@@ -76,7 +76,7 @@ suite("handshake", () => {
         const body = Buffer.from((isHello ? hello : answer).subarray(FRAME_HEADER_BYTES + 1));
         for (const flip of flips) body[(flip >> 3) % body.length]! ^= 1 << (flip & 7);
         const frame = {
-          type: isHello ? FRAME_TYPE.hello : FRAME_TYPE.answer,
+          type: isHello ? FRAME_TYPE.hello : FRAME_TYPE.helloResponse,
           body: body.subarray(0, cut % (body.length + 1)),
         };
         try {
