@@ -2,12 +2,12 @@ import { systemClock as clock } from "../base/async/clock.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
 import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
-import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "./exactly-once-on-demand.ts";
 import type { BatchedSink } from "./outputs/batched-sink.ts";
 import { openSink } from "./outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
 import type { Sink } from "./outputs/port.ts";
-import { dataPath } from "./runtime/own-files/data-files.ts";
+import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "./runtime/lazy-exactly-once.ts";
+import { dataPath } from "./state/data-files.ts";
 
 /** Opens the at-least-once sink. Throws as {@link openSink} does. */
 export function openAgentSink(

@@ -5,7 +5,6 @@ import { systemRandom as random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
 import { isFileEntry } from "../conf/collect/entry.ts";
 import type { Taps } from "./control/queries/taps.ts";
-import type { LazyExactlyOnce } from "./exactly-once-on-demand.ts";
 import { compileAllowList } from "./inputs/file/disk/allow-list.ts";
 import { followPaths } from "./inputs/file/follow-paths.ts";
 import type { ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
@@ -16,16 +15,17 @@ import { OpenFiles } from "./inputs/file/shared/open-files.ts";
 import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
 import type { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
 import { startTask } from "./inputs/start-task.ts";
-import { LazySyslog } from "./inputs/syslog/syslog-on-demand.ts";
+import { LazySyslog } from "./inputs/syslog/lazy-syslog.ts";
+import type { LazyExactlyOnce } from "./runtime/lazy-exactly-once.ts";
 import { allowCompilers } from "./runtime/memory/heap.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
-import { dataPath } from "./runtime/own-files/data-files.ts";
 import type { WrittenFiles } from "./runtime/own-files/written-files.ts";
-import { Scheduler } from "./runtime/pulse.ts";
+import { Scheduler } from "./runtime/scheduler.ts";
 import { Supervisor } from "./runtime/supervisor.ts";
-import type { TailDeps } from "./runtime/types.ts";
+import type { TailDeps } from "./runtime/task.ts";
 import { startRuleWorker } from "./start-rule-worker.ts";
 import type { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
+import { dataPath } from "./state/data-files.ts";
 
 /** Creates the supervisor and the resources that its tasks share. */
 export function openSupervisor(

@@ -13,7 +13,7 @@ import { Session } from "../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
-import type { InputTask } from "../../logagent/runtime/types.ts";
+import type { InputTask } from "../../logagent/runtime/task.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 

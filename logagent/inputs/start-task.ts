@@ -1,12 +1,12 @@
 import { type Entry, type FileEntry, isFileEntry, type JournalEntry } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Taps } from "../control/queries/taps.ts";
-import type { LazyExactlyOnce } from "../exactly-once-on-demand.ts";
-import { startLazyTask } from "../runtime/loaded-task.ts";
-import type { Scheduler } from "../runtime/pulse.ts";
-import type { InputTask, Sender, StartTask, TaskDeps } from "../runtime/types.ts";
+import type { LazyExactlyOnce } from "../runtime/lazy-exactly-once.ts";
+import { startLazyTask } from "../runtime/lazy-task.ts";
+import type { Scheduler } from "../runtime/scheduler.ts";
+import type { InputTask, Sender, StartTask, TaskDeps } from "../runtime/task.ts";
 import { startTailTask } from "./file/tail-task.ts";
-import type { LazySyslog } from "./syslog/syslog-on-demand.ts";
+import type { LazySyslog } from "./syslog/lazy-syslog.ts";
 
 interface InputDeps {
   readonly syslog: LazySyslog;

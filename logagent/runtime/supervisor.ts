@@ -3,8 +3,8 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
+import type { InputTask, Sender, TaskStatus } from "./task.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
-import type { InputTask, Sender, TaskStatus } from "./types.ts";
 
 export interface SupervisorDeps {
   /** Returns immediately. The task retries its own errors. */

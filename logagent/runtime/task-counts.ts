@@ -1,4 +1,4 @@
-import type { TaskStatus } from "./types.ts";
+import type { TaskStatus } from "./task.ts";
 
 /** The task counters that are also summed for the whole agent. */
 export type TaskCounts = Pick<

@@ -2,8 +2,8 @@ import { printable } from "../../../base/text/printable.ts";
 import { lossText } from "../../state/losses/journald-losses.ts";
 import { lostBytes } from "../../state/losses/loss.ts";
 import type { Audit, AuditRow } from "./audit.ts";
+import type { JournalAccount } from "./journal-accounts.ts";
 import type { PortAccount } from "./port-accounts.ts";
-import type { JournalAccount } from "./read-cursors.ts";
 
 const COLUMNS = [
   "ID",

@@ -7,11 +7,11 @@ import {
 import { type Checkpoint, stableKeyOf } from "../../state/checkpoints/checkpoint.ts";
 import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import { weightOf } from "../../state/losses/loss-codec.ts";
-import type { FileLocation } from "./file-places.ts";
+import type { FileLocation } from "./file-locations.ts";
+import type { JournalAccount } from "./journal-accounts.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
 import { type PortAccount, portAccounts } from "./port-accounts.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
-import type { JournalAccount } from "./read-cursors.ts";
 
 /**
  * - `at its path`, `moved`: the file exists, under its original name or another one.

@@ -1,5 +1,5 @@
 import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
-import type { BufferAccount } from "./read-buffers.ts";
+import type { BufferAccount } from "./syslog-accounts.ts";
 
 /** The account of a syslog port that has a buffer or losses. */
 export interface PortAccount extends BufferAccount {

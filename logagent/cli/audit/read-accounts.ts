@@ -7,8 +7,8 @@ import { CURRENT_FILE, PREVIOUS_FILE, readError } from "../../state/checkpoints/
 import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import { decodeJournal, type JournalFile } from "../../state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../state/losses/loss-journal.ts";
-import { type BufferAccount, readBuffers } from "./read-buffers.ts";
-import { type JournalAccount, readCursors } from "./read-cursors.ts";
+import { type JournalAccount, readCursors } from "./journal-accounts.ts";
+import { type BufferAccount, readBuffers } from "./syslog-accounts.ts";
 
 /** The accounting data in an agent's data folder. */
 export interface StoredAccounts {

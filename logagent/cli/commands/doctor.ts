@@ -5,7 +5,7 @@ import { countsOf, reportJson, reportText, summaryOf } from "../doctor/checks/re
 import { diagnose } from "../doctor/diagnose.ts";
 import { totalTimeoutMs } from "../doctor/examination.ts";
 import { EXAMINER_OPTION, examinerMain } from "../doctor/examiner.ts";
-import { PACKAGED, type TargetOptions } from "../doctor/facts/find-subject.ts";
+import { PACKAGED, type TargetOptions } from "../doctor/facts/find-target.ts";
 
 const TIMEOUT_SECONDS = { default: 5, max: 600 } as const;
 const COLORS = { ok: "green", warning: "yellow", failed: "red", skipped: "gray" } as const;

@@ -19,11 +19,11 @@ import { FileClaims } from "../../inputs/file/shared/file-claims.ts";
 import { OpenFiles } from "../../inputs/file/shared/open-files.ts";
 import { ScanQueue } from "../../inputs/file/shared/scan-queue.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
-import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { WrittenFiles } from "../../runtime/own-files/written-files.ts";
 import type { CheckpointStoreOptions } from "../../state/checkpoints/checkpoint-store.ts";
 import { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { readOnlyDisk } from "../../state/checkpoints/null-disk.ts";
+import { dataPath } from "../../state/data-files.ts";
 
 /** Task dependencies for a command without side effects. The caller must close the checkpoints. */
 export async function dryRunDeps(

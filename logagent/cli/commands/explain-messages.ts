@@ -7,7 +7,7 @@ import { isDerivedPath, MESSAGE_SOURCES } from "../../../conf/collect/raw-entry.
 import { interpolate } from "../../../conf/collect/variables.ts";
 import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
-import { offText, originNotes } from "./entry-origins.ts";
+import { offText, originNotes } from "./explain-origins.ts";
 
 /** Matches `journal:nginx.service` or a kind like `journal`. An existing file wins, since /var/log has a `syslog`. */
 export function isAboutMessages(typed: string): boolean {

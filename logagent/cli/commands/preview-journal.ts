@@ -5,7 +5,7 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { startJournalTask } from "../../inputs/journal/journal-task.ts";
-import type { TailDeps, TaskStatus } from "../../runtime/types.ts";
+import type { TailDeps, TaskStatus } from "../../runtime/task.ts";
 
 /** How often the task's status is polled. */
 const POLL_EVERY_MS = 50;

@@ -14,7 +14,7 @@ import { SourceContext } from "../../inputs/file/context/source-context.ts";
 import type { TailDeps } from "../../inputs/file/context/tail-deps.ts";
 import { LOOK_MS } from "../../inputs/file/held/look-times.ts";
 import { TailSource } from "../../inputs/file/tail-source.ts";
-import type { TaskStatus } from "../../runtime/types.ts";
+import type { TaskStatus } from "../../runtime/task.ts";
 import { nullDisk } from "../../state/checkpoints/null-disk.ts";
 import { dryRunDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";

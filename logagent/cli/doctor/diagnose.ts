@@ -4,7 +4,7 @@ import { checkAgent } from "./checks/agent.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import { deadline, totalTimeoutMs } from "./examination.ts";
 import { runExaminer } from "./examiner.ts";
-import { type FoundTarget, findTarget, type TargetOptions } from "./facts/find-subject.ts";
+import { type FoundTarget, findTarget, type TargetOptions } from "./facts/find-target.ts";
 import { isClockSynchronized } from "./facts/kernel-clock.ts";
 import { readInotify } from "./facts/processes.ts";
 

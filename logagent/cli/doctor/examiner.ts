@@ -13,7 +13,7 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import { type Examination, totalTimeoutMs } from "./examination.ts";
 import { CAPABILITIES } from "./facts/accounts.ts";
-import type { FoundTarget } from "./facts/find-subject.ts";
+import type { FoundTarget } from "./facts/find-target.ts";
 import { SYSTEM_PATH } from "./facts/programs.ts";
 
 /** The hidden `logagent doctor` option that runs the examiner. */

@@ -3,7 +3,7 @@ import { untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { dataPath } from "../../runtime/own-files/data-files.ts";
+import { dataPath } from "../../state/data-files.ts";
 import { type LastGood, lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
 import type { Condition } from "../status/agent-view.ts";
@@ -22,6 +22,8 @@ import { StoredIdentity } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
 export const MACHINE_POLL_MS = 5_000;
+/** How long routes are cached while the interfaces are unchanged. A lookup may involve DNS. */
+const ROUTES_AGE_MAX_MS = 60_000;
 
 /** Keeps the agent's identity in line with the machine and the store, and runs a session under it. */
 export class FleetMember {
@@ -206,9 +208,6 @@ export class FleetMember {
     this.#logged = conditions.map(({ message }) => message);
   }
 }
-
-/** How long routes are cached while the interfaces are unchanged. A lookup may involve DNS. */
-const ROUTES_AGE_MAX_MS = 60_000;
 
 /** Caches the machine's addresses, and looks up routes again when they may have changed. */
 export class AddressCache {

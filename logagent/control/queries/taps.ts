@@ -1,5 +1,5 @@
 import type { Delivery } from "../../outputs/port.ts";
-import type { TailDeps } from "../../runtime/types.ts";
+import type { TailDeps } from "../../runtime/task.ts";
 
 /** Observes a delivery on its way to the sink. It must not throw or retain the buffer. */
 export type Tap = (delivery: Delivery) => void;

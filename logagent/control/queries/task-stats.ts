@@ -8,7 +8,7 @@ import {
 } from "../../../conf/fleet/tasks-query.ts";
 import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { Sink } from "../../outputs/port.ts";
-import type { InputTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import { problemsOf } from "../status/build-status.ts";
 
 const PROBLEMS_OF_TASK_MAX = 5;

@@ -4,7 +4,7 @@ import type { FlagCode, Problem } from "../../../conf/diagnostics/problems.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { TransactionCounts } from "../../outputs/transactional-port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
-import type { TaskStatus } from "../../runtime/types.ts";
+import type { TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { ConfigState } from "./config-state.ts";
 

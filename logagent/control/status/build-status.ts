@@ -19,7 +19,7 @@ import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 import { isJournalStatus } from "../../inputs/journal/journal-status.ts";
 import type { TopicStatus } from "../../outputs/port.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
-import type { TaskStatus } from "../../runtime/types.ts";
+import type { TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
@@ -29,6 +29,8 @@ const MESSAGE_CHARACTERS_MAX = 400;
 const PROBLEMS_OF_TASK_MAX = 3;
 /** Limit of per-topic flags. One more flag counts the rest. */
 const TOPIC_FLAGS_MAX = 20;
+/** Anyone who can read the store sees the status. Hiding too much is cheap: the agent still validates such entries. */
+const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
 /** Builds the current status. {@link encodeStatus} limits its size. */
 export function buildStatus(view: AgentView): AgentStatus {
@@ -250,9 +252,6 @@ function topicFlags(name: string, status: TopicStatus): Flag[] {
 function truncated(message: string): string {
   return message.length > MESSAGE_CHARACTERS_MAX ? `${message.slice(0, MESSAGE_CHARACTERS_MAX)}…` : message;
 }
-
-/** Anyone who can read the store sees the status. Hiding too much is cheap: the agent still validates such entries. */
-const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 
 /** The rules as published in the status. Undefined if too large, because a subset would reject valid lists. */
 export function publishedRules(rules: ListRules): StatusAccepts | undefined {

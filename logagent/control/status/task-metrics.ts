@@ -1,5 +1,5 @@
 import { isJournalStatus, type JournalStatus } from "../../inputs/journal/journal-status.ts";
-import type { TaskStatus } from "../../runtime/types.ts";
+import type { TaskStatus } from "../../runtime/task.ts";
 
 interface TaskMetric<Status = TaskStatus> {
   readonly name: string;

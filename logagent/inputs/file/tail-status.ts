@@ -1,5 +1,5 @@
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
-import type { TaskState, TaskStatus } from "../../runtime/types.ts";
+import type { TaskState, TaskStatus } from "../../runtime/task.ts";
 import type { SourceContext } from "./context/source-context.ts";
 import type { TailSource } from "./tail-source.ts";
 

@@ -1,6 +1,6 @@
 import type { Cursor } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
-import { type JournalPosition, lastCursorOf } from "./place.ts";
+import { type JournalPosition, lastCursorOf } from "./position.ts";
 
 /**
  * Why seqnums are missing.

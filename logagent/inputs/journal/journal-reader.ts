@@ -7,8 +7,8 @@ import { ExportParser, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { classifyGap, missingBefore } from "./gaps.ts";
 import { FILTER_FIELDS } from "./journal-filter.ts";
-import type { JournalScan } from "./journal-folders.ts";
-import type { JournalProcessor } from "./journal-walk.ts";
+import type { JournalProcessor } from "./journal-processor.ts";
+import type { JournalScan } from "./journal-scanner.ts";
 import { followJournal } from "./journalctl.ts";
 import { FlushDeduplicator } from "./moved-entries.ts";
 import {
@@ -18,9 +18,9 @@ import {
   tailKeyOf,
   unreadFiles,
   wasRead,
-} from "./place.ts";
+} from "./position.ts";
 import type { JournalProgress } from "./progress-file.ts";
-import { type Seek, Seeker } from "./starts.ts";
+import { type Seek, Seeker } from "./seek.ts";
 
 /** journalctl is restarted after this long without output despite unread entries. Doubles while that doesn't help. */
 const STALL_MS = 10_000;

@@ -1,4 +1,4 @@
-import type { InputTask, TaskStatus } from "../../runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import type { JournalLoss } from "../../state/losses/journald-losses.ts";
 
 /** These count all journal entries, including those that the filters exclude. */

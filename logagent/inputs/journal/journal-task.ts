@@ -7,18 +7,18 @@ import { systemRandom } from "../../../base/random.ts";
 import type { JournalEntry } from "../../../conf/collect/entry.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import type { TaskDeps } from "../../runtime/types.ts";
+import type { TaskDeps } from "../../runtime/task.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "../../state/losses/journald-losses.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
+import { JournalCheckpointer } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
-import { type JournalScan, JournalScanner } from "./journal-folders.ts";
+import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-processor.ts";
 import { JournalReader } from "./journal-reader.ts";
+import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import type { JournalStatus, JournalTask } from "./journal-status.ts";
-import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-walk.ts";
-import { backlogOf, initialPosition } from "./place.ts";
+import { backlogOf, initialPosition } from "./position.ts";
 import type { JournalProgress } from "./progress-file.ts";
-import { JournalCheckpointer } from "./progress-keeper.ts";
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;

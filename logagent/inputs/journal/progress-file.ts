@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { dataPath } from "../../runtime/own-files/data-files.ts";
 import { cursorFile, cursorFileName, type StoredCursor } from "../../state/checkpoints/cursor-file.ts";
+import { dataPath } from "../../state/data-files.ts";
 import type { JournalLosses } from "../../state/losses/journald-losses.ts";
 import type { VersionedFile } from "../../state/versioned-file.ts";
 import { parseCursor } from "./cursor.ts";
-import type { JournalPosition } from "./place.ts";
+import type { JournalPosition } from "./position.ts";
 
 /** A task's checkpoint. Position and losses are written atomically, so a crash can't drop or double-count a loss. */
 export interface JournalProgress {

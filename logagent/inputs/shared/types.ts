@@ -1,6 +1,6 @@
 import type { Attributes } from "../../pipeline/rules/schemas/attributes.ts";
 import type { Instant } from "../../pipeline/rules/time/instant.ts";
-import type { TailDeps } from "../../runtime/types.ts";
+import type { TailDeps } from "../../runtime/task.ts";
 
 export type { Attributes } from "../../pipeline/rules/schemas/attributes.ts";
 

@@ -1,9 +1,9 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { initialStatus } from "../../runtime/loaded-task.ts";
+import { initialStatus } from "../../runtime/lazy-task.ts";
+import type { InputTask, Sender, TaskStatus } from "../../runtime/task.ts";
 import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
 import { type LeftoverBuffer, mayHaveFiles } from "./buffer-folders.ts";
 import { BufferShipper } from "./buffer-shipper.ts";
 import { SyslogPort } from "./syslog-port.ts";

@@ -3,7 +3,7 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import type { Sender, TaskStatus } from "../../runtime/types.ts";
+import type { Sender, TaskStatus } from "../../runtime/task.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";

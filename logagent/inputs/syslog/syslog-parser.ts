@@ -4,7 +4,7 @@ import type { SyslogEntry } from "../../../conf/collect/entry.ts";
 import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
 import type { Arrival } from "./buffer/frame.ts";
 import { fromLatin1, isLatin1, toLatin1 } from "./wire/latin1.ts";
-import { MessageSplitter } from "./wire/message-parts.ts";
+import { MessageSplitter } from "./wire/message-splitter.ts";
 
 /** A raw syslog message, including its header. */
 export interface SyslogMessage<Mark = unknown> extends Message<Mark> {

@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
+import type { InputTask, Sender, TaskStatus } from "../../runtime/task.ts";
 import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import type { InputTask, Sender, TaskStatus } from "../../runtime/types.ts";
 import { AddressSlot, type DesiredState } from "./address-slot.ts";
 import { findLeftoverBuffers } from "./buffer-folders.ts";
 import type { SyslogDeps } from "./types.ts";

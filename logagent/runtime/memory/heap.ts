@@ -1,6 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { HeapTunerDeps } from "./heap-keeper.ts";
+import type { HeapTunerDeps } from "./heap-tuner.ts";
 
 /**
  * V8 sizes the heap by the machine's memory: the young generation grows to about 100 MiB, and the old one to several

@@ -1,5 +1,5 @@
 import { CodedError } from "../../../base/errors.ts";
-import { BUDGET_BYTES_MIN } from "./reading.ts";
+import { BUDGET_BYTES_MIN } from "./read-budget.ts";
 
 /** Share of the cgroup limit to use. The kernel also charges page cache and socket buffers to the cgroup. */
 export const CGROUP_SHARE = 0.85;

@@ -6,7 +6,7 @@ import {
   INITIAL_BUDGET_STATE,
   nextBudgetState,
   REDUCE_ABOVE,
-} from "./reading.ts";
+} from "./read-budget.ts";
 
 /** How often the RSS is sampled. */
 export const SAMPLE_MS = 250;

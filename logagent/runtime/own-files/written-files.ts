@@ -9,8 +9,8 @@ import { statOf } from "../../inputs/file/disk/stat-of.ts";
 import { outputFileName } from "../../outputs/topic-file-name.ts";
 import type { FileIdentity } from "../../state/checkpoints/checkpoint.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
-import { DATA_FILES } from "./data-files.ts";
-import type { OutputManifest } from "./output-note.ts";
+import { DATA_FILES } from "../../state/data-files.ts";
+import type { OutputManifest } from "./output-manifest.ts";
 import {
   MANIFESTS_FOLDER,
   manifestPath,
@@ -18,7 +18,7 @@ import {
   readManifest,
   readsAny,
   writeManifest,
-} from "./output-note.ts";
+} from "./output-manifest.ts";
 
 /** Only these names are excluded in the data folder, because it may also contain logs. */
 const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);

@@ -2,8 +2,8 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { newTotals, type TailTotals } from "../../inputs/file/context/totals.ts";
-import { initialStatus } from "../../runtime/loaded-task.ts";
-import type { InputTask, TailDeps, TaskStatus } from "../../runtime/types.ts";
+import { initialStatus } from "../../runtime/lazy-task.ts";
+import type { InputTask, TailDeps, TaskStatus } from "../../runtime/task.ts";
 
 /** A session as its tasks see it. */
 export interface TaskSession {

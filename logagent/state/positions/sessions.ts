@@ -16,7 +16,7 @@ import {
   type SessionLoss,
   type TransactionalSink,
 } from "../../outputs/transactional-port.ts";
-import type { InputTask, TailDeps } from "../../runtime/types.ts";
+import type { InputTask, TailDeps } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { decodePosition } from "./format.ts";
 import { mergePositions } from "./merge.ts";

@@ -4,7 +4,7 @@ import path from "node:path";
 import { after, before, suite, test } from "node:test";
 import { type AgentStatus, agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import type { ReportedProblems } from "../../../conf/diagnostics/reported-problems.ts";
-import type { TaskStatus } from "../../../logagent/runtime/types.ts";
+import type { TaskStatus } from "../../../logagent/runtime/task.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { DiskFaults, diskFaultsEnv } from "../../support/disk-faults.ts";
 import { type EtcdServer, startEtcd } from "../../support/etcd.ts";

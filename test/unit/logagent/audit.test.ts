@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { entrySchema } from "../../../conf/collect/entry.ts";
 import { type Audit, audit } from "../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../logagent/cli/audit/audit-text.ts";
-import { locateFiles } from "../../../logagent/cli/audit/file-places.ts";
+import { locateFiles } from "../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../../../logagent/cli/audit/read-accounts.ts";
 import { SourceContext } from "../../../logagent/inputs/file/context/source-context.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";

@@ -1,8 +1,8 @@
 /** Explains why the agent can't access a path, and suggests the smallest change that fixes it. */
 import type { Fix } from "./finding.ts";
-import { changeUnit, install, restart, unitPath } from "./mends.ts";
-import { isInside, type Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { changeUnit, install, restart, unitPath } from "./fixes.ts";
+import { command } from "./format.ts";
+import { isInside, type Target } from "./target.ts";
 
 /** Groups meant for reading logs. Joining any other group could grant more access than needed. */
 const LOG_GROUPS = ["adm", "systemd-journal"];

@@ -1,8 +1,8 @@
 import { someOf } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
-import { edit, restart } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { edit, restart } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 /** Facts collected while locating the agent. */
 export interface AgentFacts {

@@ -3,9 +3,9 @@ import { hostPortText } from "../../../../base/net/address.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionFix } from "./connections.ts";
 import { type ErrorInfo, type Finding, type Fix, failed, ok, warning } from "./finding.ts";
-import { editConfig, editOption } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { editConfig, editOption } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 export interface BrokerFacts {
   readonly address: HostPort;

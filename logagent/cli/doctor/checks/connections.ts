@@ -4,9 +4,9 @@ import type { HostPort } from "../../../../base/net/address.ts";
 import { hostPortText } from "../../../../base/net/address.ts";
 import { isTlsMisconfigured, isVerifyError } from "../../../../base/net/tls-errors.ts";
 import type { ErrorInfo, Fix } from "./finding.ts";
-import { editConfig, editOption } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { editConfig, editOption } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 /** A loopback address suggests that the default config was never edited. */
 const LOOPBACK = /^(?:127\.[\d.]+|::1|localhost)$/;

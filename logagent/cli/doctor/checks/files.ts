@@ -2,9 +2,9 @@ import { counted, someOf } from "../../../../base/text/format.ts";
 import { definitionOf, type Problem } from "../../../../conf/diagnostics/problems.ts";
 import { folderOf, grantRead, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, orOk, warning } from "./finding.ts";
-import { editConfig } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { editConfig } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 /** Per entry and kind of problem. */
 const PROBLEMS_SHOWN_MAX = 3;

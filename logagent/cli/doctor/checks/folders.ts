@@ -3,9 +3,9 @@
 import { someOf } from "../../../../base/text/format.ts";
 import { grantRead, hiddenBy, isReadOnlyByUnit, type Obstacle, obstacleText } from "./access.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
-import { changeUnit, editConfig, unitPath } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command, sizeText } from "./words.ts";
+import { changeUnit, editConfig, unitPath } from "./fixes.ts";
+import { command, sizeText } from "./format.ts";
+import type { Target } from "./target.ts";
 
 const MIB = 1024 * 1024;
 /** Below `least`, a checkpoint may not fit. `low` leaves the operator time to react. */

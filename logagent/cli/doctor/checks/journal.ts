@@ -1,9 +1,9 @@
 import { counted } from "../../../../base/text/format.ts";
 import { checkFiles, type FileFacts } from "./files.ts";
 import { type Finding, failed, ok, warning } from "./finding.ts";
-import { install } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { install } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 export interface JournalFacts {
   readonly path: string;

@@ -2,9 +2,9 @@
 
 import { counted } from "../../../../base/text/format.ts";
 import { type Finding, failed, ok, orOk, skipped, warning } from "./finding.ts";
-import { changeUnit, editConfig } from "./mends.ts";
-import { holderOf, type Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { changeUnit, editConfig } from "./fixes.ts";
+import { command } from "./format.ts";
+import { holderOf, type Target } from "./target.ts";
 
 /** With fewer left, the next connection or checkpoint may fail. */
 const DESCRIPTORS_LEFT_MIN = 8;

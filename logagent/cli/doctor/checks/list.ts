@@ -4,9 +4,9 @@ import { counted, someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { edit, editConfig, editOption, logctl, restart, withPassword } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command, durationText, sizeText } from "./words.ts";
+import { edit, editConfig, editOption, logctl, restart, withPassword } from "./fixes.ts";
+import { command, durationText, sizeText } from "./format.ts";
+import type { Target } from "./target.ts";
 
 /** The scratch file for editing a list. It gets overwritten, so it has an unusual name. */
 const DRAFT = "doctor-list.json";

@@ -2,9 +2,9 @@ import { someOf } from "../../../../base/text/format.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { connectionFix, type Peer } from "./connections.ts";
 import { type ErrorInfo, type Finding, failed, ok, skipped, warning } from "./finding.ts";
-import { editConfig, editOption, logctl } from "./mends.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { editConfig, editOption, logctl } from "./fixes.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 export type EndpointState =
   | { readonly kind: "unreachable"; readonly failure: ErrorInfo }

@@ -2,7 +2,7 @@
 
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { CodedError } from "../../../../base/errors.ts";
-import { type Account, CAPABILITY_BITS, type Capability, type Unit } from "../checks/subject.ts";
+import { type Account, CAPABILITY_BITS, type Capability, type Unit } from "../checks/target.ts";
 import { outputOf } from "./programs.ts";
 
 export const CAPABILITIES = Object.keys(CAPABILITY_BITS) as readonly Capability[];

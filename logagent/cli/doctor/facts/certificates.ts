@@ -6,8 +6,8 @@ import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import type { TlsFiles } from "../../../../base/net/tls-files.ts";
 import type { Peer } from "../checks/connections.ts";
+import { command } from "../checks/format.ts";
 import type { CertificateFacts } from "../checks/time.ts";
-import { command } from "../checks/words.ts";
 
 export function certificateFacts(
   certificate: X509Certificate,

@@ -9,9 +9,9 @@ import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { allowIssues } from "../../../control/config/allow-issues.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";
-import type { Target } from "../checks/subject.ts";
+import { command } from "../checks/format.ts";
+import type { Target } from "../checks/target.ts";
 import type { CertificateFacts } from "../checks/time.ts";
-import { command } from "../checks/words.ts";
 import { certificateFacts } from "./certificates.ts";
 import { isDenial, obstacleAt } from "./obstacles.ts";
 

@@ -15,10 +15,10 @@ import { lastGoodFile } from "../../../control/config/last-good.ts";
 import { identityFile } from "../../../control/identity/stored-identity.ts";
 import { MountTable } from "../../../inputs/file/disk/mount-table.ts";
 import { pinFile } from "../../../outputs/kafka/cluster/cluster-pin.ts";
-import { DATA_FILES, dataPath } from "../../../runtime/own-files/data-files.ts";
 import { readOnlyDisk as disk } from "../../../state/checkpoints/null-disk.ts";
+import { DATA_FILES, dataPath } from "../../../state/data-files.ts";
 import type { DataFacts, FolderFacts, FolderState, FreeSpace } from "../checks/folders.ts";
-import type { Account } from "../checks/subject.ts";
+import type { Account } from "../checks/target.ts";
 import { isDenial, obstacleAt } from "./obstacles.ts";
 
 /** How deep to search the data folder. */

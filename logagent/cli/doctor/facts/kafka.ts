@@ -15,7 +15,7 @@ import { rootCause, tlsFileError } from "../../../outputs/kafka/kafka-errors.ts"
 import { CODES, outcomeOf } from "../../../outputs/kafka/outcomes.ts";
 import { METADATA, METADATA_WITH_RIGHTS } from "../../../outputs/kafka/protocol/metadata.ts";
 import { DESCRIBE_CONFIGS } from "../../../outputs/kafka/protocol/topic-admin.ts";
-import { dataPath } from "../../../runtime/own-files/data-files.ts";
+import { dataPath } from "../../../state/data-files.ts";
 import type { BrokerFacts, ClusterFacts } from "../checks/brokers.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { TOPIC_SETTINGS, type TopicFacts, type TopicNeeds } from "../checks/topics.ts";

@@ -26,8 +26,8 @@ import { findAddresses } from "../../../control/identity/machine.ts";
 import { hostOf } from "../../../control/identity/member-deps.ts";
 import { identityFile } from "../../../control/identity/stored-identity.ts";
 import { PreviousLease } from "../../../control/status/previous-lease.ts";
-import { dataPath } from "../../../runtime/own-files/data-files.ts";
 import { readOnlyDisk as disk } from "../../../state/checkpoints/null-disk.ts";
+import { dataPath } from "../../../state/data-files.ts";
 import type { Claimant, ListState } from "../checks/list.ts";
 import { storeErrorInfo } from "./store.ts";
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { softLimitIn } from "../../../runtime/open-files-limit.ts";
 import type { InotifyFacts, InotifyLimit } from "../checks/limits.ts";
-import { type AgentProcess, CAPABILITY_BITS } from "../checks/subject.ts";
+import { type AgentProcess, CAPABILITY_BITS } from "../checks/target.ts";
 import { accountOf, CAPABILITIES } from "./accounts.ts";
 
 const CAP_SYS_ADMIN = 21;

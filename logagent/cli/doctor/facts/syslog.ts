@@ -10,7 +10,7 @@ import { type SyslogAddress, syslogAddress } from "../../../../conf/collect/inpu
 import { statOf } from "../../../inputs/file/disk/stat-of.ts";
 import { bufferFolder } from "../../../inputs/syslog/buffer-folders.ts";
 import { SOCKET_TABLES, socketsAt } from "../../../inputs/syslog/listeners/socket-table.ts";
-import { dataPath } from "../../../runtime/own-files/data-files.ts";
+import { dataPath } from "../../../state/data-files.ts";
 import type { Listener, SyslogFacts } from "../checks/syslog.ts";
 import { textOf } from "./processes.ts";
 

@@ -1,5 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
-import type { Unit } from "../checks/subject.ts";
+import type { Unit } from "../checks/target.ts";
 import { CAPABILITIES, homeOf } from "./accounts.ts";
 import { assignments } from "./processes.ts";
 import { outputOf } from "./programs.ts";

@@ -3,7 +3,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { LogRateLimiter } from "../../../../base/log/rate-limiter.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { StreamFramer } from "../wire/stream-framer.ts";
-import { type Intake, peerOf } from "./intake.ts";
+import { type Intake, peerOf } from "./listener.ts";
 
 /** The memory limit for a port's incomplete messages. Above it, the largest are flushed as they are. */
 const UNFINISHED_BYTES_MAX = 32 * 1024 * 1024;

@@ -7,8 +7,8 @@ import type { HostPort } from "../../../../base/net/address.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Peer } from "../buffer/frame.ts";
 import { withoutTrailer } from "../wire/stream-framer.ts";
-import { type Intake, type Listener, peerOf } from "./intake.ts";
 import { kernelDrops } from "./kernel-drops.ts";
+import { type Intake, type Listener, peerOf } from "./listener.ts";
 
 /** The SO_RCVBUF requested to absorb bursts. The kernel caps it at net.core.rmem_max. */
 const RECEIVE_BUFFER_BYTES = 16 * 1024 * 1024;

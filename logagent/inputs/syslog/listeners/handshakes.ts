@@ -7,8 +7,8 @@ import { LogRateLimiter } from "../../../../base/log/rate-limiter.ts";
 import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import type { Intake } from "./intake.ts";
 import { ListenError } from "./listen-problem.ts";
+import type { Intake } from "./listener.ts";
 import { disableSessionTickets } from "./no-tickets.ts";
 
 export type SyslogTls = AgentConfig["syslog"]["tls"];

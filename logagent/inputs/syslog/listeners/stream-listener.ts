@@ -7,7 +7,7 @@ import { listenOn } from "../../../../base/net/listen.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { Connections } from "./connections.ts";
 import { Handshakes, type SyslogTls } from "./handshakes.ts";
-import type { Intake, Listener } from "./intake.ts";
+import type { Intake, Listener } from "./listener.ts";
 
 /** TCP keepalive detects dead senders, and stops firewalls from dropping idle connections. */
 const KEEP_ALIVE_MS = 60_000;

@@ -1,8 +1,8 @@
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
 import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
-import { initialStatus } from "../../../../logagent/runtime/loaded-task.ts";
-import type { InputTask, TailDeps } from "../../../../logagent/runtime/types.ts";
+import { initialStatus } from "../../../../logagent/runtime/lazy-task.ts";
+import type { InputTask, TailDeps } from "../../../../logagent/runtime/task.ts";
 import { Sessions } from "../../../../logagent/state/positions/sessions.ts";
 import type { ProcessClock } from "../../fleet/rollouts/world-clock.ts";
 import type { AgentLife, ModelEntry } from "../agent-life.ts";

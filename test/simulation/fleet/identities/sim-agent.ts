@@ -6,7 +6,7 @@ import { FleetMember } from "../../../../logagent/control/identity/fleet-member.
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
-import type { Sender } from "../../../../logagent/runtime/types.ts";
+import type { Sender } from "../../../../logagent/runtime/task.ts";
 import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { hold } from "../../../support/violation.ts";

@@ -7,7 +7,7 @@ import type { MemberDeps } from "../../../../logagent/control/identity/member-de
 import { Session } from "../../../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
-import type { InputTask } from "../../../../logagent/runtime/types.ts";
+import type { InputTask } from "../../../../logagent/runtime/task.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
 import { Server } from "../identities/server.ts";

@@ -8,7 +8,7 @@ import { seededRandom } from "../../../../base/random.ts";
 import { type Entry, isFileEntry } from "../../../../conf/collect/entry.ts";
 import { followPaths } from "../../../../logagent/inputs/file/follow-paths.ts";
 import { startTailTask } from "../../../../logagent/inputs/file/tail-task.ts";
-import { Scheduler } from "../../../../logagent/runtime/pulse.ts";
+import { Scheduler } from "../../../../logagent/runtime/scheduler.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";

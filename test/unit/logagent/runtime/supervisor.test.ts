@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
-import type { InputTask, TaskStatus } from "../../../../logagent/runtime/types.ts";
+import type { InputTask, TaskStatus } from "../../../../logagent/runtime/task.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 import { taskStatus } from "../control/status/task-status.ts";

@@ -1,6 +1,6 @@
 import type { AgentView } from "../../../../../logagent/control/status/agent-view.ts";
 import type { ConfigState } from "../../../../../logagent/control/status/config-state.ts";
-import type { TaskStatus } from "../../../../../logagent/runtime/types.ts";
+import type { TaskStatus } from "../../../../../logagent/runtime/task.ts";
 
 /** The status of a task at which nothing happens. */
 export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {

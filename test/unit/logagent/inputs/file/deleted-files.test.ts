@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
-import { locateFiles } from "../../../../../logagent/cli/audit/file-places.ts";
+import { locateFiles } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { DeletedFiles, HELD_WARN_BYTES } from "../../../../../logagent/inputs/file/shared/deleted-files.ts";
 import { listInodes } from "../../../../../logagent/state/checkpoints/folder-inodes.ts";

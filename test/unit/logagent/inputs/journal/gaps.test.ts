@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { cursorAt } from "../../../../../logagent/inputs/journal/cursor.ts";
 import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
 import { classifyGap, missingBefore } from "../../../../../logagent/inputs/journal/gaps.ts";
-import { advancedTo, initialPosition } from "../../../../../logagent/inputs/journal/place.ts";
+import { advancedTo, initialPosition } from "../../../../../logagent/inputs/journal/position.ts";
 
 const [SYSTEM, USER, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 

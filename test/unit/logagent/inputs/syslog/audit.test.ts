@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { auditText } from "../../../../../logagent/cli/audit/audit-text.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
-import { dataPath } from "../../../../../logagent/runtime/own-files/data-files.ts";
+import { dataPath } from "../../../../../logagent/state/data-files.ts";
 import { eventually } from "../../../../support/process.ts";
 import { SLOW, SyslogFixture } from "./syslog-fixture.ts";
 

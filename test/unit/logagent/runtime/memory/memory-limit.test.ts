@@ -12,7 +12,7 @@ import {
   BUDGET_BYTES_MIN,
   HALVINGS_MAX,
   STOPPED_MAX_MS,
-} from "../../../../../logagent/runtime/memory/reading.ts";
+} from "../../../../../logagent/runtime/memory/read-budget.ts";
 import { SettlingClock } from "../../../../support/settling-clock.ts";
 
 const FULL = 64 * 1024 * 1024;

@@ -16,8 +16,8 @@ import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import type { FileEntry } from "../../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { BEGINNINGS_FILE } from "../../../../../logagent/exactly-once-on-demand.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
+import { BEGINNINGS_FILE } from "../../../../../logagent/runtime/lazy-exactly-once.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageSplitter } from "../../../../../../logagent/inputs/syslog/wire/message-parts.ts";
+import { MessageSplitter } from "../../../../../../logagent/inputs/syslog/wire/message-splitter.ts";
 import { toRfc3339 } from "../../../../../../logagent/pipeline/rules/time/instant.ts";
 
 const ARRIVAL = "2026-03-10T12:00:00.000Z";

@@ -8,7 +8,7 @@ import { folderOwner, isFolderLocked } from "../../../../base/fs/folder-lock.ts"
 import { invariant } from "../../../../base/invariant.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import type { AgentFacts } from "../checks/agent.ts";
-import type { Account, AgentProcess, Target, Unit } from "../checks/subject.ts";
+import type { Account, AgentProcess, Target, Unit } from "../checks/target.ts";
 import { accountOfUnit, accountOfUser, nameOf } from "./accounts.ts";
 import { nsenterFlags, readProcess } from "./processes.ts";
 import { installedPrograms } from "./programs.ts";

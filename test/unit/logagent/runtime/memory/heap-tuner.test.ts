@@ -8,7 +8,7 @@ import {
   QUIET_SAMPLES,
   SHRINK_EVERY_MS,
   tuneHeap,
-} from "../../../../../logagent/runtime/memory/heap-keeper.ts";
+} from "../../../../../logagent/runtime/memory/heap-tuner.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
 
 const CALM_MS = QUIET_SAMPLES * HEAP_SAMPLE_MS;

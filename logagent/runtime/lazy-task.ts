@@ -4,7 +4,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
 import { newTotals } from "../inputs/file/context/totals.ts";
-import type { InputTask, StartTask, TailDeps, TaskStatus } from "./types.ts";
+import type { InputTask, StartTask, TailDeps, TaskStatus } from "./task.ts";
 
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 

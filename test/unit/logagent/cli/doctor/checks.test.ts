@@ -5,13 +5,13 @@ import { grantReadFile } from "../../../../../logagent/cli/doctor/checks/access.
 import { type AgentFacts, checkAgent } from "../../../../../logagent/cli/doctor/checks/agent.ts";
 import { connectionFix } from "../../../../../logagent/cli/doctor/checks/connections.ts";
 import { type Finding, failed, ok } from "../../../../../logagent/cli/doctor/checks/finding.ts";
+import { command } from "../../../../../logagent/cli/doctor/checks/format.ts";
 import { checkIdentity } from "../../../../../logagent/cli/doctor/checks/list.ts";
 import { reportJson, reportText } from "../../../../../logagent/cli/doctor/checks/report.ts";
 import { checkSyslog } from "../../../../../logagent/cli/doctor/checks/syslog.ts";
 import type { Target } from "../../../../../logagent/cli/doctor/checks/target.ts";
 import { checkCertificates, checkClock } from "../../../../../logagent/cli/doctor/checks/time.ts";
 import { checkTopic } from "../../../../../logagent/cli/doctor/checks/topics.ts";
-import { command } from "../../../../../logagent/cli/doctor/checks/words.ts";
 import { unitIn } from "../../../../../logagent/cli/doctor/facts/unit.ts";
 import { statusOf } from "../../../ctl/fleet-keys.ts";
 

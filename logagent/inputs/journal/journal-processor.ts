@@ -9,7 +9,7 @@ import { type GapKind, vanishedWithBoot } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { attributesOf, timeOf } from "./journal-message.ts";
 import type { ParsedEntry } from "./moved-entries.ts";
-import { advancedTo, backlogOf, type JournalPosition, pruned, tailKeyOf } from "./place.ts";
+import { advancedTo, backlogOf, type JournalPosition, pruned, tailKeyOf } from "./position.ts";
 import type { JournalProgress } from "./progress-file.ts";
 
 const NO_ATTRIBUTES = {};

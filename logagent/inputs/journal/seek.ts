@@ -1,7 +1,7 @@
 import { type Cursor, withoutSeqnum } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
 import { isAtSameTime, mayBeFlushed } from "./moved-entries.ts";
-import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./place.ts";
+import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./position.ts";
 
 /** Where a journalctl run starts. */
 export interface Seek {

@@ -16,7 +16,7 @@ import {
   REDUCE_ABOVE,
   RESUME_BELOW,
   STOPPED_MAX_MS,
-} from "../../../../../logagent/runtime/memory/reading.ts";
+} from "../../../../../logagent/runtime/memory/read-budget.ts";
 
 const MIB = 1024 * 1024;
 const LIMIT = 1_000;

@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "../base/errors.ts";
-import type { Disk } from "../base/fs/disk.ts";
-import type { Entry, FileEntry } from "../conf/collect/entry.ts";
-import { isExactlyOnce } from "../conf/collect/inputs/file.ts";
-import type { Condition } from "./control/status/agent-view.ts";
-import type { TransactionalSink } from "./outputs/transactional-port.ts";
-import type { InputTask, Sender, TailDeps } from "./runtime/types.ts";
-import type { Beginning, Beginnings } from "./state/positions/beginnings.ts";
-import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "./state/positions/exactly-once.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Disk } from "../../base/fs/disk.ts";
+import type { Entry, FileEntry } from "../../conf/collect/entry.ts";
+import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
+import type { Condition } from "../control/status/agent-view.ts";
+import type { TransactionalSink } from "../outputs/transactional-port.ts";
+import type { Beginning, Beginnings } from "../state/positions/beginnings.ts";
+import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "../state/positions/exactly-once.ts";
+import type { InputTask, Sender, TailDeps } from "./task.ts";
 
 /** Stored in the checkpoint folder until checkpoints supersede it. Older agents ignore it. */
 export const BEGINNINGS_FILE = "beginnings.json";
@@ -82,7 +82,7 @@ export class LazyExactlyOnce {
 
   async load(): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => InputTask> {
     const [{ ExactlyOnce }, openSink] = await Promise.all([
-      import("./state/positions/exactly-once.ts"),
+      import("../state/positions/exactly-once.ts"),
       this.#deps.loadSink(),
     ]);
     this.#loaded ??= new ExactlyOnce({
@@ -109,7 +109,7 @@ export class LazyExactlyOnce {
   /** After a failure, the next call retries. */
   #openBeginnings(): Promise<Beginnings> {
     const isWanted = (path: string) => this.#modeOf(path) === true;
-    this.#opening ??= import("./state/positions/beginnings.ts")
+    this.#opening ??= import("../state/positions/beginnings.ts")
       .then(async ({ Beginnings }) => {
         this.#beginnings = await Beginnings.open({ ...this.#deps, path: this.#beginningsPath, isWanted });
         return this.#beginnings;

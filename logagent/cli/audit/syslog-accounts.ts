@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
-import { dataPath } from "../../runtime/own-files/data-files.ts";
+import { dataPath } from "../../state/data-files.ts";
 import { versionedFile } from "../../state/versioned-file.ts";
 
 // See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.

@@ -3,8 +3,8 @@ import { suite, test } from "node:test";
 import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../conf/diagnostics/problems.ts";
-import { initialStatus, startLazyTask } from "../../../../logagent/runtime/loaded-task.ts";
-import type { InputTask } from "../../../../logagent/runtime/types.ts";
+import { initialStatus, startLazyTask } from "../../../../logagent/runtime/lazy-task.ts";
+import type { InputTask } from "../../../../logagent/runtime/task.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
 

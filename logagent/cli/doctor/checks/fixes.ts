@@ -1,8 +1,8 @@
 /** Shell commands that several checks suggest. */
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import type { Fix } from "./finding.ts";
-import type { Target } from "./subject.ts";
-import { command } from "./words.ts";
+import { command } from "./format.ts";
+import type { Target } from "./target.ts";
 
 /** Unquoted, because $EDITOR may include flags. */
 const EDITOR = `\${EDITOR:-vi}`;
