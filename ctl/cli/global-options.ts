@@ -143,7 +143,7 @@ export function endpointList(text: string): string[] {
 }
 
 /** Any TLS flag enables TLS for all endpoints that don't start with `http://`. */
-export function isTlsByDefault(options: GlobalOptions): boolean {
+function isTlsByDefault(options: GlobalOptions): boolean {
   const { insecureTransport, insecureSkipTlsVerify, cacert, cert } = options;
   const needsSecureRecords = options.discoverySrv !== "" && !options.insecureDiscovery;
   return !insecureTransport || insecureSkipTlsVerify || cacert !== "" || cert !== "" || needsSecureRecords;

@@ -115,7 +115,7 @@ async function parseLine(session: Session, line: string): Promise<WatchRequest |
   return watchRequest(command.args, { flags, session, execArgs });
 }
 
-export interface WatchRequest {
+interface WatchRequest {
   readonly key: string;
   readonly rangeEnd: string | undefined;
   readonly prefix: boolean;
@@ -128,7 +128,7 @@ export interface WatchRequest {
 }
 
 /** Connects a watch to the input loop of `watch -i`. */
-export interface InteractiveHooks {
+interface InteractiveHooks {
   readonly progressRequests: EventTarget;
   readonly onCreated: () => void;
 }
@@ -136,11 +136,7 @@ export interface InteractiveHooks {
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
 /** Prints a watch's responses until the server cancels it. */
-export async function followWatch(
-  session: Session,
-  request: WatchRequest,
-  hooks?: InteractiveHooks,
-): Promise<void> {
+async function followWatch(session: Session, request: WatchRequest, hooks?: InteractiveHooks): Promise<void> {
   const write = session.writer("watch");
   const { io, signal } = session;
   const client = await session.client();

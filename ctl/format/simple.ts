@@ -118,7 +118,7 @@ const NO_END = Buffer.from([0]);
 const EVERYTHING: Permission = { type: "READWRITE", key: Buffer.alloc(0), rangeEnd: NO_END };
 
 /** The `simple` format for `auth`, `user` and `role`. Keys are written as raw bytes, even with `--hex`. */
-export function simpleAuth({ out }: FormatOptions): AuthFormat {
+function simpleAuth({ out }: FormatOptions): AuthFormat {
   const list = ({ names }: NamesResult) => out(names.map((name) => `${name}\n`).join(""));
   return {
     authStatus: ({ enabled, authRevision }) =>

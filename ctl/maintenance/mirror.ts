@@ -76,7 +76,7 @@ async function write(mirror: Mirror, changes: readonly Change[]): Promise<void> 
 }
 
 /** Groups changes into one transaction per revision, and splits a revision that exceeds the limits. */
-export function transactionsOf(changes: readonly Change[], rules: Rules): Operation[][] {
+function transactionsOf(changes: readonly Change[], rules: Rules): Operation[][] {
   const transactions: Operation[][] = [];
   let last: { readonly revision: number; readonly operations: Operation[]; bytes: number } | undefined;
   for (const { type, kv } of changes) {

@@ -10,7 +10,7 @@ const COLUMNS = ["agents", ...STATES, "problems"] as const;
 /** Numbers of agents: in total, in each state, and with a problem. */
 export type Counts = Record<(typeof COLUMNS)[number], number>;
 
-export function countAgents(agents: readonly AgentReport[]): Counts {
+function countAgents(agents: readonly AgentReport[]): Counts {
   const states = { alive: 0, absent: 0, duplicate: 0, applied: 0, waiting: 0, refused: 0, none: 0 };
   let problems = 0;
   for (const agent of agents) {

@@ -24,7 +24,7 @@ import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { legacyDetail } from "./legacy-problems.ts";
 
 export interface Finding {
-  /** A code of conf/diagnostics/problems.ts, or one that only a newer agent knows. */
+  /** A code from conf/diagnostics/problems.ts, or an unknown one from a newer agent. */
   readonly code: string;
   readonly params: ProblemDetail["params"];
   readonly severity: Severity;

@@ -10,7 +10,7 @@ import type { AffectedHost, Effects } from "./effects.ts";
 /** Limit per kind. If a path has variables, every host may have a different message. */
 const SENTENCES_MAX = 20;
 /** `--prune` may leave this many hosts without entries, or half of the fleet if that is more. */
-export const PRUNED_HOSTS_FREE = 10;
+const PRUNED_HOSTS_FREE = 10;
 
 export function hostFindings({ affected, total, unknown, unreadable, hostsWithLists }: Effects): Findings {
   // An invalid list is reported once, with its line, and not again for each host.

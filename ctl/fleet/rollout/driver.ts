@@ -154,7 +154,7 @@ interface Decision {
 }
 
 /** Runs the stepping phase: observe, decide, write. Returns when the phase changes or another process takes over. */
-export async function runSteps(drive: SteppedDrive, first: RolloutState): Promise<void> {
+async function runSteps(drive: SteppedDrive, first: RolloutState): Promise<void> {
   const { context, lock } = drive;
   const stepper = new Stepper(
     drive,

@@ -80,7 +80,7 @@ const SNAPSHOT: Method<SnapshotRequest, SnapshotResponse> = {
  * Streams a member's snapshot over a dedicated connection, with backpressure and no timeout. A retry calls `receive`
  * again from the first chunk. Throws ClientError, the signal's reason, or what `receive` throws.
  */
-export async function fetchSnapshot<Result>(
+async function fetchSnapshot<Result>(
   options: StoreClientOptions,
   receive: (chunks: AsyncIterable<SnapshotResponse>) => Promise<Result>,
   { signal }: { readonly signal: AbortSignal },

@@ -77,7 +77,7 @@ export async function readFleetAt(context: RolloutContext, revision: number): Pr
   return readFleetKeys({ ...context, client: { ...context.client, range } }).catch(ignoreRefusal);
 }
 
-export function hostsByState(hosts: readonly RolloutHost[]): HostsByState {
+function hostsByState(hosts: readonly RolloutHost[]): HostsByState {
   const byState = Map.groupBy(hosts, ({ outcome, kind }) => outcome ?? kind);
   const ips = (...names: Parameters<typeof byState.get>[0][]) =>
     names.flatMap((name) => byState.get(name) ?? []).map(({ ip }) => ip);

@@ -37,8 +37,8 @@ export interface StepInput {
 
 export function nextAction(input: StepInput): Action {
   const { state, pace, hosts, timers, nowMs } = input;
-  const forGates = gateAction(input);
-  if (forGates !== undefined) return forGates;
+  const onGateFailure = gateAction(input);
+  if (onGateFailure !== undefined) return onGateFailure;
   const { outageAtMs } = timers;
   const wait = (note: string): Action => ({ kind: "wait", note, timers: { outageAtMs } });
   const withoutCanary = allRefusing(hosts) ?? wait(NO_CANARY_NOTE);

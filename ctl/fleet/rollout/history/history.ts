@@ -15,7 +15,7 @@ import {
 
 export const HISTORY_CHANGES_MAX = 200;
 /** Limit on the edits of all changes. The newest change is always kept. */
-export const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
+const HISTORY_BYTES_MAX = 32 * 1024 * 1024;
 /** Limit on the user's `--message`. */
 export const MESSAGE_CHARACTERS_MAX = 500;
 const PART_BYTES = 256 * 1024;
