@@ -3,7 +3,7 @@ import { type Backend, BUCKETS } from "../backend/port.ts";
 import { visitBucket } from "../backend/visit-bucket.ts";
 
 /** Keys in `meta` that can differ between members with the same replicated state. */
-const OWN_META: ReadonlySet<string> = new Set([
+const MEMBER_LOCAL_META: ReadonlySet<string> = new Set([
   "formatVersion",
   "log_id",
   "consistent_index",
@@ -29,7 +29,7 @@ export function* hashBuckets(
       continue;
     hash = crc32c(bucket, hash);
     yield* visitBucket(backend, bucket, ({ key, value }) => {
-      if (bucket === "meta" && OWN_META.has(Buffer.from(key).toString())) return;
+      if (bucket === "meta" && MEMBER_LOCAL_META.has(Buffer.from(key).toString())) return;
       hash = crc32c(value, crc32c(key, hash));
     });
   }

@@ -2,27 +2,27 @@ import { CodedError } from "../../base/errors.ts";
 
 /** Tracks whether an entry is partly applied. A large entry spans many event loop turns. */
 export class EntryBoundary {
-  #place: "between" | "inside" | "broken" = "between";
+  #state: "between" | "inside" | "broken" = "between";
   #waiting: PromiseWithResolvers<void> | undefined;
 
   get isBetweenEntries(): boolean {
-    return this.#place === "between";
+    return this.#state === "between";
   }
 
   enter(): void {
-    this.#place = "inside";
+    this.#state = "inside";
   }
 
   leave(): void {
-    this.#place = "between";
+    this.#state = "between";
     this.#waiting?.resolve();
     this.#waiting = undefined;
   }
 
   /** Marks the current entry as abandoned. The state is permanently inconsistent afterwards. */
-  breakOff(): void {
-    this.#place = "broken";
-    this.#waiting?.reject(brokenOff());
+  abort(): void {
+    this.#state = "broken";
+    this.#waiting?.reject(partialEntryError());
     this.#waiting = undefined;
   }
 
@@ -31,12 +31,12 @@ export class EntryBoundary {
    * with CodedError EHALFENTRY if the entry is abandoned.
    */
   next(): Promise<void> {
-    if (this.#place === "broken") return Promise.reject(brokenOff());
+    if (this.#state === "broken") return Promise.reject(partialEntryError());
     this.#waiting ??= Promise.withResolvers();
     return this.#waiting.promise;
   }
 }
 
-function brokenOff(): CodedError {
+function partialEntryError(): CodedError {
   return new CodedError("EHALFENTRY", "Cannot go on with the state: an entry was applied in part");
 }

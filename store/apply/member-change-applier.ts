@@ -14,7 +14,7 @@ import type { Configure } from "./types.ts";
 export interface AppliedChange {
   readonly requestId: bigint;
   readonly response: Uint8Array;
-  readonly refusal: StoreError | undefined;
+  readonly error: StoreError | undefined;
 }
 
 /** Validates and applies configuration changes, and persists the result (etcd applyConfChange). */
@@ -37,24 +37,24 @@ export class MemberChangeApplier {
   apply(confChange: ConfChange, configure: Configure): AppliedChange {
     const carried = fromConfChange(confChange);
     if (carried === undefined) {
-      this.#keep(configure(confChange));
-      return { requestId: 0n, response: EMPTY_BYTES, refusal: undefined };
+      this.#saveConfState(configure(confChange));
+      return { requestId: 0n, response: EMPTY_BYTES, error: undefined };
     }
     const { change, requestId } = carried;
-    const refusal = this.#table.validate(change);
-    if (refusal !== undefined) return { requestId, response: EMPTY_BYTES, refusal };
-    this.#keep(configure(confChange));
+    const error = this.#table.validate(change);
+    if (error !== undefined) return { requestId, response: EMPTY_BYTES, error };
+    this.#saveConfState(configure(confChange));
     this.#table.apply(change);
-    return { requestId, response: this.#response(change), refusal: undefined };
+    return { requestId, response: this.#response(change), error: undefined };
   }
 
   /** Creates the membership records of a legacy single-member backend. */
   adopt(member: Member): void {
     this.#table.apply({ kind: "add", member, learnersMax: 0 });
-    this.#keep({ ...this.#confState, voters: [member.id] });
+    this.#saveConfState({ ...this.#confState, voters: [member.id] });
   }
 
-  #keep(confState: ConfState): void {
+  #saveConfState(confState: ConfState): void {
     this.#confState = confState;
     writeConfState(this.#backend, confState);
   }

@@ -30,7 +30,7 @@ import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runP
 import type { PlainPut, RaftRequest } from "./types.ts";
 
 /** The components that requests are applied to. */
-export interface StateParts {
+export interface ApplyDeps {
   readonly store: MvccStore;
   readonly lessor: ReplicatedLessor;
   readonly alarms: AlarmStore;
@@ -47,79 +47,79 @@ type Response = Buffer | Generator<undefined, Buffer>;
  * etcdserver/apply). A put allocates no generator if there are no synced watchers. If it throws StoreError, nothing has
  * changed.
  */
-export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, parts: StateParts): Response {
-  refuseUnderAlarm(request, parts.alarms);
-  if (parts.auth.isEnabled) checkPermissions(request, new Authorizer(caller, parts));
+export function applyRequest(request: RaftRequest | PlainPut, caller: Caller, deps: ApplyDeps): Response {
+  checkAlarms(request, deps.alarms);
+  if (deps.auth.isEnabled) checkPermissions(request, new Authorizer(caller, deps));
   switch (request.$case) {
     case "plainPut":
-      return applyPlainPut(request, parts);
+      return applyPlainPut(request, deps);
     case "put":
-      return applyPut(request.value, parts);
+      return applyPut(request.value, deps);
     case "deleteRange":
-      return applyDeleteRange(request.value, parts);
+      return applyDeleteRange(request.value, deps);
     case "txn":
-      return applyTxn(request.value, parts);
+      return applyTxn(request.value, deps);
     default:
-      return applyRare(request, parts);
+      return applyOther(request, deps);
   }
 }
 
-type RareRequest = Exclude<RaftRequest, { $case: "put" | "deleteRange" | "txn" }>;
+type OtherRequest = Exclude<RaftRequest, { $case: "put" | "deleteRange" | "txn" }>;
 
-function* applyRare(request: RareRequest, parts: StateParts): Generator<undefined, Buffer> {
+function* applyOther(request: OtherRequest, deps: ApplyDeps): Generator<undefined, Buffer> {
   switch (request.$case) {
     case "compaction":
-      parts.store.compact(request.value.revision);
+      deps.store.compact(request.value.revision);
       return EMPTY_BYTES;
     case "leaseGrant":
-      return applyLeaseGrant(request.value, parts);
+      return applyLeaseGrant(request.value, deps);
     case "leaseRevoke":
-      return yield* applyLeaseRevoke(request.value.ID, parts);
+      return yield* applyLeaseRevoke(request.value.ID, deps);
     case "leaseCheckpoint":
-      for (const { ID, remainingTTL } of request.value.checkpoints) parts.lessor.checkpoint(ID, remainingTTL);
+      for (const { ID, remainingTTL } of request.value.checkpoints) deps.lessor.checkpoint(ID, remainingTTL);
       return EMPTY_BYTES;
     case "alarm":
-      return applyAlarm(request.value, parts);
+      return applyAlarm(request.value, deps);
     case "clusterMemberAttrSet":
-      return applyMemberAttributes(request.value, parts);
+      return applyMemberAttributes(request.value, deps);
     default:
-      applyAuthRequest(parts.auth, request);
+      applyAuthRequest(deps.auth, request);
       return EMPTY_BYTES;
   }
 }
 
-const NEVER_REFUSED: ReadonlySet<(RaftRequest | PlainPut)["$case"]> = new Set([
+const EXEMPT_FROM_ALARMS: ReadonlySet<(RaftRequest | PlainPut)["$case"]> = new Set([
   "alarm",
   "leaseCheckpoint",
   "clusterMemberAttrSet",
 ]);
 
 /** CORRUPT blocks key and lease requests. NOSPACE blocks those that use space (etcd apply/corrupt.go, capped.go). */
-function refuseUnderAlarm(request: RaftRequest | PlainPut, alarms: AlarmStore): void {
-  if (alarms.list(AlarmType.NONE).length === 0 || NEVER_REFUSED.has(request.$case)) return;
+function checkAlarms(request: RaftRequest | PlainPut, alarms: AlarmStore): void {
+  if (alarms.list(AlarmType.NONE).length === 0 || EXEMPT_FROM_ALARMS.has(request.$case)) return;
   // An operator has to log in to disarm an alarm.
   if (request.$case.startsWith("auth")) return;
   if (alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
   if (alarms.has(AlarmType.NOSPACE) && requestCostBytes(request) > 0) throw new StoreError("NoSpace");
 }
 
-function applyPut(request: PutRequest, parts: StateParts): Response {
-  checkPutAgainstState(request, parts.store, parts.lessor);
-  const txn = parts.store.beginWrite();
-  const previous = runPut(request, parts.store, txn);
+function applyPut(request: PutRequest, deps: ApplyDeps): Response {
+  checkPutAgainstState(request, deps.store, deps.lessor);
+  const txn = deps.store.beginWrite();
+  const previous = runPut(request, deps.store, txn);
   const response = previous === undefined ? EMPTY_BYTES : encodePutResponse(previous, undefined);
-  return endPut(txn, parts, response);
+  return endPut(txn, deps, response);
 }
 
-function applyPlainPut({ bytes, keyStart, keyEnd, valueStart }: PlainPut, parts: StateParts): Response {
-  const txn = parts.store.beginWrite();
+function applyPlainPut({ bytes, keyStart, keyEnd, valueStart }: PlainPut, deps: ApplyDeps): Response {
+  const txn = deps.store.beginWrite();
   txn.put(bytes.toString("latin1", keyStart, keyEnd), bytes.subarray(valueStart), 0n);
-  return endPut(txn, parts, EMPTY_BYTES);
+  return endPut(txn, deps, EMPTY_BYTES);
 }
 
-function endPut(txn: WriteTxn, parts: StateParts, response: Buffer): Response {
-  const telling = endWrite(txn, parts);
-  return telling === NO_STEPS ? response : after(telling, response);
+function endPut(txn: WriteTxn, deps: ApplyDeps, response: Buffer): Response {
+  const notifying = endWrite(txn, deps);
+  return notifying === NO_STEPS ? response : after(notifying, response);
 }
 
 function* after(steps: Generator<undefined, void>, response: Buffer): Generator<undefined, Buffer> {
@@ -127,31 +127,31 @@ function* after(steps: Generator<undefined, void>, response: Buffer): Generator<
   return response;
 }
 
-function* applyDeleteRange(request: DeleteRangeRequest, parts: StateParts): Generator<undefined, Buffer> {
-  const answer = yield* write(parts, (txn) => runDeleteRange(request, parts.store, txn));
-  return encodeDeleteRangeResponse(answer, undefined);
+function* applyDeleteRange(request: DeleteRangeRequest, deps: ApplyDeps): Generator<undefined, Buffer> {
+  const result = yield* write(deps, (txn) => runDeleteRange(request, deps.store, txn));
+  return encodeDeleteRangeResponse(result, undefined);
 }
 
-function* applyTxn(request: TxnRequest, parts: StateParts): Generator<undefined, Buffer> {
-  const plan = yield* planTxn(request, parts.store, parts.store.revision);
-  checkPlan(plan, parts.store, parts.lessor);
-  return yield* write(parts, (txn) => runPlan(plan, parts.store, txn, undefined));
+function* applyTxn(request: TxnRequest, deps: ApplyDeps): Generator<undefined, Buffer> {
+  const plan = yield* planTxn(request, deps.store, deps.store.revision);
+  checkPlan(plan, deps.store, deps.lessor);
+  return yield* write(deps, (txn) => runPlan(plan, deps.store, txn, undefined));
 }
 
-function applyLeaseGrant({ ID, TTL }: LeaseGrantRequest, { lessor }: StateParts): Buffer {
+function applyLeaseGrant({ ID, TTL }: LeaseGrantRequest, { lessor }: ApplyDeps): Buffer {
   const { grantedTtlSeconds } = lessor.grant(ID, TTL);
   return LeaseGrantResponse.encode({ header: undefined, ID, TTL: grantedTtlSeconds, error: "" }).finish();
 }
 
 /** Deletes the lease and all its keys in one revision, in key order. */
-function* applyLeaseRevoke(id: bigint, parts: StateParts): Generator<undefined, Buffer> {
-  const keys = yield* parts.lessor.beginRevoke(id);
-  yield* write(parts, (txn) => txn.deleteKeys(keys));
-  parts.lessor.endRevoke(id);
+function* applyLeaseRevoke(id: bigint, deps: ApplyDeps): Generator<undefined, Buffer> {
+  const keys = yield* deps.lessor.beginRevoke(id);
+  yield* write(deps, (txn) => txn.deleteKeys(keys));
+  deps.lessor.endRevoke(id);
   return EMPTY_BYTES;
 }
 
-function applyAlarm({ action, memberID, alarm }: AlarmRequest, { alarms }: StateParts): Buffer {
+function applyAlarm({ action, memberID, alarm }: AlarmRequest, { alarms }: ApplyDeps): Buffer {
   switch (action) {
     case AlarmRequest_AlarmAction.GET:
       return encodeAlarms(alarms.list(alarm));
@@ -168,7 +168,7 @@ function applyAlarm({ action, memberID, alarm }: AlarmRequest, { alarms }: State
 
 function applyMemberAttributes(
   { memberID, memberAttributes }: ClusterMemberAttrSetRequest,
-  { members }: StateParts,
+  { members }: ApplyDeps,
 ): Buffer {
   const { name = "", clientUrls = [] } = memberAttributes ?? {};
   members.setAttributes(memberID, { name, clientUrls });
@@ -184,13 +184,13 @@ function encodeAlarms(alarms: ReturnType<AlarmStore["list"]>): Buffer {
  * transaction would reuse the revision.
  */
 function* write<T>(
-  parts: StateParts,
+  deps: ApplyDeps,
   body: (txn: WriteTxn) => Generator<undefined, T>,
 ): Generator<undefined, T> {
-  const txn = parts.store.beginWrite();
+  const txn = deps.store.beginWrite();
   try {
     const result = yield* body(txn);
-    yield* endWrite(txn, parts);
+    yield* endWrite(txn, deps);
     return result;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -199,6 +199,6 @@ function* write<T>(
 }
 
 /** Publishes the transaction's revision and notifies watchers. */
-function endWrite(txn: WriteTxn, { store, hub }: StateParts): Generator<undefined, void> {
+function endWrite(txn: WriteTxn, { store, hub }: ApplyDeps): Generator<undefined, void> {
   return hub.notify(store.endWrite(txn));
 }

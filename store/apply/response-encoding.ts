@@ -1,4 +1,4 @@
-import type { RangeAnswer } from "../mvcc/read-range.ts";
+import type { RangeResult } from "../mvcc/read-range.ts";
 import { BinaryWriter } from "../proto/binary-writer.ts";
 import { encodeMessages, encodeMessagesBetween } from "../proto/encode-messages.ts";
 
@@ -6,20 +6,20 @@ import { encodeMessages, encodeMessagesBetween } from "../proto/encode-messages.
  * Encodes a RangeResponse around records that are already marshalled. In this file, `headerRevision` is the only header
  * field, as inside a TxnResponse, and undefined omits the header.
  */
-export function encodeRangeResponse(answer: RangeAnswer, headerRevision: number | undefined): Buffer {
+export function encodeRangeResponse(result: RangeResult, headerRevision: number | undefined): Buffer {
   const head = beginResponse(headerRevision).finish();
-  return Buffer.concat([head, encodeMessages(KVS_TAG, answer.kvs), rangeTail(answer)]);
+  return Buffer.concat([head, encodeMessages(KVS_TAG, result.kvs), rangeTail(result)]);
 }
 
 /** Encodes a complete RangeResponse after the marshalled header field, yielding periodically. */
-export function encodeRangeResponseBehind(
+export function encodeRangeResponseWithHeader(
   header: Uint8Array,
-  answer: RangeAnswer,
+  result: RangeResult,
 ): Generator<undefined, Buffer> {
-  return encodeMessagesBetween(header, { tag: KVS_TAG, messages: answer.kvs }, rangeTail(answer));
+  return encodeMessagesBetween(header, { tag: KVS_TAG, messages: result.kvs }, rangeTail(result));
 }
 
-function rangeTail({ more, count }: RangeAnswer): Buffer {
+function rangeTail({ more, count }: RangeResult): Buffer {
   if (count === 1 && !more) return TAIL_OF_ONE_KEY;
   const tail = new BinaryWriter();
   if (more) tail.uint32(MORE_TAG).bool(true);
@@ -38,12 +38,12 @@ export function encodePutResponse(
 }
 
 export function encodeDeleteRangeResponse(
-  answer: { readonly deleted: number; readonly previous: readonly Uint8Array[] },
+  result: { readonly deleted: number; readonly previous: readonly Uint8Array[] },
   headerRevision: number | undefined,
 ): Buffer {
   const writer = beginResponse(headerRevision);
-  if (answer.deleted !== 0) writer.uint32(DELETED_TAG).int64(answer.deleted);
-  for (const record of answer.previous) writer.uint32(PREV_KVS_TAG).bytes(record);
+  if (result.deleted !== 0) writer.uint32(DELETED_TAG).int64(result.deleted);
+  for (const record of result.previous) writer.uint32(PREV_KVS_TAG).bytes(record);
   return writer.finish();
 }
 
@@ -55,12 +55,12 @@ export interface OpResponse {
 
 /** As in etcd, a nested TxnResponse has an empty header: pass 0 as `headerRevision`. */
 export function encodeTxnResponse(
-  answer: { readonly succeeded: boolean; readonly responses: readonly OpResponse[] },
+  result: { readonly succeeded: boolean; readonly responses: readonly OpResponse[] },
   headerRevision: number | undefined,
 ): Buffer {
   const writer = beginResponse(headerRevision);
-  if (answer.succeeded) writer.uint32(SUCCEEDED_TAG).bool(true);
-  for (const { kind, response } of answer.responses) {
+  if (result.succeeded) writer.uint32(SUCCEEDED_TAG).bool(true);
+  for (const { kind, response } of result.responses) {
     writer.uint32(RESPONSES_TAG).fork().uint32(RESPONSE_OP_TAGS[kind]).bytes(response).join();
   }
   return writer.finish();

@@ -21,7 +21,7 @@ import { hashBuckets } from "./backend-hash.ts";
 import { EntryBoundary } from "./entry-boundary.ts";
 import { MemberChangeApplier } from "./member-change-applier.ts";
 import { DEFAULT_QUOTA_BYTES, requestCostBytes } from "./quota.ts";
-import type { StateParts } from "./request-applier.ts";
+import type { ApplyDeps } from "./request-applier.ts";
 import { StateFlusher } from "./state-flusher.ts";
 import { checkPlan, planTxn, readPlan } from "./transaction.ts";
 import type {
@@ -45,7 +45,7 @@ export function openStateMachine(options: StateMachineOptions): OpenedStateMachi
   const lessor = new ReplicatedLessor(backend, { minTtlSeconds: options.minLeaseTtlSeconds });
   const store = new MvccStore(backend, lessor);
   const hub = new MvccWatchHub(store);
-  const parts = {
+  const deps = {
     store,
     lessor,
     hub,
@@ -53,13 +53,13 @@ export function openStateMachine(options: StateMachineOptions): OpenedStateMachi
     alarms: new AlarmStore(backend),
     members: new MemberTable(backend),
   };
-  return { state: new MvccStateMachine(options, parts), watchHub: hub, lessor };
+  return { state: new MvccStateMachine(options, deps), watchHub: hub, lessor };
 }
 
 class MvccStateMachine implements StateMachine {
   readonly #backend: Backend;
   readonly #quotaBytes: number;
-  #parts: StateParts;
+  #deps: ApplyDeps;
   #applied: AppliedIndex;
   #configuration: MemberChangeApplier;
   /** Set during a snapshot install, and permanently if that fails. */
@@ -67,12 +67,12 @@ class MvccStateMachine implements StateMachine {
   readonly #boundary = new EntryBoundary();
   readonly #flusher: StateFlusher;
 
-  constructor(options: StateMachineOptions, parts: StateParts) {
+  constructor(options: StateMachineOptions, deps: ApplyDeps) {
     this.#backend = options.backend;
     this.#quotaBytes = options.quotaBytes === 0 ? DEFAULT_QUOTA_BYTES : options.quotaBytes;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#applied = new AppliedIndex(options.backend);
-    this.#configuration = new MemberChangeApplier(options.backend, parts.members);
+    this.#configuration = new MemberChangeApplier(options.backend, deps.members);
     this.#flusher = new StateFlusher({
       backend: options.backend,
       boundary: this.#boundary,
@@ -93,22 +93,22 @@ class MvccStateMachine implements StateMachine {
   }
 
   get revision(): number {
-    return this.#parts.store.revision;
+    return this.#deps.store.revision;
   }
 
   get compactRevision(): number {
-    return this.#parts.store.compactRevision;
+    return this.#deps.store.compactRevision;
   }
 
   get compactionHashes(): readonly KvHash[] {
-    return this.#parts.store.compactionHashes.map(({ revision, ...hash }) => ({
+    return this.#deps.store.compactionHashes.map(({ revision, ...hash }) => ({
       ...hash,
       hashRevision: revision,
     }));
   }
 
   get alarms(): StateMachine["alarms"] {
-    return this.#parts.alarms.list(AlarmType.NONE);
+    return this.#deps.alarms.list(AlarmType.NONE);
   }
 
   get confState(): ConfState {
@@ -116,86 +116,86 @@ class MvccStateMachine implements StateMachine {
   }
 
   get members(): readonly Member[] {
-    return this.#parts.members.members;
+    return this.#deps.members.members;
   }
 
   get removedMembers(): ReadonlySet<bigint> {
-    return this.#parts.members.removed;
+    return this.#deps.members.removed;
   }
 
   get auth(): AuthView {
-    return this.#parts.auth;
+    return this.#deps.auth;
   }
 
   *apply(entry: Entry, configure: Configure): Generator<undefined, Applied> {
     if (this.#installing !== undefined) invariant(false, "nothing is applied while a snapshot is installed");
-    if (entry.index <= this.appliedIndex) return done(NO_REQUEST_ID, this.#parts);
+    if (entry.index <= this.appliedIndex) return done(NO_REQUEST_ID, this.#deps);
     if (entry.index !== this.appliedIndex + 1) {
       invariant(false, `entry ${entry.index} follows ${this.appliedIndex}, the last one applied`);
     }
     this.#boundary.enter();
     try {
-      const begun =
-        entry.kind === "confChange" ? this.#applyConfChange(entry, configure) : applyData(entry, this.#parts);
-      const applied = "outcome" in begun ? begun : yield* begun;
+      const started =
+        entry.kind === "confChange" ? this.#applyConfChange(entry, configure) : applyData(entry, this.#deps);
+      const applied = "outcome" in started ? started : yield* started;
       this.#applied.advance(entry.index, entry.term);
       this.#boundary.leave();
       return applied;
     } finally {
-      if (!this.#boundary.isBetweenEntries) this.#boundary.breakOff();
+      if (!this.#boundary.isBetweenEntries) this.#boundary.abort();
     }
   }
 
-  adoptLoneMember(member: Member): void {
+  migrateSingleMember(member: Member): void {
     if (!isLegacyFormat(this.#backend)) return;
     this.#configuration.adopt(member);
     writeFormatVersion(this.#backend);
   }
 
   *range(request: RangeRequest): Generator<undefined, EncodedRange> {
-    this.#refuseReads();
+    this.#checkReadable();
     const { revision } = this;
-    const { kvs, more, count } = yield* this.#parts.store.range(request, revision);
+    const { kvs, more, count } = yield* this.#deps.store.range(request, revision);
     return { revision, kvs, more, count };
   }
 
   *readTxn(
     request: TxnRequest,
   ): Generator<undefined, { readonly revision: number; readonly response: Buffer }> {
-    this.#refuseReads();
+    this.#checkReadable();
     const { revision } = this;
     return {
       revision,
-      response: yield* this.#parts.store.keeping(revision, this.#readTxn(request, revision)),
+      response: yield* this.#deps.store.withPinnedRevision(revision, this.#readTxn(request, revision)),
     };
   }
 
   *#readTxn(request: TxnRequest, revision: number): Generator<undefined, Buffer> {
-    const { store, lessor } = this.#parts;
+    const { store, lessor } = this.#deps;
     const plan = yield* planTxn(request, store, revision);
     checkPlan(plan, store, lessor);
     return yield* readPlan(plan, store, revision, undefined);
   }
 
   *hashKv(revision: number): Generator<undefined, KvHash> {
-    this.#refuseWhileInstalling();
+    this.#checkNotInstalling();
     const { compactRevision } = this;
-    const { hash, revision: hashRevision } = yield* this.#parts.store.hash(revision);
+    const { hash, revision: hashRevision } = yield* this.#deps.store.hash(revision);
     return { hash, compactRevision, hashRevision };
   }
 
   *hash(): Generator<undefined, number> {
-    this.#refuseWhileInstalling();
-    const { store } = this.#parts;
+    this.#checkNotInstalling();
+    const { store } = this.#deps;
     const { hash } = yield* store.hash(0);
-    return yield* store.keeping(store.revision, hashBuckets(this.#backend, hash));
+    return yield* store.withPinnedRevision(store.revision, hashBuckets(this.#backend, hash));
   }
 
   compactStep(): boolean {
-    return this.#installing === undefined && this.#parts.store.compactStep();
+    return this.#installing === undefined && this.#deps.store.compactStep();
   }
 
-  hasRoom(request: RaftRequest | PlainPut): boolean {
+  fitsQuota(request: RaftRequest | PlainPut): boolean {
     const cost = requestCostBytes(request);
     if (cost === 0 || this.#quotaBytes < 0) return true;
     return this.#backend.size().inUseBytes + this.#backend.pendingBytes + cost < this.#quotaBytes;
@@ -214,14 +214,14 @@ class MvccStateMachine implements StateMachine {
     invariant(this.#installing === undefined, "one snapshot is installed at a time");
     invariant(this.#boundary.isBetweenEntries, "no snapshot takes the place of an entry's half");
     // Abort reads synchronously, before the file is replaced under them.
-    this.#parts.store.endReads();
+    this.#deps.store.abortReads();
     this.#installing = this.#install(path, run);
     return this.#installing;
   }
 
   async #install(path: string, run: RunSteps): Promise<void> {
     const before = this.appliedIndex;
-    const { store, hub, lessor, auth } = this.#parts;
+    const { store, hub, lessor, auth } = this.#deps;
     await run(hub.suspend());
     await this.#flusher.settled();
     const logId = readLogId(this.#backend);
@@ -231,7 +231,7 @@ class MvccStateMachine implements StateMachine {
     auth.reload();
     await run(lessor.reload());
     await run(store.reload());
-    this.#reloadSmallParts();
+    this.#reloadMetadata();
     invariant(
       this.appliedIndex > before,
       `the snapshot, up to entry ${this.appliedIndex}, is ahead of what was applied, ${before}`,
@@ -241,31 +241,31 @@ class MvccStateMachine implements StateMachine {
   }
 
   /** Reloads the components that are small enough to read synchronously. */
-  #reloadSmallParts(): void {
+  #reloadMetadata(): void {
     const backend = this.#backend;
-    this.#parts = { ...this.#parts, alarms: new AlarmStore(backend), members: new MemberTable(backend) };
-    this.#configuration = new MemberChangeApplier(backend, this.#parts.members);
+    this.#deps = { ...this.#deps, alarms: new AlarmStore(backend), members: new MemberTable(backend) };
+    this.#configuration = new MemberChangeApplier(backend, this.#deps.members);
     this.#applied = new AppliedIndex(backend);
     this.#flusher.replaced();
   }
 
   #applyConfChange({ data }: Entry, configure: Configure): Applied {
-    const { requestId, response, refusal } = this.#configuration.apply(decodeConfChange(data), configure);
-    return refusal === undefined
-      ? done(requestId, this.#parts, response)
-      : refused(requestId, this.#parts, refusal);
+    const { requestId, response, error } = this.#configuration.apply(decodeConfChange(data), configure);
+    return error === undefined
+      ? done(requestId, this.#deps, response)
+      : refused(requestId, this.#deps, error);
   }
 
-  #refuseReads(): void {
-    this.#refuseWhileInstalling();
-    this.#refuseIfCorrupt();
+  #checkReadable(): void {
+    this.#checkNotInstalling();
+    this.#checkNotCorrupt();
   }
 
-  #refuseWhileInstalling(): void {
+  #checkNotInstalling(): void {
     if (this.#installing !== undefined) throw new StoreError("InstallingSnapshot");
   }
 
-  #refuseIfCorrupt(): void {
-    if (this.#parts.alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
+  #checkNotCorrupt(): void {
+    if (this.#deps.alarms.has(AlarmType.CORRUPT)) throw new StoreError("Corrupt");
   }
 }

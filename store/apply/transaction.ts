@@ -11,7 +11,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from "../proto/gen/rpc.ts";
-import { holds } from "./compare.ts";
+import { evaluateCompare } from "./compare.ts";
 import {
   encodeDeleteRangeResponse,
   encodePutResponse,
@@ -45,7 +45,7 @@ export function* planTxn(
 ): Generator<undefined, TxnPlan> {
   let succeeded = true;
   for (const compare of request.compare) {
-    succeeded = yield* holds(compare, store, revision);
+    succeeded = yield* evaluateCompare(compare, store, revision);
     if (!succeeded) break;
   }
   const ops: PlannedOp[] = [];
@@ -129,16 +129,16 @@ function* runOp(op: PlannedOp, store: MvccStore, txn: WriteTxn): Generator<undef
   switch (op.kind) {
     case "range": {
       const { revision } = txn;
-      const answer = yield* store.range(op.request, revision);
-      return { kind: "range", response: encodeRangeResponse(answer, revision) };
+      const result = yield* store.range(op.request, revision);
+      return { kind: "range", response: encodeRangeResponse(result, revision) };
     }
     case "put": {
       const previous = runPut(op.request, store, txn);
       return { kind: "put", response: encodePutResponse(previous, txn.revision) };
     }
     case "deleteRange": {
-      const answer = yield* runDeleteRange(op.request, store, txn);
-      return { kind: "deleteRange", response: encodeDeleteRangeResponse(answer, txn.revision) };
+      const result = yield* runDeleteRange(op.request, store, txn);
+      return { kind: "deleteRange", response: encodeDeleteRangeResponse(result, txn.revision) };
     }
     case "txn":
       return { kind: "txn", response: yield* runPlan(op.plan, store, txn, 0) };
@@ -157,8 +157,8 @@ export function* readPlan(
   const responses: OpResponse[] = [];
   for (const op of plan.ops) {
     if (op.kind === "range") {
-      const answer = yield* store.range(op.request, revision);
-      responses.push({ kind: "range", response: encodeRangeResponse(answer, revision) });
+      const result = yield* store.range(op.request, revision);
+      responses.push({ kind: "range", response: encodeRangeResponse(result, revision) });
     } else if (op.kind === "txn") {
       responses.push({ kind: "txn", response: yield* readPlan(op.plan, store, revision, 0) });
     }

@@ -3,7 +3,7 @@ import type { AuthView } from "../auth/types.ts";
 import type { Backend } from "../backend/port.ts";
 import type { Lessor } from "../lease/types.ts";
 import type { Member } from "../membership/types.ts";
-import type { RangeAnswer } from "../mvcc/read-range.ts";
+import type { RangeResult } from "../mvcc/read-range.ts";
 import type { StoreError } from "../proto/errors.ts";
 import type { InternalRaftRequest } from "../proto/gen/internal.ts";
 import type { AlarmMember, RangeRequest, TxnRequest } from "../proto/gen/rpc.ts";
@@ -43,7 +43,7 @@ export interface StateMachine {
    * Adds the membership records to a format version 1 backend, and is a no-op otherwise. Call it before applying
    * anything.
    */
-  adoptLoneMember(member: Member): void;
+  migrateSingleMember(member: Member): void;
   /**
    * Reads the applied state, which is linearizable only after a read index. The read pins its revision against
    * compaction, so the caller must finish the generator or call its `return()`. Throws StoreError Compacted, FutureRev
@@ -69,7 +69,7 @@ export interface StateMachine {
    * with NoSpace. Checked before proposing, because file sizes differ between members. Apply depends only on the
    * replicated alarm.
    */
-  hasRoom(request: RaftRequest | PlainPut): boolean;
+  fitsQuota(request: RaftRequest | PlainPut): boolean;
   /** Backend sizes for StatusResponse: dbSize, dbSizeInUse and dbSizeQuota. */
   size(): { readonly totalBytes: number; readonly inUseBytes: number; readonly quotaBytes: number };
   /** Does one step of the local, physical compaction. Returns whether work remains. */
@@ -91,7 +91,7 @@ export type Configure = (change: ConfChange) => ConfState;
 export type RaftRequest = NonNullable<InternalRaftRequest["request"]>;
 
 /** A range result whose records are still marshalled, for the server to splice into a RangeResponse. */
-export interface EncodedRange extends RangeAnswer {
+export interface EncodedRange extends RangeResult {
   readonly revision: number;
 }
 

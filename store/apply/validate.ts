@@ -8,7 +8,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../proto/gen/rpc.ts";
-import { type Interval, RangeTree } from "../watch/range-tree.ts";
+import { type Interval, IntervalTree } from "../watch/range-tree.ts";
 
 const SORT_ORDER_MAX = 2;
 const SORT_TARGET_MAX = 4;
@@ -119,12 +119,12 @@ function collectWrites(ops: readonly RequestOp[]): Writes {
 }
 
 function addPut(key: string, puts: Set<string>, deletes: DeletedRanges): void {
-  if (puts.has(key) || deletes.holds(key)) throw new StoreError("DuplicateKey");
+  if (puts.has(key) || deletes.contains(key)) throw new StoreError("DuplicateKey");
   puts.add(key);
 }
 
 class DeletedRanges {
-  readonly #ranges = new RangeTree<Interval>();
+  readonly #ranges = new IntervalTree<Interval>();
   readonly #added: Interval[] = [];
 
   add(key: Uint8Array, rangeEnd: Uint8Array): void {
@@ -139,8 +139,8 @@ class DeletedRanges {
     for (const interval of other.#added) this.#add(interval);
   }
 
-  holds(key: string): boolean {
-    return this.#ranges.holds(key);
+  contains(key: string): boolean {
+    return this.#ranges.contains(key);
   }
 
   #add(interval: Interval): void {

@@ -7,7 +7,7 @@ const LEASES_PER_TTL_SECOND = 30;
  * Returns the TTL for a new agent lease. Renewals dominate the load of an idle fleet, so a large fleet gets longer TTLs
  * than it requests. Existing leases keep their TTL.
  */
-export function fleetTtlSeconds(asked: { readonly ttlSeconds: number; readonly leases: number }): number {
-  const forSize = Math.min(Math.floor(asked.leases / LEASES_PER_TTL_SECOND), FLEET_TTL_SECONDS_MAX);
-  return Math.max(asked.ttlSeconds, forSize);
+export function fleetTtlSeconds(request: { readonly ttlSeconds: number; readonly leases: number }): number {
+  const forSize = Math.min(Math.floor(request.leases / LEASES_PER_TTL_SECOND), FLEET_TTL_SECONDS_MAX);
+  return Math.max(request.ttlSeconds, forSize);
 }

@@ -41,7 +41,7 @@ export class DeadlineHeap {
   pop(): Deadline | undefined {
     const first = this.#items[0];
     const last = this.#items.pop();
-    if (last !== undefined && this.#items.length > 0) this.#sink(last);
+    if (last !== undefined && this.#items.length > 0) this.#siftDown(last);
     return first;
   }
 
@@ -50,7 +50,7 @@ export class DeadlineHeap {
   }
 
   /** Sifts `item` down from the root. */
-  #sink(item: Deadline): void {
+  #siftDown(item: Deadline): void {
     const { length } = this.#items;
     let at = 0;
     for (;;) {
@@ -106,7 +106,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   #leaseOfKey = new Map<string, bigint>();
   readonly #deadlines = new DeadlineHeap();
   /** Newly granted leases. Their deadlines start at the next call that passes the current time. */
-  readonly #undated = new Set<LeaseState>();
+  readonly #newLeases = new Set<LeaseState>();
   #isPrimary = false;
 
   /** Loads the leases from the backend. MVCC attaches their keys afterwards. */
@@ -140,7 +140,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     const lease = new LeaseState(id, Math.max(ttlSeconds, this.#minTtlSeconds), 0);
     this.#leases.set(id, lease);
     this.#persist(lease);
-    if (this.#isPrimary) this.#undated.add(lease);
+    if (this.#isPrimary) this.#newLeases.add(lease);
     return lease;
   }
 
@@ -154,7 +154,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
     const lease = this.#find(id);
     invariant(lease.keys.size === 0, "a revoked lease has no key left");
     this.#leases.delete(id);
-    this.#undated.delete(lease);
+    this.#newLeases.delete(lease);
     this.#backend.delete("lease", encodeLeaseKey(id));
   }
 
@@ -194,7 +194,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   demote(): void {
     this.#isPrimary = false;
     this.#deadlines.clear();
-    this.#undated.clear();
+    this.#newLeases.clear();
     for (const lease of this.#leases.values()) {
       lease.deadlineMs = undefined;
       lease.queuedMs = undefined;
@@ -221,7 +221,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   }
 
   expired(nowMs: number, limit: number): readonly bigint[] {
-    this.#dateGranted(nowMs);
+    this.#startNewDeadlines(nowMs);
     const ids: bigint[] = [];
     while (ids.length < limit) {
       const first = this.#deadlines.peek();
@@ -236,7 +236,7 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   }
 
   nextDeadlineMs(): number | undefined {
-    if (this.#undated.size > 0) return 0;
+    if (this.#newLeases.size > 0) return 0;
     for (let first = this.#deadlines.peek(); first !== undefined; first = this.#deadlines.peek()) {
       if (this.#leases.get(first.id)?.queuedMs === first.atMs) return first.atMs;
       this.#deadlines.pop();
@@ -253,21 +253,21 @@ export class ReplicatedLessor implements Lessor, LeaseBindings {
   /** Treats an expired lease as not found, because its revocation may already be proposed. */
   #findAsPrimary(id: bigint, nowMs: number): LeaseState {
     if (!this.#isPrimary) throw new StoreError("NotLeader");
-    this.#dateGranted(nowMs);
+    this.#startNewDeadlines(nowMs);
     const lease = this.#find(id);
     if (lease.deadlineMs === undefined || lease.deadlineMs <= nowMs) throw new StoreError("LeaseNotFound");
     return lease;
   }
 
   /** Starts the deadlines of new leases. `grant` can't, because the state machine has no clock. */
-  #dateGranted(nowMs: number): void {
-    if (this.#undated.size === 0) return;
-    for (const lease of this.#undated) this.#setDeadline(lease, nowMs + lease.grantedTtlSeconds * 1000);
-    this.#undated.clear();
+  #startNewDeadlines(nowMs: number): void {
+    if (this.#newLeases.size === 0) return;
+    for (const lease of this.#newLeases) this.#setDeadline(lease, nowMs + lease.grantedTtlSeconds * 1000);
+    this.#newLeases.clear();
   }
 
   #setDeadline(lease: LeaseState, deadlineMs: number): void {
-    this.#undated.delete(lease);
+    this.#newLeases.delete(lease);
     lease.deadlineMs = deadlineMs;
     this.#queue(lease, deadlineMs);
   }

@@ -25,7 +25,7 @@ export class CompactionHasher {
   }
 
   /** Call this before any `add` if the compaction retains a revision of some key. */
-  noteKept(): void {
+  markKept(): void {
     this.#isAnythingKept = true;
   }
 

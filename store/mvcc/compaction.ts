@@ -2,14 +2,14 @@ import { latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { type CompactionHash, CompactionHasher } from "./compaction-hash.ts";
-import { EVERY_KEY, type KeyRange } from "./key-range.ts";
+import { ALL_KEYS, type KeyRange } from "./key-range.ts";
 import { readPage } from "./record-page.ts";
 import { decodeRevisionKey, encodeMainRevision, encodeRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
 /** About a millisecond each. All members compact at once, so a put can wait for one step at every hop. */
-const KEYS_A_STEP = 1000;
-const RECORDS_A_STEP = 125;
+const KEYS_PER_STEP = 1000;
+const RECORDS_PER_STEP = 125;
 /** How many recent compaction hashes to keep (etcd mvcc/hash.go). */
 const HASHES_MAX = 10;
 
@@ -45,11 +45,11 @@ export class Compaction {
   #isResumed: boolean;
   #hashes: readonly CompactionHash[] = [];
 
-  constructor(parts: { readonly index: TreeIndex; readonly backend: Backend }) {
-    this.#index = parts.index;
-    this.#backend = parts.backend;
-    this.#scheduled = readMeta(parts.backend, SCHEDULED_KEY);
-    this.#finished = readMeta(parts.backend, FINISHED_KEY);
+  constructor(deps: { readonly index: TreeIndex; readonly backend: Backend }) {
+    this.#index = deps.index;
+    this.#backend = deps.backend;
+    this.#scheduled = readMeta(deps.backend, SCHEDULED_KEY);
+    this.#finished = readMeta(deps.backend, FINISHED_KEY);
     this.#isResumed = this.#scheduled > this.#finished;
   }
 
@@ -81,7 +81,7 @@ export class Compaction {
     this.#phase ??= {
       kind: "index",
       target,
-      rest: EVERY_KEY,
+      rest: ALL_KEYS,
       hasher: new CompactionHasher(this.#finished),
     };
     switch (this.#phase.kind) {
@@ -99,8 +99,8 @@ export class Compaction {
 
   #compactKeys({ target, rest, hasher }: IndexPhase): Phase {
     const emptied: string[] = [];
-    const next = this.#index.visit(rest, KEYS_A_STEP, (keyIndex) => {
-      if (keyIndex.retainedAt(target) !== undefined) hasher.noteKept();
+    const next = this.#index.visit(rest, KEYS_PER_STEP, (keyIndex) => {
+      if (keyIndex.retainedAt(target) !== undefined) hasher.markKept();
       keyIndex.compact(target);
       if (keyIndex.isEmpty) emptied.push(keyIndex.key);
       return undefined;
@@ -112,7 +112,7 @@ export class Compaction {
 
   #deleteRecords({ target, cursor, hasher }: RecordsPhase): Phase | undefined {
     const end = encodeMainRevision(target + 1);
-    const { pairs, rest } = readPage(this.#backend, cursor, end, RECORDS_A_STEP);
+    const { pairs, rest } = readPage(this.#backend, cursor, end, RECORDS_PER_STEP);
     for (const pair of pairs) {
       const at = decodeRevisionKey(pair.key);
       const isKept = this.#index.get(latin1FromBytes(KeyValue.decode(pair.value).key))?.has(at) ?? false;

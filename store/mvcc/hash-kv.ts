@@ -2,12 +2,12 @@ import { crc32c } from "@node-rs/crc32";
 import { latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend } from "../backend/port.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
-import { EVERY_KEY, type KeyRange } from "./key-range.ts";
+import { ALL_KEYS, type KeyRange } from "./key-range.ts";
 import { readPage } from "./record-page.ts";
 import { decodeRevisionKey, encodeMainRevision } from "./revision.ts";
 import { STOP, type TreeIndex } from "./tree-index.ts";
 
-const KEYS_A_STEP = 5000;
+const KEYS_PER_STEP = 5000;
 
 /**
  * CRC-32C of the records up to `revision`, compatible with etcd (mvcc/hash.go). Skips the records that the compaction
@@ -19,7 +19,7 @@ export function* hashRecords(
   from: { readonly index: TreeIndex; readonly backend: Backend },
 ): Generator<undefined, number> {
   const { revision, compactRevision } = revisions;
-  const keptAt = (yield* isAnythingInForce(from.index, revision)) ? revision : compactRevision;
+  const keptAt = (yield* hasLiveKey(from.index, revision)) ? revision : compactRevision;
   let hash = crc32c("key");
   const end = encodeMainRevision(Math.max(revision + 1, 0));
   let cursor = encodeMainRevision(0);
@@ -40,11 +40,11 @@ export function* hashRecords(
   }
 }
 
-function* isAnythingInForce(index: TreeIndex, revision: number): Generator<undefined, boolean> {
+function* hasLiveKey(index: TreeIndex, revision: number): Generator<undefined, boolean> {
   let found = false;
-  let rest: KeyRange | undefined = EVERY_KEY;
+  let rest: KeyRange | undefined = ALL_KEYS;
   for (;;) {
-    rest = index.visit(rest, KEYS_A_STEP, (keyIndex) => {
+    rest = index.visit(rest, KEYS_PER_STEP, (keyIndex) => {
       found = keyIndex.retainedAt(revision)?.tombstone === false;
       return found ? STOP : undefined;
     });

@@ -27,7 +27,7 @@ export class KeyIndex {
   #modifiedSub = 0;
   #generations: Generation[] = [];
   /** The last generation, or undefined if the key is deleted. Saves two cache misses per put. */
-  #living: Generation | undefined;
+  #current: Generation | undefined;
 
   constructor(key: string) {
     this.key = key;
@@ -37,8 +37,8 @@ export class KeyIndex {
   static restored(key: string, state: KeyState): KeyIndex {
     const index = new KeyIndex(key);
     const { main, sub, createRevision, version } = state;
-    index.#living = { version, createRevision, revisions: [main, sub] };
-    index.#generations = [index.#living];
+    index.#current = { version, createRevision, revisions: [main, sub] };
+    index.#generations = [index.#current];
     index.#modifiedMain = main;
     index.#modifiedSub = sub;
     return index;
@@ -47,7 +47,7 @@ export class KeyIndex {
   /** Restores a key whose earliest retained record is a tombstone. */
   static restoredTombstone(key: string, { main, sub }: Revision): KeyIndex {
     const index = KeyIndex.restored(key, { main, sub, createRevision: 0, version: 1 });
-    index.#endLife();
+    index.#endGeneration();
     return index;
   }
 
@@ -56,21 +56,21 @@ export class KeyIndex {
     if (main < this.#modifiedMain || (main === this.#modifiedMain && sub <= this.#modifiedSub)) {
       invariant(false, `revision ${main}.${sub} is above ${this.#modifiedMain}.${this.#modifiedSub}`);
     }
-    if (this.#living === undefined) this.#living = this.#beginLife(main, sub);
+    if (this.#current === undefined) this.#current = this.#startGeneration(main, sub);
     else {
-      this.#living.revisions.push(main, sub);
-      this.#living.version += 1;
+      this.#current.revisions.push(main, sub);
+      this.#current.version += 1;
     }
     this.#modifiedMain = main;
     this.#modifiedSub = sub;
-    return this.#living;
+    return this.#current;
   }
 
   /** Ends the current generation. Returns false if the key is already deleted. */
   tombstone(main: number, sub: number): boolean {
     if (this.#generations.at(-1)?.revisions.length === 0) return false;
     this.put(main, sub);
-    this.#endLife();
+    this.#endGeneration();
     return true;
   }
 
@@ -78,8 +78,8 @@ export class KeyIndex {
   at(revision: number): KeyState | undefined {
     // Fast path for the latest state, which avoids the cache misses of searching the generations.
     if (revision >= this.#modifiedMain) {
-      if (this.#living === undefined) return undefined;
-      const { createRevision, version } = this.#living;
+      if (this.#current === undefined) return undefined;
+      const { createRevision, version } = this.#current;
       return { main: this.#modifiedMain, sub: this.#modifiedSub, createRevision, version };
     }
     const generation = this.#generationAt(revision);
@@ -138,14 +138,15 @@ export class KeyIndex {
   }
 
   /** Replaces the empty generation after a tombstone. Avoids push(), which makes V8 reserve 16 spare slots. */
-  #beginLife(main: number, sub: number): Generation {
-    const life = { version: 1, createRevision: main, revisions: [main, sub] };
-    this.#generations = this.#generations.length === 0 ? [life] : this.#generations.with(-1, life);
-    return life;
+  #startGeneration(main: number, sub: number): Generation {
+    const generation = { version: 1, createRevision: main, revisions: [main, sub] };
+    this.#generations =
+      this.#generations.length === 0 ? [generation] : this.#generations.with(-1, generation);
+    return generation;
   }
 
-  #endLife(): void {
-    this.#living = undefined;
+  #endGeneration(): void {
+    this.#current = undefined;
     this.#generations = [...this.#generations, emptyGeneration()];
   }
 

@@ -7,7 +7,7 @@ export interface KeyRange {
   readonly single: boolean;
 }
 
-export const EVERY_KEY: KeyRange = { start: "", end: undefined, single: false };
+export const ALL_KEYS: KeyRange = { start: "", end: undefined, single: false };
 
 /** Follows etcd: an empty range_end means one key, "\0" means all keys from `key`, and otherwise it is exclusive. */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {

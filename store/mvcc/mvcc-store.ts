@@ -10,7 +10,7 @@ import type { CompactionHash } from "./compaction-hash.ts";
 import { hashRecords } from "./hash-kv.ts";
 import type { KeyRange } from "./key-range.ts";
 import { ReadPins } from "./read-pins.ts";
-import { isPlainKey, type RangeAnswer, readKey, readRange } from "./read-range.ts";
+import { isSingleKeyGet, type RangeResult, readKey, readRange } from "./read-range.ts";
 import { readRecord } from "./read-record.ts";
 import { readPage } from "./record-page.ts";
 import { restoreIndex } from "./restore-index.ts";
@@ -20,11 +20,11 @@ import type { Change, LeaseBindings } from "./types.ts";
 import { WriteTxn } from "./write-txn.ts";
 
 /** Lease attachments, and keys compared, between yields: a few milliseconds each. */
-const BINDINGS_A_STEP = 1000;
-const FACTS_A_STEP = 500;
+const BINDINGS_PER_STEP = 1000;
+const COMPARES_PER_STEP = 500;
 
 /** The fields of one key that a Txn comparison can test. */
-export interface KeyFacts {
+export interface KeyMeta {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
@@ -38,7 +38,7 @@ export interface HistoryLimits {
   readonly bytesMax: number;
 }
 
-export interface HistoryPart {
+export interface HistoryPage {
   readonly changes: readonly Change[];
   /** The last revision that the page covers. */
   readonly through: number;
@@ -69,7 +69,7 @@ export class MvccStore {
    * Makes running reads throw InstallingSnapshot at their next step. Call it before replacing the backend's content.
    * The store is unusable until {@link reload}.
    */
-  endReads(): void {
+  abortReads(): void {
     this.#pins = new ReadPins();
     this.#index = new TreeIndex();
   }
@@ -84,7 +84,7 @@ export class MvccStore {
     for (const [key, lease] of leases) {
       this.#leases.attach(lease, key);
       bound += 1;
-      if (bound % BINDINGS_A_STEP === 0) yield;
+      if (bound % BINDINGS_PER_STEP === 0) yield;
     }
     const compaction = new Compaction({ index, backend: this.#backend });
     // Compaction never deletes the latest record, even a tombstone, so the records determine the revision.
@@ -113,19 +113,19 @@ export class MvccStore {
    * Reads at `request.revision`, or at `newest` if that is <= 0. The caller guarantees that `newest` is readable.
    * Throws Compacted or FutureRev for other revisions.
    */
-  *range(request: RangeRequest, newest = this.#revision): Generator<undefined, RangeAnswer> {
+  *range(request: RangeRequest, newest = this.#revision): Generator<undefined, RangeResult> {
     const revision = request.revision > 0 ? request.revision : newest;
     if (revision !== newest) this.#assertReadable(revision, newest);
-    const parts = { index: this.#index, backend: this.#backend };
-    if (isPlainKey(request)) return readKey(request, revision, parts);
-    return yield* this.keeping(revision, readRange(request, revision, parts));
+    const deps = { index: this.#index, backend: this.#backend };
+    if (isSingleKeyGet(request)) return readKey(request, revision, deps);
+    return yield* this.withPinnedRevision(revision, readRange(request, revision, deps));
   }
 
   /**
    * Runs `reads` with `revision` pinned, so that a compaction past it waits. Throws InstallingSnapshot if the state is
    * replaced between steps.
    */
-  *keeping<T>(revision: number, reads: Generator<undefined, T>): Generator<undefined, T> {
+  *withPinnedRevision<T>(revision: number, reads: Generator<undefined, T>): Generator<undefined, T> {
     const pins = this.#pins;
     pins.add(revision);
     try {
@@ -147,23 +147,23 @@ export class MvccStore {
   }
 
   /** Visits the keys of a range in order until `visit` returns STOP. `revision` must stay readable throughout. */
-  *visitFacts(
+  *visitKeyMeta(
     range: KeyRange,
     revision: number,
-    visit: (facts: KeyFacts) => typeof STOP | undefined,
+    visit: (meta: KeyMeta) => typeof STOP | undefined,
   ): Generator<undefined, void> {
     for (let rest: KeyRange | undefined = range; rest !== undefined; ) {
       if (rest !== range) yield;
-      rest = this.#visitSomeFacts(rest, revision, visit);
+      rest = this.#visitKeyMetaBatch(rest, revision, visit);
     }
   }
 
-  #visitSomeFacts(
+  #visitKeyMetaBatch(
     range: KeyRange,
     revision: number,
-    visit: (facts: KeyFacts) => typeof STOP | undefined,
+    visit: (meta: KeyMeta) => typeof STOP | undefined,
   ): KeyRange | undefined {
-    return this.#index.visit(range, FACTS_A_STEP, (keyIndex) => {
+    return this.#index.visit(range, COMPARES_PER_STEP, (keyIndex) => {
       const state = keyIndex.at(revision);
       if (state === undefined) return undefined;
       const { main, createRevision, version } = state;
@@ -183,11 +183,11 @@ export class MvccStore {
    * Reads a page of changes starting at revision `from`, which must not be compacted and is pinned meanwhile. Returns
    * whole revisions only, and at least one if there is any.
    */
-  history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPart> {
-    return this.keeping(from, this.#history(from, limits));
+  history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPage> {
+    return this.withPinnedRevision(from, this.#history(from, limits));
   }
 
-  *#history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPart> {
+  *#history(from: number, limits: HistoryLimits): Generator<undefined, HistoryPage> {
     // Later records belong to a write transaction that is still open.
     const newest = this.#revision;
     const end = encodeMainRevision(newest + 1);
@@ -222,9 +222,12 @@ export class MvccStore {
     if (revision > 0) this.assertReadable(revision);
     const at = revision === 0 ? this.#revision : revision;
     const { compactRevision } = this;
-    const parts = { index: this.#index, backend: this.#backend };
+    const deps = { index: this.#index, backend: this.#backend };
     // The hash reads all history back to compactRevision, so pin that.
-    const hash = yield* this.keeping(compactRevision, hashRecords({ revision: at, compactRevision }, parts));
+    const hash = yield* this.withPinnedRevision(
+      compactRevision,
+      hashRecords({ revision: at, compactRevision }, deps),
+    );
     return { hash, revision: at };
   }
 

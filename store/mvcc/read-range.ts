@@ -10,14 +10,14 @@ import { readRecord } from "./read-record.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
 /** Limits on the work between yields: about a millisecond each. */
-const KEYS_A_STEP = 2000;
-const RECORDS_A_STEP = 250;
-const BYTES_A_STEP = 1024 * 1024;
+const KEYS_PER_STEP = 2000;
+const RECORDS_PER_STEP = 250;
+const BYTES_PER_STEP = 1024 * 1024;
 
 const SORT_TARGET = RangeRequest_SortTarget;
 const SORT_ORDER = RangeRequest_SortOrder;
 
-export interface RangeAnswer {
+export interface RangeResult {
   /** Marshalled `mvccpb.KeyValue`s, shared with the backend and read-only. */
   readonly kvs: readonly Uint8Array[];
   readonly more: boolean;
@@ -36,22 +36,22 @@ export function* readRange(
   request: RangeRequest,
   revision: number,
   from: { readonly index: TreeIndex; readonly backend: Backend },
-): Generator<undefined, RangeAnswer> {
+): Generator<undefined, RangeResult> {
   const range = keyRange(request.key, request.rangeEnd);
   const hitsMax = request.countOnly ? 0 : fetchLimit(request);
   const { hits, count } = yield* collect(from.index, range, revision, hitsMax);
   const matching = hasRevisionFilters(request) ? hits.filter((hit) => passesFilters(request, hit)) : hits;
   if (request.sortTarget === SORT_TARGET.VALUE) {
-    return yield* answerByValue(request, matching, count, from.backend);
+    return yield* readSortedByValue(request, matching, count, from.backend);
   }
   const sorted = yield* sortHits(request, matching);
-  const { answered, more } = cutToLimit(request, sorted);
-  if (request.keysOnly) return { kvs: yield* mapInSteps(answered, keyOnly), more, count };
-  return { kvs: yield* readRecords(from.backend, answered), more, count };
+  const { limited, more } = applyLimit(request, sorted);
+  if (request.keysOnly) return { kvs: yield* mapInSteps(limited, keyOnly), more, count };
+  return { kvs: yield* readRecords(from.backend, limited), more, count };
 }
 
 /** Whether the request is a plain get of one key, which is the common case. */
-export function isPlainKey(request: RangeRequest): boolean {
+export function isSingleKeyGet(request: RangeRequest): boolean {
   return (
     request.rangeEnd.length === 0 && !request.countOnly && !request.keysOnly && !hasRevisionFilters(request)
   );
@@ -62,7 +62,7 @@ export function readKey(
   { key }: RangeRequest,
   revision: number,
   from: { readonly index: TreeIndex; readonly backend: Backend },
-): RangeAnswer {
+): RangeResult {
   const state = from.index.stateAt(latin1FromBytes(key), revision);
   const kvs = state === undefined ? [] : [readRecord(from.backend, state)];
   return { kvs, more: false, count: kvs.length };
@@ -79,7 +79,7 @@ function* collect(
   let count = 0;
   let rest: KeyRange | undefined = range;
   for (;;) {
-    rest = index.visit(rest, KEYS_A_STEP, (keyIndex) => {
+    rest = index.visit(rest, KEYS_PER_STEP, (keyIndex) => {
       const state = keyIndex.at(revision);
       if (state === undefined) return undefined;
       count += 1;
@@ -100,7 +100,7 @@ function* readRecords(backend: Backend, hits: readonly Hit[]): Generator<undefin
     records.push(record);
     bytes += record.byteLength;
     if (records.length === hits.length) break;
-    if (records.length % RECORDS_A_STEP !== 0 && bytes < BYTES_A_STEP) continue;
+    if (records.length % RECORDS_PER_STEP !== 0 && bytes < BYTES_PER_STEP) continue;
     bytes = 0;
     yield;
   }
@@ -108,25 +108,25 @@ function* readRecords(backend: Backend, hits: readonly Hit[]): Generator<undefin
 }
 
 /** Sorting by value has to read every record in the range. */
-function* answerByValue(
+function* readSortedByValue(
   request: RangeRequest,
   hits: readonly Hit[],
   count: number,
   backend: Backend,
-): Generator<undefined, RangeAnswer> {
+): Generator<undefined, RangeResult> {
   const records = yield* readRecords(backend, hits);
   const direction = request.sortOrder === SORT_ORDER.DESCEND ? -1 : 1;
   const valued = yield* mapInSteps(records, (record) => ({ record, value: KeyValue.decode(record).value }));
   const sorted = yield* sortInSteps(valued, (a, b) => direction * a.value.compare(b.value));
-  const { answered, more } = cutToLimit(request, sorted);
-  const kvs = yield* mapInSteps(answered, ({ record }) => (request.keysOnly ? withoutValue(record) : record));
+  const { limited, more } = applyLimit(request, sorted);
+  const kvs = yield* mapInSteps(limited, ({ record }) => (request.keysOnly ? withoutValue(record) : record));
   return { kvs, more, count };
 }
 
 function* mapInSteps<From, To>(all: readonly From[], map: (one: From) => To): Generator<undefined, To[]> {
   const mapped: To[] = [];
   for (const one of all) {
-    if (mapped.length > 0 && mapped.length % RECORDS_A_STEP === 0) yield;
+    if (mapped.length > 0 && mapped.length % RECORDS_PER_STEP === 0) yield;
     mapped.push(map(one));
   }
   return mapped;
@@ -184,9 +184,9 @@ function sortNumber(target: RangeRequest["sortTarget"]): (hit: Hit) => number {
   }
 }
 
-function cutToLimit<T>(request: RangeRequest, all: readonly T[]): { answered: readonly T[]; more: boolean } {
+function applyLimit<T>(request: RangeRequest, all: readonly T[]): { limited: readonly T[]; more: boolean } {
   const more = request.limit > 0 && all.length > request.limit;
-  return { answered: more ? all.slice(0, request.limit) : all, more };
+  return { limited: more ? all.slice(0, request.limit) : all, more };
 }
 
 /** Like etcd 3.7, serves keys_only from the index, which doesn't have the lease. */

@@ -2,7 +2,7 @@ import { latin1FromBytes } from "../backend/latin1.ts";
 import type { Backend, BackendPair } from "../backend/port.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { KeyIndex } from "./key-index.ts";
-import { decodeRevisionKey, encodeMainRevision, keyBehind } from "./revision.ts";
+import { decodeRevisionKey, encodeMainRevision, nextRevisionKey } from "./revision.ts";
 import { TreeIndex } from "./tree-index.ts";
 
 /** The state rebuilt by a full scan of the backend's records. */
@@ -15,8 +15,8 @@ export interface Restored {
 }
 
 /** Limits on the work between yields: about a millisecond. */
-const RECORDS_A_STEP = 250;
-const BYTES_A_STEP = 1024 * 1024;
+const RECORDS_PER_STEP = 250;
+const BYTES_PER_STEP = 1024 * 1024;
 
 /** Rebuilds the index (etcd mvcc restore), yielding periodically. The backend must not change meanwhile. */
 export function* restoreIndex(backend: Backend): Generator<undefined, Restored> {
@@ -38,16 +38,16 @@ function readStep(
   let records = 0;
   let bytes = 0;
   for (const pair of backend.range("key", cursor, undefined, 0)) {
-    restored.revision = takeRecord(pair, restored);
+    restored.revision = restoreRecord(pair, restored);
     records += 1;
     bytes += pair.value.byteLength;
-    if (records >= RECORDS_A_STEP || bytes >= BYTES_A_STEP) return keyBehind(pair.key);
+    if (records >= RECORDS_PER_STEP || bytes >= BYTES_PER_STEP) return nextRevisionKey(pair.key);
   }
   return undefined;
 }
 
 /** Returns the record's main revision. */
-function takeRecord(
+function restoreRecord(
   pair: BackendPair,
   { index, leases }: { readonly index: TreeIndex; readonly leases: Map<string, bigint> },
 ): number {

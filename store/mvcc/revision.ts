@@ -54,7 +54,7 @@ export function decodeRevisionKey(bytes: Uint8Array): Revision & { readonly tomb
 }
 
 /** Returns the backend key at which a scan resumes after `key`. */
-export function keyBehind(key: Uint8Array): Buffer {
+export function nextRevisionKey(key: Uint8Array): Buffer {
   const { main, sub } = decodeRevisionKey(key);
   return encodeRevisionKey(main, sub + 1, false);
 }

@@ -11,8 +11,8 @@ import type { TreeIndex } from "./tree-index.ts";
 import type { Change, LeaseBindings } from "./types.ts";
 
 /** Keys visited, and keys deleted, between yields: a few milliseconds each. */
-const KEYS_A_STEP = 5000;
-const DELETIONS_A_STEP = 500;
+const KEYS_PER_STEP = 5000;
+const DELETIONS_PER_STEP = 500;
 
 const NO_LEASE = 0n;
 
@@ -29,12 +29,12 @@ export class WriteTxn {
 
   constructor(
     beginRevision: number,
-    parts: { readonly index: TreeIndex; readonly backend: Backend; readonly leases: LeaseBindings },
+    deps: { readonly index: TreeIndex; readonly backend: Backend; readonly leases: LeaseBindings },
   ) {
     this.beginRevision = beginRevision;
-    this.#index = parts.index;
-    this.#backend = parts.backend;
-    this.#leases = parts.leases;
+    this.#index = deps.index;
+    this.#backend = deps.backend;
+    this.#leases = deps.leases;
   }
 
   /** The revision for reads inside the transaction, which see its own changes. */
@@ -74,7 +74,7 @@ export class WriteTxn {
     const found: KeyIndex[] = [];
     for (let rest: KeyRange | undefined = range; rest !== undefined; ) {
       if (rest !== range) yield;
-      rest = this.#index.visit(rest, KEYS_A_STEP, (index) => {
+      rest = this.#index.visit(rest, KEYS_PER_STEP, (index) => {
         if (index.at(revision) !== undefined) found.push(index);
         return undefined;
       });
@@ -90,7 +90,7 @@ export class WriteTxn {
 
   *#deleteAll(found: readonly (KeyIndex | undefined)[]): Generator<undefined, void> {
     for (const [i, index] of found.entries()) {
-      if (i > 0 && i % DELETIONS_A_STEP === 0) yield;
+      if (i > 0 && i % DELETIONS_PER_STEP === 0) yield;
       if (index === undefined) invariant(false, "a key that is deleted existed");
       this.#delete(index);
     }

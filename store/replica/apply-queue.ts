@@ -9,9 +9,9 @@ export class ApplyQueue {
   readonly #applyMs: number;
   readonly #configure: Configure;
   readonly #onApplied: (applied: Applied) => void;
-  #rounds: (readonly Entry[])[] = [];
+  #batches: (readonly Entry[])[] = [];
   /** How many entries of the first batch have been started. */
-  #begun = 0;
+  #startedCount = 0;
   /** The entry being applied. */
   #current: { readonly steps: Generator<undefined, Applied>; readonly bytes: number } | undefined;
 
@@ -31,20 +31,20 @@ export class ApplyQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#rounds.length === 0 && this.#current === undefined;
+    return this.#batches.length === 0 && this.#current === undefined;
   }
 
   /** Unbounded here, because the Raft core limits the outstanding bytes. */
   add(entries: readonly Entry[]): void {
-    if (entries.length > 0) this.#rounds.push(entries);
+    if (entries.length > 0) this.#batches.push(entries);
   }
 
   /**
    * Applies one time slice, and returns the payload bytes of the completed entries. Stops after finishing an entry from
    * an earlier slice. Otherwise a run of large entries could starve flushes, which need an entry boundary.
    */
-  applySome(): number {
-    const isBegun = this.#current !== undefined;
+  applySlice(): number {
+    const isResumed = this.#current !== undefined;
     const endMs = this.#clock.monotonicMs() + this.#applyMs;
     let bytes = 0;
     do {
@@ -55,7 +55,7 @@ export class ApplyQueue {
       bytes += this.#current.bytes;
       this.#current = undefined;
       this.#onApplied(step.value);
-      if (isBegun) break;
+      if (isResumed) break;
     } while (this.#clock.monotonicMs() < endMs);
     return bytes;
   }
@@ -64,17 +64,17 @@ export class ApplyQueue {
   abandon(): void {
     this.#current?.steps.return(undefined as never);
     this.#current = undefined;
-    this.#rounds = [];
+    this.#batches = [];
   }
 
   #begin(): { readonly steps: Generator<undefined, Applied>; readonly bytes: number } | undefined {
-    const round = this.#rounds[0];
-    const entry = round?.[this.#begun];
-    if (round === undefined || entry === undefined) return undefined;
-    this.#begun += 1;
-    if (this.#begun === round.length) {
-      this.#rounds.shift();
-      this.#begun = 0;
+    const batch = this.#batches[0];
+    const entry = batch?.[this.#startedCount];
+    if (batch === undefined || entry === undefined) return undefined;
+    this.#startedCount += 1;
+    if (this.#startedCount === batch.length) {
+      this.#batches.shift();
+      this.#startedCount = 0;
     }
     return { steps: this.#state.apply(entry, this.#configure), bytes: entry.data.length };
   }

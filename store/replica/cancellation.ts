@@ -1,5 +1,5 @@
 /** A caller that can cancel its request. */
-export interface Waits {
+export interface Cancellable {
   readonly signal: AbortSignal;
 }
 
@@ -12,24 +12,24 @@ export interface CancelListener {
  * static methods accept any Cancellable, and create no signal for the first listener of a Cancellation. `signal` is a
  * getter, so a spread doesn't copy it.
  */
-export class Cancellation implements Waits {
+export class Cancellation implements Cancellable {
   #reason: unknown;
   #listener: CancelListener | undefined;
   #controller: AbortController | undefined;
 
   /** Returns undefined unless the caller has cancelled. */
-  static reasonOf(caller: Waits): unknown {
+  static reasonOf(caller: Cancellable): unknown {
     return #reason in caller ? caller.#reason : caller.signal.reason;
   }
 
   /** The listener isn't called if the caller has already cancelled. */
-  static listen(caller: Waits, listener: CancelListener): void {
+  static listen(caller: Cancellable, listener: CancelListener): void {
     if (#listener in caller && caller.#listener === undefined) caller.#listener = listener;
     else caller.signal.addEventListener("abort", listener);
   }
 
   /** Idempotent. */
-  static unlisten(caller: Waits, listener: CancelListener): void {
+  static unlisten(caller: Cancellable, listener: CancelListener): void {
     if (!(#listener in caller)) caller.signal.removeEventListener("abort", listener);
     else if (caller.#listener === listener) caller.#listener = undefined;
     else caller.#controller?.signal.removeEventListener("abort", listener);

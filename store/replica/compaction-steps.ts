@@ -4,33 +4,33 @@ import { PendingCall } from "./pending-call.ts";
 
 /** After WORK_MS of work, compaction sleeps for SLEEP_FACTOR times the time that it worked, up to SLEEP_MS_MAX. */
 const WORK_MS = 1;
-const REST_FACTOR = 2;
-const REST_MS_MAX = 10;
+const SLEEP_FACTOR = 2;
+const SLEEP_MS_MAX = 10;
 
-interface Pace {
+interface CompactionSchedulerOptions {
   readonly clock: Clock;
   /** Called when the next step is due. */
-  readonly onRested: () => void;
+  readonly onWake: () => void;
 }
 
 /**
  * Runs MVCC compaction in the background, one step per loop iteration. (Flusher compacts the Raft log.) It sleeps
  * between steps because all members compact at once, and a put would otherwise wait for a step at every hop.
  */
-export class CompactionSteps {
+export class CompactionScheduler {
   readonly #step: () => boolean;
   readonly #waiting = new Set<PendingCall<void>>();
   /** Initially true, because a restart may have interrupted a compaction. */
   #mayHaveWork = true;
-  #isHeld = false;
-  readonly #pace: Pace;
+  #isPaused = false;
+  readonly #options: CompactionSchedulerOptions;
   #workedMs = 0;
-  #isResting = false;
+  #isSleeping = false;
 
   /** `step` does a bounded amount of work, and returns whether more remains. */
-  constructor(step: () => boolean, pace: Pace) {
+  constructor(step: () => boolean, options: CompactionSchedulerOptions) {
     this.#step = step;
-    this.#pace = pace;
+    this.#options = options;
   }
 
   /** Call this after applying entries, any of which may have scheduled a compaction. */
@@ -39,27 +39,27 @@ export class CompactionSteps {
   }
 
   get isDue(): boolean {
-    return this.#mayHaveWork && !this.#isHeld && !this.#isResting;
+    return this.#mayHaveWork && !this.#isPaused && !this.#isSleeping;
   }
 
   /** Pauses compaction during a snapshot install. The new state may have an unfinished compaction. */
-  async holding(work: () => Promise<void>): Promise<void> {
-    this.#isHeld = true;
+  async whilePaused(work: () => Promise<void>): Promise<void> {
+    this.#isPaused = true;
     try {
       await work();
     } finally {
-      this.#isHeld = false;
+      this.#isPaused = false;
       this.#mayHaveWork = true;
     }
   }
 
   /** Returns whether work remains. */
   step(): boolean {
-    const { clock } = this.#pace;
+    const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     this.#mayHaveWork = this.#step();
     if (this.#mayHaveWork) this.#workedMs += clock.monotonicMs() - startMs;
-    if (this.#workedMs >= WORK_MS) void this.#rest();
+    if (this.#workedMs >= WORK_MS) void this.#sleep();
     if (!this.#mayHaveWork) for (const call of this.#take()) call.resolve();
     return this.#mayHaveWork;
   }
@@ -81,13 +81,13 @@ export class CompactionSteps {
     for (const call of this.#take()) call.reject(error);
   }
 
-  async #rest(): Promise<void> {
-    const ms = Math.min(REST_MS_MAX, Math.ceil(REST_FACTOR * this.#workedMs));
+  async #sleep(): Promise<void> {
+    const ms = Math.min(SLEEP_MS_MAX, Math.ceil(SLEEP_FACTOR * this.#workedMs));
     this.#workedMs = 0;
-    this.#isResting = true;
-    await this.#pace.clock.sleep(ms);
-    this.#isResting = false;
-    this.#pace.onRested();
+    this.#isSleeping = true;
+    await this.#options.clock.sleep(ms);
+    this.#isSleeping = false;
+    this.#options.onWake();
   }
 
   #take(): readonly PendingCall<void>[] {

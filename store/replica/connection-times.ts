@@ -2,18 +2,18 @@
 export class ConnectionTimes {
   readonly #isActive: (id: bigint) => boolean;
   /** When each peer was last seen offline, if ever. */
-  readonly #awayMs = new Map<bigint, number>();
+  readonly #lastOfflineMs = new Map<bigint, number>();
 
   constructor(isActive: (id: bigint) => boolean) {
     this.#isActive = isActive;
   }
 
   tick(ids: Iterable<bigint>, nowMs: number): void {
-    for (const id of ids) if (!this.#isActive(id)) this.#awayMs.set(id, nowMs);
+    for (const id of ids) if (!this.#isActive(id)) this.#lastOfflineMs.set(id, nowMs);
   }
 
   /** Whether the peer is connected now, and was at every tick since `sinceMs`. */
   isConnectedSince(id: bigint, sinceMs: number): boolean {
-    return this.#isActive(id) && (this.#awayMs.get(id) ?? Number.NEGATIVE_INFINITY) < sinceMs;
+    return this.#isActive(id) && (this.#lastOfflineMs.get(id) ?? Number.NEGATIVE_INFINITY) < sinceMs;
   }
 }

@@ -17,7 +17,7 @@ export class Flusher {
   #dirtyBytes = 0;
   #flushingBytes = 0;
   #flushing: Promise<void> | undefined;
-  #isHeld = false;
+  #isPaused = false;
 
   constructor(options: {
     readonly state: Pick<StateMachine, "flush" | "flushedIndex">;
@@ -46,7 +46,7 @@ export class Flusher {
 
   /** Starts a flush if one is due and none is running. */
   flushIfDue(nowMs: number): void {
-    if (this.#isHeld || this.#flushing !== undefined || this.#dirtySinceMs === undefined) return;
+    if (this.#isPaused || this.#flushing !== undefined || this.#dirtySinceMs === undefined) return;
     const isDue =
       this.#dirtyBytes >= this.#limits.flushBytes || nowMs - this.#dirtySinceMs >= this.#limits.flushMs;
     if (!isDue) return;
@@ -69,13 +69,13 @@ export class Flusher {
   }
 
   /** Waits for the running flush, then runs `work` (a snapshot install) with flushing paused. */
-  async holding(work: () => Promise<void>): Promise<void> {
-    this.#isHeld = true;
+  async whilePaused(work: () => Promise<void>): Promise<void> {
+    this.#isPaused = true;
     try {
       await this.#flushing;
       await work();
     } finally {
-      this.#isHeld = false;
+      this.#isPaused = false;
     }
   }
 

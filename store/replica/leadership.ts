@@ -51,7 +51,7 @@ export class Leadership {
    * Returns the error for a timed-out request that started at `sinceMs`, with a leader change or a lost connection as
    * the likely cause (etcd server.go parseProposeCtxErr).
    */
-  timeoutSince(sinceMs: number): StoreError {
+  timeoutError(sinceMs: number): StoreError {
     const lostMs = this.#electedMs - 2 * this.#electionMs;
     if (sinceMs > lostMs && sinceMs < this.#electedMs) return new StoreError("TimeoutLeaderFail");
     return new StoreError(this.#isConnectedSince(sinceMs) ? "Timeout" : "TimeoutConnectionLost");
@@ -70,7 +70,7 @@ export class Leadership {
   }
 
   /** Resolves when `to` is the leader. Rejects with TimeoutLeaderTransfer after an election timeout, when Raft gives up. */
-  async reached(to: bigint, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async waitForLeader(to: bigint, { signal }: { readonly signal: AbortSignal }): Promise<void> {
     const deadlineMs = this.#clock.monotonicMs() + this.#electionMs;
     while (this.#core.status.leader !== to) {
       if (this.#clock.monotonicMs() >= deadlineMs) throw new StoreError("TimeoutLeaderTransfer");
@@ -94,7 +94,7 @@ export class Leadership {
     if (successor === undefined) return;
     this.#core.transferLeader(successor);
     // If the successor is slow or offline, the others hold a normal election.
-    await this.reached(successor, { signal: new AbortController().signal }).catch(() => undefined);
+    await this.waitForLeader(successor, { signal: new AbortController().signal }).catch(() => undefined);
   }
 
   /** Returns the active voter with the highest match index. */

@@ -18,7 +18,7 @@ import {
 } from "../raft/types.ts";
 import { type OpenedWal, Wal, type WalIdentity } from "../wal/wal.ts";
 import { ReadyLoop } from "./ready-loop.ts";
-import type { DrivenState } from "./ready-loop-options.ts";
+import type { ReplicaState } from "./ready-loop-options.ts";
 import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "./replica-limits.ts";
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 
@@ -34,7 +34,7 @@ const POLICY: RaftPolicy = {
   batchProposals: true,
 };
 
-export interface ReplicaOptions<State extends DrivenState> {
+export interface ReplicaOptions<State extends ReplicaState> {
   readonly disk: Disk;
   /** The WAL folder, created if missing. The caller must hold the data folder's lock. */
   readonly folder: string;
@@ -78,23 +78,23 @@ const createRaft: CreateCore = (start, options) => new RawNode(start, options);
  * Opens the WAL and starts a member. For a sole voter, waits until it is the leader and has applied its whole log. With
  * a full {@link StateMachine}, the result is a {@link Replica}. Close it before the backend. Throws WalError.
  */
-export async function openReplica<State extends DrivenState>(
+export async function openReplica<State extends ReplicaState>(
   options: ReplicaOptions<State>,
 ): Promise<ReadyLoop<State>> {
   const { logger, state } = options;
   const limits = { ...DEFAULT_REPLICA_LIMITS, ...options.limits };
-  const asked = { clusterId: options.clusterId, memberId: options.memberId };
+  const requested = { clusterId: options.clusterId, memberId: options.memberId };
   const after = { index: state.appliedIndex, term: state.appliedTerm };
   const { segmentBytes, keptEntries: entries, keptBytes: bytes } = limits;
   // Load some applied entries too, so that a slow follower needs no snapshot after this restart.
   const keep = { entries, bytes };
-  const opened = await Wal.open({ ...options, identity: asked, after, keep, segmentBytes });
+  const opened = await Wal.open({ ...options, identity: requested, after, keep, segmentBytes });
   const { wal, identity } = opened;
   options.onLogId?.(opened.logId, identity);
-  noteIdentity(logger, { asked, identity });
+  warnIfIdentityDiffers(logger, { requested, identity });
   let transport: PeerTransport | undefined;
   try {
-    const start = await begin(options, opened);
+    const start = await bootstrapLog(options, opened);
     const createCore = options.createCore ?? createRaft;
     const core = createCore(
       { ...start, id: identity.memberId, confState: state.confState, applied: after.index },
@@ -120,7 +120,7 @@ export async function openReplica<State extends DrivenState>(
       later: options.later ?? systemLater,
       onMembers: options.onMembers ?? (() => undefined),
     });
-    if (isSoleVoter(options, identity)) await serving(loop);
+    if (isSoleVoter(options, identity)) await waitUntilServing(loop);
     return loop;
   } catch (error) {
     await transport?.close();
@@ -130,7 +130,7 @@ export async function openReplica<State extends DrivenState>(
 }
 
 /** Seeds a new log with the bootstrap entries, as if they were committed in term 1 (etcd raft Bootstrap). */
-async function begin<State extends DrivenState>(
+async function bootstrapLog<State extends ReplicaState>(
   options: ReplicaOptions<State>,
   opened: OpenedWal,
 ): Promise<Pick<OpenedWal, "hardState" | "entries" | "compacted">> {
@@ -138,7 +138,7 @@ async function begin<State extends DrivenState>(
   const { wal, identity, hardState, entries, compacted } = opened;
   const isNew = hardState.term === 0 && entries.length === 0 && state.appliedIndex === 0;
   // A WAL that was created for another cluster gets no bootstrap entries, and rejoins that cluster.
-  if (!isNew && options.force !== undefined) return forced(options, opened, options.force);
+  if (!isNew && options.force !== undefined) return forceNewCluster(options, opened, options.force);
   if (!isNew || firstEntries.length === 0 || identity.clusterId !== clusterId) {
     return { hardState, entries, compacted };
   }
@@ -151,7 +151,7 @@ async function begin<State extends DrivenState>(
  * Treats the whole log as committed, because the lost members may have committed its tail (etcd discards it). The
  * changes get a new term, so that a returning member can't have a different entry with the same index and term.
  */
-async function forced<State extends DrivenState>(
+async function forceNewCluster<State extends ReplicaState>(
   { state, logger }: ReplicaOptions<State>,
   { wal, identity, hardState, entries, compacted }: OpenedWal,
   force: NonNullable<ReplicaOptions<State>["force"]>,
@@ -162,21 +162,21 @@ async function forced<State extends DrivenState>(
   const term = hardState.term + 1;
   const next = Math.max(state.appliedIndex, entries.at(-1)?.index ?? 0) + 1;
   const added = changes.map((data, i): Entry => ({ kind: "confChange", term, index: next + i, data }));
-  const alone = { term, vote: NONE, commit: next + added.length - 1 };
+  const forcedState = { term, vote: NONE, commit: next + added.length - 1 };
   logger.warn(
     { member: idText(identity.memberId), changes: added.length, known: hardState.commit, taken: next - 1 },
     "forced a new cluster of this member alone",
   );
-  await wal.append({ hardState: alone, entries: added });
-  return { hardState: alone, entries: [...entries, ...added], compacted };
+  await wal.append({ hardState: forcedState, entries: added });
+  return { hardState: forcedState, entries: [...entries, ...added], compacted };
 }
 
-function snapshotMeta(state: DrivenState): SnapshotMeta | undefined {
+function snapshotMeta(state: ReplicaState): SnapshotMeta | undefined {
   const { appliedIndex: index, appliedTerm: term, confState } = state;
   return index === 0 ? undefined : { index, term, confState };
 }
 
-function isSoleVoter<State extends DrivenState>(
+function isSoleVoter<State extends ReplicaState>(
   { state, firstEntries }: ReplicaOptions<State>,
   { memberId }: WalIdentity,
 ): boolean {
@@ -185,7 +185,7 @@ function isSoleVoter<State extends DrivenState>(
 }
 
 /** A read index waits for the new leader's no-op entry, and so for the whole log. Retries because replay can be slow. */
-async function serving(loop: ReadyLoop<DrivenState>): Promise<void> {
+async function waitUntilServing(loop: ReadyLoop<ReplicaState>): Promise<void> {
   const { signal } = new AbortController();
   for (;;) {
     try {
@@ -198,16 +198,16 @@ async function serving(loop: ReadyLoop<DrivenState>): Promise<void> {
   }
 }
 
-function noteIdentity(
+function warnIfIdentityDiffers(
   logger: Logger,
-  { asked, identity }: { readonly asked: WalIdentity; readonly identity: WalIdentity },
+  { requested, identity }: { readonly requested: WalIdentity; readonly identity: WalIdentity },
 ): void {
-  if (asked.memberId === 0n) return;
-  if (asked.clusterId === identity.clusterId && asked.memberId === identity.memberId) return;
+  if (requested.memberId === 0n) return;
+  if (requested.clusterId === identity.clusterId && requested.memberId === identity.memberId) return;
   logger.warn(
     {
-      askedCluster: idText(asked.clusterId),
-      askedMember: idText(asked.memberId),
+      askedCluster: idText(requested.clusterId),
+      askedMember: idText(requested.memberId),
       cluster: idText(identity.clusterId),
       member: idText(identity.memberId),
     },

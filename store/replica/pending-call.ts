@@ -1,11 +1,11 @@
-import { type CancelListener, Cancellation, type Waits } from "./cancellation.ts";
+import { type CancelListener, type Cancellable, Cancellation } from "./cancellation.ts";
 
 /** A request that waits for a result until its deadline or cancellation. Only the first settlement counts. */
 export class PendingCall<T> implements CancelListener {
   readonly promise: Promise<T>;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
-  readonly #caller: Waits;
+  readonly #caller: Cancellable;
   readonly #onAbort: (() => void) | undefined;
   #resolve: ((value: T) => void) | undefined;
   #reject: ((reason: unknown) => void) | undefined;
@@ -13,7 +13,7 @@ export class PendingCall<T> implements CancelListener {
   /** `onAbort` runs when the caller cancels, so that the owner can drop the call. */
   constructor(options: {
     readonly deadlineMs: number;
-    readonly caller: Waits;
+    readonly caller: Cancellable;
     readonly onAbort?: () => void;
   }) {
     // V8 inlines this form, but not Promise.withResolvers().

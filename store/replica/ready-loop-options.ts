@@ -8,12 +8,12 @@ import type { ReplicaLimits } from "./replica-limits.ts";
 import type { SnapshotStore } from "./snapshot-exchange.ts";
 
 /** The part of the state machine that the loop uses. */
-export type DrivenState = Pick<
+export type ReplicaState = Pick<
   StateMachine,
   "appliedIndex" | "appliedTerm" | "flushedIndex" | "confState" | "apply" | "compactStep" | "flush"
 >;
 
-export interface ReadyLoopOptions<State extends DrivenState> {
+export interface ReadyLoopOptions<State extends ReplicaState> {
   readonly core: RaftCore;
   readonly wal: Pick<Wal, "append" | "cut" | "reset" | "close">;
   readonly state: State;

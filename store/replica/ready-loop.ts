@@ -7,14 +7,14 @@ import type { Message, SnapshotMessage } from "../raft/message.ts";
 import type { ProgressView } from "../raft/progress.ts";
 import type { RaftCore, RaftStatus, SoftState, Write } from "../raft/types.ts";
 import { ApplyQueue } from "./apply-queue.ts";
-import { CompactionSteps } from "./compaction-steps.ts";
+import { CompactionScheduler } from "./compaction-steps.ts";
 import { Flusher } from "./flusher.ts";
 import { Leadership } from "./leadership.ts";
 import { LoopDelay } from "./loop-delay.ts";
-import type { DrivenState, ReadyLoopOptions } from "./ready-loop-options.ts";
+import type { ReadyLoopOptions, ReplicaState } from "./ready-loop-options.ts";
 import type { ProposeOptions, Replica } from "./replica.ts";
 import { createRequestIds } from "./request-id.ts";
-import { Rounds } from "./rounds.ts";
+import { ReadyDispatcher } from "./rounds.ts";
 import { Shutdown } from "./shutdown.ts";
 import { SnapshotExchange } from "./snapshot-exchange.ts";
 import { Ticker } from "./ticker.ts";
@@ -26,7 +26,7 @@ import { WalWriter } from "./wal-writer.ts";
  * write, and the next batch accumulates while it runs. Committed entries are applied in time slices, which resolves
  * their requests.
  */
-export class ReadyLoop<State extends DrivenState>
+export class ReadyLoop<State extends ReplicaState>
   implements Omit<Replica, "state">, PeerHandler, AsyncDisposable
 {
   readonly clusterId: bigint;
@@ -38,16 +38,16 @@ export class ReadyLoop<State extends DrivenState>
   readonly #options: ReadyLoopOptions<State>;
   readonly #core: RaftCore;
   readonly #writer: WalWriter;
-  readonly #rounds: Rounds;
+  readonly #dispatcher: ReadyDispatcher;
   readonly #ticker: Ticker;
   readonly #flusher: Flusher;
   readonly #snapshots: SnapshotExchange;
   readonly #leadership: Leadership;
   readonly #calls: WaitingCalls;
-  readonly #toApply: ApplyQueue;
-  readonly #compaction: CompactionSteps;
+  readonly #applyQueue: ApplyQueue;
+  readonly #compaction: CompactionScheduler;
   readonly #shutdown: Shutdown;
-  #turnIsDue = false;
+  #isScheduled = false;
   #membersChanged = false;
 
   constructor(options: ReadyLoopOptions<State>) {
@@ -69,7 +69,7 @@ export class ReadyLoop<State extends DrivenState>
       isFlushBehind: () => this.#flusher.isBehind,
       onCall: () => this.#schedule(),
     });
-    this.#toApply = new ApplyQueue({
+    this.#applyQueue = new ApplyQueue({
       state,
       clock,
       applyMs: limits.applyMs,
@@ -79,22 +79,22 @@ export class ReadyLoop<State extends DrivenState>
       },
       onApplied: (applied) => this.#calls.settle(applied),
     });
-    this.#compaction = new CompactionSteps(() => state.compactStep(), {
+    this.#compaction = new CompactionScheduler(() => state.compactStep(), {
       clock,
-      onRested: () => this.#schedule(),
+      onWake: () => this.#schedule(),
     });
     const onError = (error: unknown) => this.#shutdown.fail(error);
     this.#flusher = new Flusher({ state, core, wal, limits, onError });
     this.#writer = new WalWriter({
       wal,
       batchBytes: limits.writeBytes,
-      mayInstall: () => this.#toApply.isEmpty,
+      canInstall: () => this.#applyQueue.isEmpty,
       install: async (snapshot, hardState) => {
         const install = () => this.#snapshots.install(snapshot, hardState);
-        await this.#compaction.holding(() => this.#flusher.holding(install));
+        await this.#compaction.whilePaused(() => this.#flusher.whilePaused(install));
         options.onMembers();
       },
-      onPersisted: (writes) => this.#turn(writes),
+      onPersisted: (writes) => this.#runIteration(writes),
       onError,
     });
     this.#snapshots = new SnapshotExchange({
@@ -108,14 +108,14 @@ export class ReadyLoop<State extends DrivenState>
         this.#schedule();
       },
     });
-    this.#rounds = new Rounds({
+    this.#dispatcher = new ReadyDispatcher({
       core,
       writer: this.#writer,
       transport: options.transport,
       onSnapshotToSend: (message) => this.#snapshots.send(message),
-      onCommitted: (entries) => this.#toApply.add(entries),
-      onReadState: (state) => this.#calls.readAnswered(state),
-      onSoftState: (state) => this.#noteSoftState(state),
+      onCommitted: (entries) => this.#applyQueue.add(entries),
+      onReadState: (state) => this.#calls.handleReadState(state),
+      onSoftState: (state) => this.#handleSoftState(state),
     });
     this.#ticker = new Ticker({
       ...options,
@@ -127,7 +127,7 @@ export class ReadyLoop<State extends DrivenState>
     this.#shutdown = new Shutdown(
       {
         calls: this.#calls,
-        toApply: this.#toApply,
+        applyQueue: this.#applyQueue,
         compaction: this.#compaction,
         leadership: this.#leadership,
         ticker: this.#ticker,
@@ -185,11 +185,11 @@ export class ReadyLoop<State extends DrivenState>
   transferLeader(to: bigint, { signal }: { readonly signal: AbortSignal }): Promise<void> {
     this.#core.transferLeader(to);
     this.#schedule();
-    return this.#leadership.reached(to, { signal });
+    return this.#leadership.waitForLeader(to, { signal });
   }
 
   receive(message: Message): void {
-    if (this.#shutdown.isOver) return;
+    if (this.#shutdown.isStopped) return;
     this.#core.step(message);
     this.#schedule();
   }
@@ -222,25 +222,25 @@ export class ReadyLoop<State extends DrivenState>
 
   /** Schedules an iteration after the pending I/O callbacks, so that their proposals share one write. */
   #schedule(): void {
-    if (this.#turnIsDue) return;
-    this.#turnIsDue = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#options.later(() => {
-      this.#turnIsDue = false;
-      this.#turn();
+      this.#isScheduled = false;
+      this.#runIteration();
     });
   }
 
-  #turn(persisted: readonly Write[] = []): void {
-    if (this.#shutdown.isOver) return;
+  #runIteration(persisted: readonly Write[] = []): void {
+    if (this.#shutdown.isStopped) return;
     try {
-      this.#calls.give();
-      this.#rounds.run(persisted);
+      this.#calls.submit();
+      this.#dispatcher.run(persisted);
       this.#calls.appliedTo(this.#core.status.applied);
       // Applying overlaps with the WAL write that was just started.
       this.#apply();
       this.#compact();
       this.#flusher.flushIfDue(this.#options.clock.monotonicMs());
-      const isIdle = this.#writer.isIdle && this.#calls.isEmpty && this.#toApply.isEmpty;
+      const isIdle = this.#writer.isIdle && this.#calls.isEmpty && this.#applyQueue.isEmpty;
       if (isIdle) this.#shutdown.idle();
     } catch (error) {
       this.#shutdown.fail(error);
@@ -249,18 +249,18 @@ export class ReadyLoop<State extends DrivenState>
 
   /** Applies for about {@link ReplicaLimits.applyMs}, and leaves the rest for the next iteration. */
   #apply(): void {
-    if (this.#toApply.isEmpty) return;
+    if (this.#applyQueue.isEmpty) return;
     const startMs = this.#options.clock.monotonicMs();
-    const bytes = this.#toApply.applySome();
+    const bytes = this.#applyQueue.applySlice();
     this.#core.applied(this.state.appliedIndex);
     this.#calls.appliedTo(this.state.appliedIndex);
     this.#flusher.changed(bytes, startMs);
     this.#compaction.applied();
     this.#schedule();
-    if (this.#membersChanged) this.#noteMembers();
+    if (this.#membersChanged) this.#handleMembersChanged();
   }
 
-  #noteMembers(): void {
+  #handleMembersChanged(): void {
     this.#membersChanged = false;
     this.#leadership.membersChanged();
     this.#options.onMembers();
@@ -279,7 +279,7 @@ export class ReadyLoop<State extends DrivenState>
     this.#schedule();
   }
 
-  #noteSoftState(softState: SoftState): void {
+  #handleSoftState(softState: SoftState): void {
     const { role, term, leader } = softState;
     this.#leadership.changed(softState);
     this.#calls.leaderChanged();

@@ -3,7 +3,7 @@ import type { Message, SnapshotMessage } from "../raft/message.ts";
 import type { Entry, RaftCore, ReadState, SoftState, Write } from "../raft/types.ts";
 import type { WalWriter } from "./wal-writer.ts";
 
-export interface RoundsOptions {
+export interface ReadyDispatcherOptions {
   readonly core: RaftCore;
   readonly writer: WalWriter;
   readonly transport: PeerTransport;
@@ -17,10 +17,10 @@ export interface RoundsOptions {
  * Routes the contents of each Ready (etcd-io/raft doc.go, AsyncStorageWrites). Messages are sent in parallel with the
  * WAL write. Votes and acknowledgements are sent after it.
  */
-export class Rounds {
-  readonly #options: RoundsOptions;
+export class ReadyDispatcher {
+  readonly #options: ReadyDispatcherOptions;
 
-  constructor(options: RoundsOptions) {
+  constructor(options: ReadyDispatcherOptions) {
     this.#options = options;
   }
 
@@ -29,7 +29,7 @@ export class Rounds {
     let done = persisted;
     do {
       for (const write of done) this.#persisted(write);
-      this.#take();
+      this.#drainReady();
       done = this.#options.writer.start();
     } while (done.length > 0);
   }
@@ -46,7 +46,7 @@ export class Rounds {
     core.persisted(write);
   }
 
-  #take(): void {
+  #drainReady(): void {
     const { core, writer, onCommitted, onReadState, onSoftState } = this.#options;
     for (let ready = core.ready(); ready !== undefined; ready = core.ready()) {
       if (ready.messages.length > 0) this.#send(ready.messages);

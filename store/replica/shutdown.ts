@@ -1,7 +1,7 @@
 import { StoreError } from "../proto/errors.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
-import type { CompactionSteps } from "./compaction-steps.ts";
+import type { CompactionScheduler } from "./compaction-steps.ts";
 import type { Flusher } from "./flusher.ts";
 import type { Leadership } from "./leadership.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";
@@ -12,10 +12,10 @@ import type { WalWriter } from "./wal-writer.ts";
 type Phase = "running" | "closing" | "closed" | "failed";
 
 /** The components of a ReadyLoop that need to be stopped. */
-export interface LoopParts {
+export interface LoopComponents {
   readonly calls: Pick<WaitingCalls, "stop" | "abort">;
-  readonly toApply: Pick<ApplyQueue, "abandon">;
-  readonly compaction: Pick<CompactionSteps, "rejectAll">;
+  readonly applyQueue: Pick<ApplyQueue, "abandon">;
+  readonly compaction: Pick<CompactionScheduler, "rejectAll">;
   readonly leadership: Pick<Leadership, "handOver">;
   readonly ticker: Pick<Ticker, "stop">;
   readonly snapshots: Pick<SnapshotExchange, "close">;
@@ -26,15 +26,15 @@ export interface LoopParts {
 
 /** The lifecycle of a ReadyLoop: a graceful close that drains accepted requests, or an immediate failure. */
 export class Shutdown {
-  readonly #parts: LoopParts;
+  readonly #components: LoopComponents;
   readonly #onFatal: (error: unknown) => void;
   #phase: Phase = "running";
   #failure: unknown;
   readonly #drained = Promise.withResolvers<void>();
   #closing: Promise<void> | undefined;
 
-  constructor(parts: LoopParts, options: { readonly onFatal: (error: unknown) => void }) {
-    this.#parts = parts;
+  constructor(components: LoopComponents, options: { readonly onFatal: (error: unknown) => void }) {
+    this.#components = components;
     this.#onFatal = options.onFatal;
   }
 
@@ -42,7 +42,7 @@ export class Shutdown {
     return this.#phase === "running";
   }
 
-  get isOver(): boolean {
+  get isStopped(): boolean {
     return this.#phase === "failed" || this.#phase === "closed";
   }
 
@@ -57,12 +57,12 @@ export class Shutdown {
   }
 
   fail(error: unknown): void {
-    if (this.isOver) return;
+    if (this.isStopped) return;
     this.#phase = "failed";
     this.#failure = error;
-    const { calls, toApply, compaction, ticker } = this.#parts;
+    const { calls, applyQueue, compaction, ticker } = this.#components;
     calls.abort();
-    toApply.abandon();
+    applyQueue.abandon();
     compaction.rejectAll(new StoreError("Stopped"));
     void ticker.stop();
     this.#drained.resolve();
@@ -76,7 +76,7 @@ export class Shutdown {
   }
 
   async #close(): Promise<void> {
-    const { calls, compaction, leadership, ticker, snapshots, flusher, writer, wal } = this.#parts;
+    const { calls, compaction, leadership, ticker, snapshots, flusher, writer, wal } = this.#components;
     if (this.#phase === "running") {
       this.#phase = "closing";
       calls.stop();

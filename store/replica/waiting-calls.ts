@@ -3,7 +3,7 @@ import type { Applied, ApplyOutcome } from "../apply/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { ConfChange } from "../raft/conf-change.ts";
 import { NONE, type ProposeOutcome, type RaftCore, type ReadState } from "../raft/types.ts";
-import { Cancellation, type Waits } from "./cancellation.ts";
+import { type Cancellable, Cancellation } from "./cancellation.ts";
 import type { Leadership } from "./leadership.ts";
 import type { ProposeOptions } from "./replica.ts";
 import type { ReplicaLimits } from "./replica-limits.ts";
@@ -44,31 +44,31 @@ export class WaitingCalls {
     return this.#propose(requestId, data, options);
   }
 
-  proposeConfChange(requestId: bigint, change: ConfChange, options: Waits): Promise<ApplyOutcome> {
+  proposeConfChange(requestId: bigint, change: ConfChange, options: Cancellable): Promise<ApplyOutcome> {
     return this.#propose(requestId, change, options);
   }
 
-  readIndex(caller: Waits): Promise<void> {
-    const refusal = this.#refusal(caller, this.#reads.size >= this.#options.limits.waitingReads);
-    if (refusal !== undefined) return Promise.reject(refusal);
+  readIndex(caller: Cancellable): Promise<void> {
+    const error = this.#admissionError(caller, this.#reads.size >= this.#options.limits.waitingReads);
+    if (error !== undefined) return Promise.reject(error);
     const { clock, limits, onCall } = this.#options;
     onCall();
     return this.#reads.add({ deadlineMs: clock.monotonicMs() + limits.requestTimeoutMs, caller });
   }
 
   /** Passes unsent proposals and the next read batch to the Raft core. */
-  give(): void {
+  submit(): void {
     const { core, clock } = this.#options;
-    this.#proposals.sendAgain();
-    this.#reads.ask((context) => core.readIndex(context), clock.monotonicMs());
+    this.#proposals.sendUnsent();
+    this.#reads.requestIndex((context) => core.readIndex(context), clock.monotonicMs());
   }
 
   settle({ requestId, outcome }: Applied): void {
     this.#proposals.settle(requestId, outcome);
   }
 
-  readAnswered(state: ReadState): void {
-    this.#reads.answered(state);
+  handleReadState(state: ReadState): void {
+    this.#reads.handleReadState(state);
   }
 
   appliedTo(index: number): void {
@@ -77,23 +77,23 @@ export class WaitingCalls {
 
   /** Retries the in-flight read, which the old leader may never answer. */
   leaderChanged(): void {
-    this.#reads.askAgain();
-    if (this.#isStopped) this.#endHopeless();
+    this.#reads.retry();
+    if (this.#isStopped) this.#abortIfLeaderless();
   }
 
   /** Expires overdue requests, and retries a read that may have been lost. */
   tick(nowMs: number): void {
     const { leadership, limits } = this.#options;
-    this.#proposals.expire(nowMs, (sinceMs) => leadership.timeoutSince(sinceMs));
+    this.#proposals.expire(nowMs, (sinceMs) => leadership.timeoutError(sinceMs));
     this.#reads.expire(nowMs);
-    this.#reads.askAgain(nowMs - limits.readRetryMs);
+    this.#reads.retry(nowMs - limits.readRetryMs);
   }
 
   /** Rejects new requests and unsent proposals. The rest may finish, as long as there is a leader. */
   stop(): void {
     this.#isStopped = true;
     this.#proposals.rejectUnsent(new StoreError("Stopped"));
-    this.#endHopeless();
+    this.#abortIfLeaderless();
   }
 
   /** Rejects all requests with Stopped. */
@@ -105,7 +105,7 @@ export class WaitingCalls {
   }
 
   /** During shutdown, don't wait for deadlines if there is no leader. Proposals already sent may still commit. */
-  #endHopeless(): void {
+  #abortIfLeaderless(): void {
     if (this.#options.core.status.leader === NONE) this.abort();
   }
 
@@ -116,8 +116,8 @@ export class WaitingCalls {
   ): Promise<ApplyOutcome> {
     const { limits, clock, onCall } = this.#options;
     const isFull = this.#proposals.size >= limits.waitingProposals || this.#isOverloaded();
-    const refusal = this.#refusal(caller, isFull);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const error = this.#admissionError(caller, isFull);
+    if (error !== undefined) return Promise.reject(error);
     onCall();
     const nowMs = clock.monotonicMs();
     return this.#proposals.add(requestId, {
@@ -137,7 +137,7 @@ export class WaitingCalls {
     return proposal instanceof Uint8Array ? core.propose(proposal) : core.proposeConfChange(proposal);
   }
 
-  #refusal(caller: Waits, isFull: boolean): unknown {
+  #admissionError(caller: Cancellable, isFull: boolean): unknown {
     if (this.#isStopped) return new StoreError("Stopped");
     return Cancellation.reasonOf(caller) ?? (isFull ? new StoreError("TooManyRequests") : undefined);
   }

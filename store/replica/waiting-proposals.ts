@@ -2,7 +2,7 @@ import { invariant } from "../../base/invariant.ts";
 import type { ApplyOutcome } from "../apply/types.ts";
 import { StoreError } from "../proto/errors.ts";
 import type { ProposeOutcome } from "../raft/types.ts";
-import type { Waits } from "./cancellation.ts";
+import type { Cancellable } from "./cancellation.ts";
 import { PendingCall } from "./pending-call.ts";
 
 /** "notLeader": this member isn't the leader in the proposal's `leaderTerm`. */
@@ -40,7 +40,7 @@ export class WaitingProposals {
       readonly send: () => SendOutcome;
       readonly nowMs: number;
       readonly deadlineMs: number;
-      readonly caller: Waits;
+      readonly caller: Cancellable;
     },
   ): Promise<ApplyOutcome> {
     if (--this.#addsUntilRenewal === 0) this.#renewMap();
@@ -48,7 +48,7 @@ export class WaitingProposals {
     const call = new PendingCall<ApplyOutcome>({
       deadlineMs,
       caller,
-      onAbort: () => this.#forget(requestId),
+      onAbort: () => this.#remove(requestId),
     });
     const waiting = { requestId, call, sinceMs: options.nowMs, send: options.send };
     const { size } = this.#calls;
@@ -59,7 +59,7 @@ export class WaitingProposals {
     return call.promise;
   }
 
-  sendAgain(): void {
+  sendUnsent(): void {
     if (this.#unsent === 0) return;
     for (const waiting of this.#calls.values()) {
       if (waiting.send !== undefined && !this.#send(waiting)) return;
@@ -68,25 +68,25 @@ export class WaitingProposals {
 
   /** Resolves the request, if it is still waiting on this member. */
   settle(requestId: bigint, outcome: ApplyOutcome): void {
-    this.#forget(requestId)?.resolve(outcome);
+    this.#remove(requestId)?.resolve(outcome);
   }
 
   /** Rejects overdue proposals with the error for their start time. Their entries may still be applied. */
   expire(nowMs: number, errorFor: (sinceMs: number) => StoreError): void {
     for (const { requestId, call, sinceMs } of this.#calls.values()) {
       if (call.deadlineMs > nowMs) return;
-      this.#forget(requestId)?.reject(errorFor(sinceMs));
+      this.#remove(requestId)?.reject(errorFor(sinceMs));
     }
   }
 
   rejectUnsent(error: StoreError): void {
     for (const { requestId, send } of this.#calls.values()) {
-      if (send !== undefined) this.#forget(requestId)?.reject(error);
+      if (send !== undefined) this.#remove(requestId)?.reject(error);
     }
   }
 
   rejectAll(error: StoreError): void {
-    for (const { requestId } of [...this.#calls.values()]) this.#forget(requestId)?.reject(error);
+    for (const { requestId } of [...this.#calls.values()]) this.#remove(requestId)?.reject(error);
   }
 
   /**
@@ -105,13 +105,13 @@ export class WaitingProposals {
     if (outcome === "noLeader" || outcome === "transferring") return false;
     waiting.send = undefined;
     this.#unsent -= 1;
-    if (outcome === "tooManyUncommitted") this.#forget(requestId)?.reject(new StoreError("TooManyRequests"));
-    else if (outcome === "notLeader") this.#forget(requestId)?.reject(new StoreError("NotLeader"));
-    else if (outcome === "removed") this.#forget(requestId)?.reject(new StoreError("Stopped"));
+    if (outcome === "tooManyUncommitted") this.#remove(requestId)?.reject(new StoreError("TooManyRequests"));
+    else if (outcome === "notLeader") this.#remove(requestId)?.reject(new StoreError("NotLeader"));
+    else if (outcome === "removed") this.#remove(requestId)?.reject(new StoreError("Stopped"));
     return true;
   }
 
-  #forget(requestId: bigint): PendingCall<ApplyOutcome> | undefined {
+  #remove(requestId: bigint): PendingCall<ApplyOutcome> | undefined {
     const key = keyOf(requestId);
     const waiting = this.#calls.get(key);
     // Keys are truncated ids, so another member's entry can collide.

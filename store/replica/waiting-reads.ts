@@ -1,12 +1,12 @@
 import { StoreError } from "../proto/errors.ts";
 import type { ReadState } from "../raft/types.ts";
-import type { Waits } from "./cancellation.ts";
+import type { Cancellable } from "./cancellation.ts";
 import { PendingCall } from "./pending-call.ts";
 
 type Readers = Set<PendingCall<void>>;
 
 /** RaftCore.readIndex. */
-type Ask = (context: bigint) => "accepted" | "noLeader" | "tooMany";
+type RequestReadIndex = (context: bigint) => "accepted" | "noLeader" | "tooMany";
 
 /**
  * Batches linearizable reads, with one ReadIndex request in flight at a time. New readers join the next batch, because
@@ -15,8 +15,8 @@ type Ask = (context: bigint) => "accepted" | "noLeader" | "tooMany";
  */
 export class WaitingReads {
   readonly #nextContext: () => bigint;
-  #gathering: Readers = new Set();
-  #asked: { readonly context: bigint; readonly askedMs: number; readonly readers: Readers } | undefined;
+  #queued: Readers = new Set();
+  #inflight: { readonly context: bigint; readonly sentMs: number; readonly readers: Readers } | undefined;
   /** Batches that are waiting for their read index to be applied. */
   #indexed: { readonly index: number; readonly readers: Readers }[] = [];
 
@@ -26,43 +26,43 @@ export class WaitingReads {
   }
 
   get size(): number {
-    let size = this.#gathering.size + (this.#asked?.readers.size ?? 0);
+    let size = this.#queued.size + (this.#inflight?.readers.size ?? 0);
     for (const { readers } of this.#indexed) size += readers.size;
     return size;
   }
 
-  add({ deadlineMs, caller }: { readonly deadlineMs: number; readonly caller: Waits }): Promise<void> {
+  add({ deadlineMs, caller }: { readonly deadlineMs: number; readonly caller: Cancellable }): Promise<void> {
     const call: PendingCall<void> = new PendingCall({
       deadlineMs,
       caller,
-      onAbort: () => this.#forget(call),
+      onAbort: () => this.#remove(call),
     });
-    this.#gathering.add(call);
+    this.#queued.add(call);
     return call.promise;
   }
 
   /** Requests an index for the next batch, unless a request is in flight. If Raft declines, the batch stays queued. */
-  ask(ask: Ask, nowMs: number): void {
-    if (this.#asked !== undefined || this.#gathering.size === 0) return;
+  requestIndex(requestIndex: RequestReadIndex, nowMs: number): void {
+    if (this.#inflight !== undefined || this.#queued.size === 0) return;
     const context = this.#nextContext();
-    if (ask(context) !== "accepted") return;
-    this.#asked = { context, askedMs: nowMs, readers: this.#gathering };
-    this.#gathering = new Set();
+    if (requestIndex(context) !== "accepted") return;
+    this.#inflight = { context, sentMs: nowMs, readers: this.#queued };
+    this.#queued = new Set();
   }
 
-  answered(state: ReadState): void {
-    if (this.#asked?.context !== state.context) return;
-    this.#indexed.push({ index: state.index, readers: this.#asked.readers });
-    this.#asked = undefined;
+  handleReadState(state: ReadState): void {
+    if (this.#inflight?.context !== state.context) return;
+    this.#indexed.push({ index: state.index, readers: this.#inflight.readers });
+    this.#inflight = undefined;
   }
 
   /** Requeues the in-flight batch if it was sent before `beforeMs`, or unconditionally by default. */
-  askAgain(beforeMs = Number.POSITIVE_INFINITY): void {
-    if (this.#asked === undefined || this.#asked.askedMs >= beforeMs) return;
-    const { readers } = this.#asked;
-    for (const reader of this.#gathering) readers.add(reader);
-    this.#gathering = readers;
-    this.#asked = undefined;
+  retry(beforeMs = Number.POSITIVE_INFINITY): void {
+    if (this.#inflight === undefined || this.#inflight.sentMs >= beforeMs) return;
+    const { readers } = this.#inflight;
+    for (const reader of this.#queued) readers.add(reader);
+    this.#queued = readers;
+    this.#inflight = undefined;
   }
 
   /** Resolves the readers whose read index is at most `index`. */
@@ -87,19 +87,19 @@ export class WaitingReads {
 
   rejectAll(error: StoreError): void {
     const batches = this.#batches();
-    this.#gathering = new Set();
-    this.#asked = undefined;
+    this.#queued = new Set();
+    this.#inflight = undefined;
     this.#indexed = [];
     for (const readers of batches) for (const reader of readers) reader.reject(error);
   }
 
   /** Searches all batches, because a retry merges them. */
-  #forget(call: PendingCall<void>): void {
+  #remove(call: PendingCall<void>): void {
     for (const readers of this.#batches()) readers.delete(call);
   }
 
   #batches(): readonly Readers[] {
-    const asked = this.#asked === undefined ? [] : [this.#asked.readers];
-    return [this.#gathering, ...asked, ...this.#indexed.map((batch) => batch.readers)];
+    const asked = this.#inflight === undefined ? [] : [this.#inflight.readers];
+    return [this.#queued, ...asked, ...this.#indexed.map((batch) => batch.readers)];
   }
 }

@@ -7,7 +7,7 @@ export interface WalWriterOptions {
   /** A batch accepts writes until it has this many payload bytes. */
   readonly batchBytes: number;
   /** Returning false delays a snapshot and all later writes, such as while entries are still being applied. */
-  readonly mayInstall: () => boolean;
+  readonly canInstall: () => boolean;
   /** Replaces the log and the state with a received snapshot. Resolves when both are durable. */
   readonly install: (snapshot: SnapshotMeta, hardState: HardState) => Promise<void>;
   readonly onPersisted: (writes: readonly Write[]) => void;
@@ -25,7 +25,7 @@ export class WalWriter {
   #writing: Promise<void> | undefined;
   #isStopped = false;
   /** Hard state from writes that needed no sync. It is persisted with the next append. */
-  #heldHardState: HardState | undefined;
+  #deferredHardState: HardState | undefined;
 
   constructor(options: WalWriterOptions) {
     this.#options = options;
@@ -47,13 +47,13 @@ export class WalWriter {
     const first = this.#queue[0];
     if (this.#isStopped || this.#writing !== undefined || first === undefined) return [];
     if (first.snapshot !== undefined) {
-      if (this.#options.mayInstall()) this.#begin(this.#install(first, first.snapshot), [first]);
+      if (this.#options.canInstall()) this.#begin(this.#install(first, first.snapshot), [first]);
       return [];
     }
     const { writes, entries, mustSync } = this.#takeBatch();
     if (!mustSync) return writes;
-    const hardState = this.#heldHardState;
-    this.#heldHardState = undefined;
+    const hardState = this.#deferredHardState;
+    this.#deferredHardState = undefined;
     this.#begin(this.#options.wal.append({ hardState, entries }), writes);
     return [];
   }
@@ -80,8 +80,8 @@ export class WalWriter {
   /** Installs the snapshot, then appends the entries that follow it. */
   async #install(write: Write, snapshot: SnapshotMeta): Promise<void> {
     this.#queue.shift();
-    const hardState = write.hardState ?? this.#heldHardState;
-    this.#heldHardState = undefined;
+    const hardState = write.hardState ?? this.#deferredHardState;
+    this.#deferredHardState = undefined;
     invariant(hardState !== undefined, "a snapshot moves the commit, and with it the hard state");
     await this.#options.install(snapshot, hardState);
     if (write.entries.length > 0) {
@@ -106,7 +106,7 @@ export class WalWriter {
       if (first !== undefined && last !== undefined && first.index !== last.index + 1) break;
       if (bytes >= this.#options.batchBytes) break;
       this.#queue.shift();
-      this.#heldHardState = write.hardState ?? this.#heldHardState;
+      this.#deferredHardState = write.hardState ?? this.#deferredHardState;
       mustSync ||= write.mustSync;
       writes.push(write);
       for (const entry of write.entries) {

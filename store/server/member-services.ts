@@ -116,7 +116,7 @@ export class MemberServices implements AsyncDisposable {
       ...(options.onProposalFailed && { onFailure: options.onProposalFailed }),
     });
     this.#catchUp = new StepPump({ slicer, onError: options.onFatal, step: () => watchHub.catchUpStep() });
-    watchHub.onBehind(() => this.#catchUp.kick());
+    watchHub.onUnsynced(() => this.#catchUp.kick());
     this.calls = options.calls ?? new PeerCalls();
     const timeoutMs = options.requestTimeoutMs;
     const callLeader = createCallLeader({ ...options, replica, handle: this.calls.handle, timeoutMs });

@@ -11,10 +11,10 @@ const KV_TAG = 0x12;
 const PREV_KV_TAG = 0x1a;
 
 /** Events encoded between yields: a few milliseconds. */
-const EVENTS_A_STEP = 500;
+const EVENTS_PER_STEP = 500;
 
 /** The options that affect a watcher's events. Watchers with equal options share the encoded events. */
-export type Wanted = Pick<WatchSpec, "prevKv" | "noPut" | "noDelete">;
+export type EventOptions = Pick<WatchSpec, "prevKv" | "noPut" | "noDelete">;
 
 /** Lazily marshals a change as `mvccpb.Event`, and caches the result. */
 export class EncodedChange {
@@ -59,19 +59,21 @@ export class TargetEvents {
   }
 
   /** Returns undefined if the watcher's filters exclude every event. */
-  *batch(revision: number, wanted: Wanted): Generator<undefined, EventBatch | undefined> {
-    const wish = (wanted.prevKv ? 1 : 0) | (wanted.noPut ? 2 : 0) | (wanted.noDelete ? 4 : 0);
-    if (!this.#batches.has(wish)) this.#batches.set(wish, yield* this.#makeBatch(revision, wanted));
-    return this.#batches.get(wish);
+  *batch(revision: number, eventOptions: EventOptions): Generator<undefined, EventBatch | undefined> {
+    const cacheKey =
+      (eventOptions.prevKv ? 1 : 0) | (eventOptions.noPut ? 2 : 0) | (eventOptions.noDelete ? 4 : 0);
+    if (!this.#batches.has(cacheKey))
+      this.#batches.set(cacheKey, yield* this.#makeBatch(revision, eventOptions));
+    return this.#batches.get(cacheKey);
   }
 
   *#makeBatch(
     revision: number,
-    { prevKv, noPut, noDelete }: Wanted,
+    { prevKv, noPut, noDelete }: EventOptions,
   ): Generator<undefined, EventBatch | undefined> {
     const events: Buffer[] = [];
     for (const [i, change] of this.#changes.entries()) {
-      if (i > 0 && i % EVENTS_A_STEP === 0) yield;
+      if (i > 0 && i % EVENTS_PER_STEP === 0) yield;
       const isWanted = !(change.change.kind === "delete" ? noDelete : noPut);
       if (isWanted) events.push(change.event(prevKv));
     }

@@ -2,17 +2,25 @@ import { invariant } from "../../base/invariant.ts";
 import type { Change } from "../mvcc/types.ts";
 import { EncodedChange, TargetEvents } from "./event-encoding.ts";
 import { HubWatcher, type WatcherHost } from "./hub-watcher.ts";
-import { type Target, TargetSet } from "./target-set.ts";
-import type { EventBatch, History, Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "./types.ts";
+import { type Target, WatcherGroup } from "./target-set.ts";
+import type {
+  EventBatch,
+  History,
+  Watcher,
+  WatchHub,
+  WatchOutput,
+  WatchSpec,
+  WatchSubscriber,
+} from "./types.ts";
 
 /** The history read per catch-up step: a few milliseconds. A larger revision is still read whole. */
 const STEP_LIMITS = { changesMax: 500, bytesMax: 1024 * 1024 };
 /** Watchers served per catch-up step, whose cost is at most this times the number of changes read. */
 const STEP_WATCHERS_MAX = 250;
 /** Watchers notified or moved between yields: a few milliseconds. */
-const WATCHERS_A_STEP = 500;
+const WATCHERS_PER_STEP = 500;
 /** Changes matched between yields: a few milliseconds. */
-const CHANGES_A_STEP = 500;
+const CHANGES_PER_STEP = 500;
 /** A shared generator that does nothing, to avoid an allocation. */
 export const NO_STEPS = (function* (): Generator<undefined, void> {
   yield* [];
@@ -27,24 +35,24 @@ export const NO_STEPS = (function* (): Generator<undefined, void> {
  */
 export class MvccWatchHub implements WatchHub {
   readonly #history: History;
-  readonly #synced = new TargetSet<HubWatcher>();
+  readonly #synced = new WatcherGroup<HubWatcher>();
   /** A round-robin queue. */
   readonly #unsynced = new Set<HubWatcher>();
   readonly #slow = new Set<HubWatcher>();
   /** The last revision passed to notify(). A gap would silently lose events for all synced watchers. */
   #notifiedRevision: number;
   /** Whether that revision is still being delivered. */
-  #isTelling = false;
+  #isNotifying = false;
   #catchingUp: Generator<undefined, void> | undefined;
   /** Set during a snapshot install, when no watcher is synced or catches up. */
   #isSuspended = false;
-  #onBehind: () => void = () => undefined;
+  #onUnsynced: () => void = () => undefined;
   readonly #host: WatcherHost = {
     revision: () => this.#history.revision,
-    isSynced: (watcher) => !this.#isTelling && this.#synced.has(watcher),
-    isInStep: (watcher) => this.#synced.has(watcher),
+    isSynced: (watcher) => !this.#isNotifying && this.#synced.has(watcher),
+    isInSyncedGroup: (watcher) => this.#synced.has(watcher),
     resume: (watcher) => {
-      if (this.#slow.delete(watcher)) this.#place(watcher);
+      if (this.#slow.delete(watcher)) this.#assignGroup(watcher);
     },
     end: (watcher) => this.#end(watcher),
   };
@@ -58,9 +66,9 @@ export class MvccWatchHub implements WatchHub {
     return { synced: this.#synced.size, unsynced: this.#unsynced.size, slow: this.#slow.size };
   }
 
-  watch(spec: WatchSpec, outlet: WatchOutlet): Watcher {
-    const watcher = new HubWatcher(spec, outlet, this.#host);
-    this.#place(watcher);
+  watch(spec: WatchSpec, subscriber: WatchSubscriber): Watcher {
+    const watcher = new HubWatcher(spec, subscriber, this.#host);
+    this.#assignGroup(watcher);
     return watcher;
   }
 
@@ -74,28 +82,28 @@ export class MvccWatchHub implements WatchHub {
     const isNext = revision === this.#notifiedRevision + 1 && revision === this.#history.revision;
     if (!isNext) invariant(false, `revision ${revision} follows ${this.#notifiedRevision} and is the newest`);
     this.#notifiedRevision = revision;
-    return this.#synced.size === 0 ? NO_STEPS : this.#tell(revision, changes);
+    return this.#synced.size === 0 ? NO_STEPS : this.#notifySynced(revision, changes);
   }
 
-  *#tell(revision: number, changes: readonly Change[]): Generator<undefined, void> {
-    this.#isTelling = true;
+  *#notifySynced(revision: number, changes: readonly Change[]): Generator<undefined, void> {
+    this.#isNotifying = true;
     for (const [target, events] of yield* this.#match(this.#synced, changes)) {
       const outputs = new Map<EventBatch, WatchOutput>();
       for (const [i, watcher] of [...target.watchers].entries()) {
-        if (i > 0 && i % WATCHERS_A_STEP === 0) yield;
+        if (i > 0 && i % WATCHERS_PER_STEP === 0) yield;
         if (!this.#synced.has(watcher) || watcher.nextRevision > revision) continue;
-        const batch = yield* events.batch(revision, watcher.wanted);
+        const batch = yield* events.batch(revision, watcher.eventOptions);
         if (batch === undefined) continue;
         const output: WatchOutput = outputs.get(batch) ?? { kind: "events", batches: [batch], changes };
         outputs.set(batch, output);
-        if (!watcher.outlet.offer(output)) this.#setAside(watcher, revision);
+        if (!watcher.subscriber.offer(output)) this.#markSlow(watcher, revision);
       }
     }
-    this.#isTelling = false;
+    this.#isNotifying = false;
   }
 
-  onBehind(listener: () => void): void {
-    this.#onBehind = listener;
+  onUnsynced(listener: () => void): void {
+    this.#onUnsynced = listener;
   }
 
   /** Call before replacing the history. Stops reading it, and returns the steps that move synced watchers to unsynced. */
@@ -115,23 +123,23 @@ export class MvccWatchHub implements WatchHub {
     );
     this.#notifiedRevision = revision;
     this.#isSuspended = false;
-    if (this.#unsynced.size > 0) this.#onBehind();
+    if (this.#unsynced.size > 0) this.#onUnsynced();
   }
 
   catchUpStep(): boolean {
     const [first] = this.#unsynced;
     if (this.#isSuspended) return false;
-    if (this.#catchingUp !== undefined) this.#goOnCatchingUp(this.#catchingUp);
+    if (this.#catchingUp !== undefined) this.#continueCatchUp(this.#catchingUp);
     else if (first === undefined) return false;
     else if (first.nextRevision > this.#history.revision) {
       this.#unsynced.delete(first);
       this.#synced.add(first);
-    } else if (first.nextRevision < this.#history.compactRevision) this.#tellCompacted(first);
-    else this.#goOnCatchingUp(this.#readHistory(first.nextRevision));
+    } else if (first.nextRevision < this.#history.compactRevision) this.#cancelCompacted(first);
+    else this.#continueCatchUp(this.#readHistory(first.nextRevision));
     return this.#catchingUp !== undefined || this.#unsynced.size > 0;
   }
 
-  #goOnCatchingUp(steps: Generator<undefined, void>): void {
+  #continueCatchUp(steps: Generator<undefined, void>): void {
     this.#catchingUp = steps.next().done === true ? undefined : steps;
   }
 
@@ -139,43 +147,43 @@ export class MvccWatchHub implements WatchHub {
     let moved = 0;
     for (const watcher of [...this.#synced]) {
       // Cancelled during a yield.
-      if (watcher.isOver) continue;
+      if (watcher.isCancelled) continue;
       this.#synced.delete(watcher);
       // nextRevision isn't updated while a watcher is synced.
       watcher.nextRevision = Math.max(watcher.nextRevision, this.#notifiedRevision + 1);
       this.#unsynced.add(watcher);
       moved += 1;
-      if (moved % WATCHERS_A_STEP === 0) yield;
+      if (moved % WATCHERS_PER_STEP === 0) yield;
     }
   }
 
   /** Adds the watcher to synced or unsynced. catchUpStep() detects a compacted start revision. */
-  #place(watcher: HubWatcher): void {
+  #assignGroup(watcher: HubWatcher): void {
     const isSynced = watcher.nextRevision > this.#history.revision && !this.#isSuspended;
     if (isSynced) this.#synced.add(watcher);
     else this.#unsynced.add(watcher);
   }
 
   #end(watcher: HubWatcher): void {
-    watcher.isOver = true;
+    watcher.isCancelled = true;
     this.#synced.delete(watcher);
     this.#unsynced.delete(watcher);
     this.#slow.delete(watcher);
   }
 
   /** Parks a watcher whose subscriber is full. It will resume at `nextRevision`. */
-  #setAside(watcher: HubWatcher, nextRevision: number): void {
-    if (watcher.isOver) return;
+  #markSlow(watcher: HubWatcher, nextRevision: number): void {
+    if (watcher.isCancelled) return;
     watcher.nextRevision = nextRevision;
     this.#synced.delete(watcher);
     this.#unsynced.delete(watcher);
     this.#slow.add(watcher);
   }
 
-  #tellCompacted(watcher: HubWatcher): void {
+  #cancelCompacted(watcher: HubWatcher): void {
     const { compactRevision } = this.#history;
-    if (watcher.outlet.offer({ kind: "compacted", compactRevision })) this.#end(watcher);
-    else this.#setAside(watcher, watcher.nextRevision);
+    if (watcher.subscriber.offer({ kind: "compacted", compactRevision })) this.#end(watcher);
+    else this.#markSlow(watcher, watcher.nextRevision);
   }
 
   /**
@@ -184,7 +192,7 @@ export class MvccWatchHub implements WatchHub {
    */
   *#readHistory(from: number): Generator<undefined, void> {
     const { changes, through } = yield* this.#history.history(from, STEP_LIMITS);
-    const readers = new TargetSet<HubWatcher>();
+    const readers = new WatcherGroup<HubWatcher>();
     for (const watcher of this.#unsynced) {
       if (watcher.nextRevision >= from && watcher.nextRevision <= through) readers.add(watcher);
       if (readers.size === STEP_WATCHERS_MAX) break;
@@ -193,18 +201,18 @@ export class MvccWatchHub implements WatchHub {
     for (const watcher of readers) {
       if (!this.#unsynced.has(watcher)) continue;
       const own = batches.get(watcher);
-      if (own !== undefined && !watcher.outlet.offer({ kind: "events", batches: own, through })) {
-        this.#setAside(watcher, watcher.nextRevision);
+      if (own !== undefined && !watcher.subscriber.offer({ kind: "events", batches: own, through })) {
+        this.#markSlow(watcher, watcher.nextRevision);
       } else if (this.#unsynced.has(watcher)) {
         this.#unsynced.delete(watcher);
         watcher.nextRevision = through + 1;
-        this.#place(watcher);
+        this.#assignGroup(watcher);
       }
     }
   }
 
   *#batchesFor(
-    readers: TargetSet<HubWatcher>,
+    readers: WatcherGroup<HubWatcher>,
     changes: readonly Change[],
   ): Generator<undefined, ReadonlyMap<HubWatcher, EventBatch[]>> {
     const batches = new Map<HubWatcher, EventBatch[]>();
@@ -212,7 +220,7 @@ export class MvccWatchHub implements WatchHub {
       for (const [target, events] of yield* this.#match(readers, ofRevision)) {
         for (const watcher of target.watchers) {
           if (watcher.nextRevision > revision) continue;
-          const batch = yield* events.batch(revision, watcher.wanted);
+          const batch = yield* events.batch(revision, watcher.eventOptions);
           if (batch === undefined) continue;
           const own = batches.get(watcher);
           if (own === undefined) batches.set(watcher, [batch]);
@@ -225,12 +233,12 @@ export class MvccWatchHub implements WatchHub {
 
   /** Groups the changes of one revision by the targets that they match. */
   *#match(
-    watchers: TargetSet<HubWatcher>,
+    watchers: WatcherGroup<HubWatcher>,
     changes: readonly Change[],
   ): Generator<undefined, ReadonlyMap<Target<HubWatcher>, TargetEvents>> {
     const matched = new Map<Target<HubWatcher>, TargetEvents>();
     for (const [i, change] of changes.entries()) {
-      if (i > 0 && i % CHANGES_A_STEP === 0) yield;
+      if (i > 0 && i % CHANGES_PER_STEP === 0) yield;
       let encoded: EncodedChange | undefined;
       watchers.visit(change.key, (target) => {
         encoded ??= new EncodedChange(change, this.#history);

@@ -18,7 +18,7 @@ interface Node<T> {
  * An interval tree, implemented as an augmented treap, that finds the intervals containing a key. Priorities come from
  * a fixed sequence, so runs are reproducible.
  */
-export class RangeTree<T> {
+export class IntervalTree<T> {
   #root: Node<T> | undefined;
   #size = 0;
   #lastPriority = 1;
@@ -59,7 +59,7 @@ export class RangeTree<T> {
   }
 
   /** Whether any interval contains `key`. */
-  holds(key: string): boolean {
+  contains(key: string): boolean {
     let found = false;
     this.visit(key, () => {
       found = true;

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
-import { RangeTree } from "./range-tree.ts";
+import { IntervalTree } from "./range-tree.ts";
 
 /** The watchers of one key or one range. */
 export interface Target<W> {
@@ -12,10 +12,10 @@ export interface Target<W> {
  * Indexes watchers by target (etcd watcherGroup): single keys in a Map, and ranges in an interval tree with one node
  * per distinct range. Iterates in insertion order.
  */
-export class TargetSet<W extends { readonly range: KeyRange }> {
+export class WatcherGroup<W extends { readonly range: KeyRange }> {
   readonly #all = new Set<W>();
   readonly #keys = new Map<string, Target<W>>();
-  readonly #ranges = new RangeTree<Target<W>>();
+  readonly #ranges = new IntervalTree<Target<W>>();
 
   get size(): number {
     return this.#all.size;

@@ -36,7 +36,7 @@ export type WatchOutput =
   | { readonly kind: "compacted"; readonly compactRevision: number };
 
 /** Receives a watcher's output. */
-export interface WatchOutlet {
+export interface WatchSubscriber {
   /** Accepts the whole output, or returns false if the buffer is full. Never throws. */
   offer(output: WatchOutput): boolean;
 }
@@ -47,19 +47,19 @@ export interface Watcher {
   /** Whether all events up to the store's revision were delivered, so that a progress notification is valid. */
   readonly synced: boolean;
   /** Given the changes being delivered: whether this watcher has all earlier events and matches none of these. */
-  awaitsNoneOf(changes: readonly Change[]): boolean;
+  isUnaffectedBy(changes: readonly Change[]): boolean;
   /** Offers "progress" at the store's revision. Returns false if the watcher isn't synced or its subscriber is full. */
-  tellProgress(): boolean;
+  notifyProgress(): boolean;
   /** Idempotent. Nothing is offered afterwards. */
   cancel(): void;
 }
 
 export interface WatchHub {
-  watch(spec: WatchSpec, outlet: WatchOutlet): Watcher;
+  watch(spec: WatchSpec, subscriber: WatchSubscriber): Watcher;
   /** Does a bounded amount of catch-up work for unsynced watchers. Returns whether more remains. */
   catchUpStep(): boolean;
   /** Sets the listener for when a snapshot install leaves watchers unsynced. It should schedule `catchUpStep`. */
-  onBehind(listener: () => void): void;
+  onUnsynced(listener: () => void): void;
   readonly counts: { readonly synced: number; readonly unsynced: number; readonly slow: number };
 }
 

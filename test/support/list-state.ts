@@ -1,7 +1,7 @@
 import type { Applied, Configure } from "../../store/apply/types.ts";
 import { decodeConfChange } from "../../store/raft/conf-change.ts";
 import type { ConfState, Entry } from "../../store/raft/types.ts";
-import type { DrivenState } from "../../store/replica/ready-loop-options.ts";
+import type { ReplicaState } from "../../store/replica/ready-loop-options.ts";
 
 /** What a {@link ListState} has made durable: a test keeps it over a crash. */
 export interface ListImage {
@@ -25,7 +25,7 @@ export const EMPTY_LIST: ListImage = { index: 0, term: 0, values: [], confState:
  * A state machine small enough to reason about: it keeps the values it was given, in order. An entry is a request id
  * (8 bytes) and a value, or changes the configuration, with a request id for its context; `flush()` takes a turn of the event loop and makes durable what was applied when it began.
  */
-export class ListState implements DrivenState {
+export class ListState implements ReplicaState {
   #values: string[];
   #index: number;
   #term: number;

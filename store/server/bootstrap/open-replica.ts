@@ -110,7 +110,7 @@ export function openMemberReplica(options: MemberReplicaOptions): Promise<ReadyL
     onMembers: () => peers.changed(),
     logId: readLogId(backend),
     onLogId: (id, { memberId }) => {
-      state.adoptLoneMember(options.loneMember(memberId));
+      state.migrateSingleMember(options.loneMember(memberId));
       if (id !== 0n && readLogId(backend) === undefined) writeLogId(backend, id);
     },
   });

@@ -1,5 +1,5 @@
 import { findPlainPut } from "../../apply/plain-put.ts";
-import { encodeRangeResponse, encodeRangeResponseBehind } from "../../apply/response-encoding.ts";
+import { encodeRangeResponse, encodeRangeResponseWithHeader } from "../../apply/response-encoding.ts";
 import type { EncodedRange } from "../../apply/types.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn, isReadOnly } from "../../apply/validate.ts";
 import { hasRevisionFilters, isDefaultOrder } from "../../mvcc/read-range.ts";
@@ -118,7 +118,7 @@ class Kv {
       const request =
         findPlainPut(bytes) ?? ({ $case: "put", value: decodeRequest(PutRequest, bytes) } as const);
       if (request.$case === "put") checkPut(request.value);
-      if (replica.state.hasRoom(request)) return proposals.proposeForClient("put", bytes, context);
+      if (replica.state.fitsQuota(request)) return proposals.proposeForClient("put", bytes, context);
       return proposals
         .checkQuota(request, context)
         .then(() => proposals.proposeForClient("put", bytes, context));
@@ -156,7 +156,7 @@ class Kv {
   *#rangeSteps(request: RangeRequest): Generator<undefined, Buffer> {
     const { replica, headers } = this.#options;
     const header = headers.prepend(replica.state.revision);
-    return yield* encodeRangeResponseBehind(header, yield* replica.state.range(request));
+    return yield* encodeRangeResponseWithHeader(header, yield* replica.state.range(request));
   }
 
   async #read(

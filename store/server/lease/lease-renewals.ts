@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { StoreError } from "../../proto/errors.ts";
-import { Cancellation, type Waits } from "../../replica/cancellation.ts";
+import { type Cancellable, Cancellation } from "../../replica/cancellation.ts";
 import { PendingCall } from "../../replica/pending-call.ts";
 import type { QueryLeader } from "../peers/call-leader.ts";
 import { RENEW_CALL } from "../peers/peer-calls.ts";
@@ -48,7 +48,7 @@ export class LeaseRenewals {
   }
 
   /** Resolves with the new TTL in seconds, or 0 if the lease doesn't exist. Rejects like {@link QueryLeader}. */
-  renew(id: bigint, caller: Waits): Promise<number> {
+  renew(id: bigint, caller: Cancellable): Promise<number> {
     if (this.#stopping.signal.aborted) return Promise.reject(new StoreError("Stopped"));
     const reason = Cancellation.reasonOf(caller);
     if (reason !== undefined) return Promise.reject(reason);

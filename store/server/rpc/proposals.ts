@@ -73,7 +73,7 @@ export class Proposals {
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
     const { state, memberId } = this.#replica;
-    if (state.hasRoom(request)) return;
+    if (state.fitsQuota(request)) return;
     const isRaised = state.alarms.some(
       (raised) => raised.memberID === memberId && raised.alarm === AlarmType.NOSPACE,
     );

@@ -6,7 +6,7 @@ import { STORE_ERRORS } from "../../proto/errors.ts";
 import { COMPLETE_WATCH_KEY } from "../../proto/extensions.ts";
 import { type WatchCreateRequest, WatchCreateRequest_FilterType, WatchRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Watcher, WatchHub, WatchOutlet, WatchOutput, WatchSpec } from "../../watch/types.ts";
+import type { Watcher, WatchHub, WatchOutput, WatchSpec, WatchSubscriber } from "../../watch/types.ts";
 import type { GuardedStream, WatchGuard, WatchOwner } from "../auth/watch-guard.ts";
 import type { ResponseHeaders } from "../rpc/response-header.ts";
 import { type CallContext, decodeRequest, type Handler, type ServiceTable } from "../rpc/service.ts";
@@ -250,7 +250,7 @@ export class WatchStream implements EntryHost, GuardedStream {
 
   #isCompleteWith(entry: WatchEntry, changes: readonly Change[]): boolean {
     if (!this.#marksComplete || this.#entries.size * changes.length > COMPLETE_CHECKS_MAX) return false;
-    return this.#entries.values().every((one) => one === entry || one.watcher?.awaitsNoneOf(changes));
+    return this.#entries.values().every((one) => one === entry || one.watcher?.isUnaffectedBy(changes));
   }
 
   /** Queues a response without events. */
@@ -284,7 +284,7 @@ export class WatchStream implements EntryHost, GuardedStream {
       await sleepUnlessAborted(clock, intervalMs, { signal });
       if (signal.aborted) return;
       for (const entry of this.#entries.values()) {
-        if (entry.progressNotify && entry.quiet) entry.watcher?.tellProgress();
+        if (entry.progressNotify && entry.quiet) entry.watcher?.notifyProgress();
         entry.quiet = true;
       }
     }
@@ -324,7 +324,7 @@ export interface EntryHost {
 }
 
 /** One watch on a stream. It implements WatchOutlet itself, because a closure would add 100 bytes per idle watch. */
-export class WatchEntry implements WatchOutlet {
+export class WatchEntry implements WatchSubscriber {
   readonly watchId: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;

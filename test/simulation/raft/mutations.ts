@@ -84,7 +84,7 @@ function beginsTooEarly(hub: WatchHub): WatchHub {
       return hub.watch({ ...spec, startRevision }, outlet);
     },
     catchUpStep: () => hub.catchUpStep(),
-    onBehind: (listener) => hub.onBehind(listener),
+    onUnsynced: (listener) => hub.onUnsynced(listener),
     get counts() {
       return hub.counts;
     },

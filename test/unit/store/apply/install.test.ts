@@ -216,7 +216,7 @@ suite("watchers over StateMachine.install()", () => {
     const { log, member } = await twoMembers(50, 20);
     const { watchHub } = member.opened;
     let told = 0;
-    watchHub.onBehind(() => {
+    watchHub.onUnsynced(() => {
       told += 1;
     });
     const received = new Received();
@@ -224,13 +224,13 @@ suite("watchers over StateMachine.install()", () => {
     assert.equal(received.watcher.synced, true);
     const done = member.state.install(COPY, countedSteps().run);
     assert.equal(watchHub.catchUpStep(), false);
-    assert.equal(received.watcher.tellProgress(), false);
+    assert.equal(received.watcher.notifyProgress(), false);
     assert.equal(told, 0);
     await done;
     assert.equal(told, 1);
-    assert.equal(received.watcher.tellProgress(), false, "it has not been told of all yet");
+    assert.equal(received.watcher.notifyProgress(), false, "it has not been told of all yet");
     while (watchHub.catchUpStep());
-    assert.equal(received.watcher.tellProgress(), true);
+    assert.equal(received.watcher.notifyProgress(), true);
     assert.deepEqual(received.texts, ["32 put k30=v30 (32..32 v1)", "progress 51"]);
     log.put("k30", "again");
     member.applyUpTo(log);
@@ -239,7 +239,7 @@ suite("watchers over StateMachine.install()", () => {
 
   test("install() tells nobody when nobody watches", async () => {
     const { member } = await twoMembers(5, 2);
-    member.opened.watchHub.onBehind(() => assert.fail("nobody is behind"));
+    member.opened.watchHub.onUnsynced(() => assert.fail("nobody is behind"));
     await member.state.install(COPY, countedSteps().run);
   });
 });

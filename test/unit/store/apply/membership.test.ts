@@ -135,12 +135,12 @@ test("StateMachine.adoptLoneMember() names the member of a former release, and n
   const former = new StateFixture();
   former.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
   const lone = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };
-  former.state.adoptLoneMember(lone);
+  former.state.migrateSingleMember(lone);
   assert.deepEqual(former.state.members, [lone]);
   assert.deepEqual(former.state.confState.voters, [10n]);
-  former.state.adoptLoneMember(unstartedMember(11n, ["http://x:2380"]));
+  former.state.migrateSingleMember(unstartedMember(11n, ["http://x:2380"]));
   assert.deepEqual(former.state.members, [lone]);
   const fresh = new StateFixture();
-  fresh.state.adoptLoneMember(lone);
+  fresh.state.migrateSingleMember(lone);
   assert.deepEqual(fresh.state.members, []);
 });

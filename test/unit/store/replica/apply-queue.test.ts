@@ -45,7 +45,7 @@ class Fixture {
   drain(): number[] {
     const ends: number[] = [];
     while (!this.queue.isEmpty) {
-      this.queue.applySome();
+      this.queue.applySlice();
       ends.push(this.state.appliedIndex);
     }
     return ends;
@@ -97,18 +97,18 @@ suite("ApplyQueue", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 10 });
     fixture.state.stepsOf = () => 3;
     fixture.queue.add(entries(1, 1));
-    fixture.queue.applySome();
+    fixture.queue.applySlice();
     assert.equal(fixture.queue.isEmpty, false);
     fixture.queue.abandon();
     assert.equal(fixture.queue.isEmpty, true);
-    fixture.queue.applySome();
+    fixture.queue.applySlice();
     assert.deepEqual([fixture.applied, fixture.state.appliedIndex], [[], 0]);
   });
 
   test("takes rounds between stretches, also in the middle of one", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 5 });
     fixture.queue.add(entries(1, 3));
-    fixture.queue.applySome();
+    fixture.queue.applySlice();
     assert.equal(fixture.state.appliedIndex, 2);
     fixture.queue.add(entries(4, 5));
     fixture.queue.add([]);
@@ -124,9 +124,9 @@ suite("ApplyQueue", () => {
     fixture.queue.add(round);
     const bytes = (from: number, to: number) =>
       round.slice(from, to).reduce((sum, { data }) => sum + data.byteLength, 0);
-    assert.equal(fixture.queue.applySome(), bytes(0, 2));
-    assert.equal(fixture.queue.applySome(), bytes(2, 3));
-    assert.equal(fixture.queue.applySome(), 0);
+    assert.equal(fixture.queue.applySlice(), bytes(0, 2));
+    assert.equal(fixture.queue.applySlice(), bytes(2, 3));
+    assert.equal(fixture.queue.applySlice(), 0);
     assert.equal(fixture.queue.isEmpty, true);
   });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CompactionSteps } from "../../../../store/replica/compaction-steps.ts";
+import { CompactionScheduler } from "../../../../store/replica/compaction-steps.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";
@@ -11,7 +11,7 @@ const pace = { clock: new ManualClock(), onRested: () => undefined };
 suite("CompactionSteps", () => {
   test("holding() lets no step be done, keeps who waits waiting, and is followed by one", async () => {
     let left = 2;
-    const steps = new CompactionSteps(() => {
+    const steps = new CompactionScheduler(() => {
       left -= 1;
       return left > 0;
     }, pace);
@@ -21,7 +21,7 @@ suite("CompactionSteps", () => {
     });
     assert.equal(steps.isDue, true);
     const work = Promise.withResolvers<void>();
-    const held = steps.holding(() => work.promise);
+    const held = steps.whilePaused(() => work.promise);
     assert.equal(steps.isDue, false);
     work.resolve();
     await held;
@@ -30,7 +30,7 @@ suite("CompactionSteps", () => {
     assert.equal(steps.step(), false);
     await done;
     assert.equal(steps.isDue, false);
-    await steps.holding(async () => undefined);
+    await steps.whilePaused(async () => undefined);
     assert.equal(steps.isDue, true);
   });
 
@@ -48,7 +48,7 @@ suite("CompactionSteps", () => {
         clock.advance(stepMs);
         return true;
       };
-      const steps = new CompactionSteps(step, { clock, onRested: rested.resolve });
+      const steps = new CompactionScheduler(step, { clock, onWake: rested.resolve });
       steps.step();
       steps.applied();
       assert.equal(steps.isDue, false);
@@ -60,10 +60,10 @@ suite("CompactionSteps", () => {
   }
 
   test("holding() ends with its work, also when that fails", async () => {
-    const steps = new CompactionSteps(() => false, pace);
+    const steps = new CompactionScheduler(() => false, pace);
     steps.step();
     await assert.rejects(
-      steps.holding(() => Promise.reject(new Error("no disk"))),
+      steps.whilePaused(() => Promise.reject(new Error("no disk"))),
       /no disk/,
     );
     assert.equal(steps.isDue, true);

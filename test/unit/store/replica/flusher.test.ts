@@ -124,7 +124,7 @@ suite("Flusher", () => {
     const work = Promise.withResolvers<void>();
     fixture.flusher.changed(1000, 0);
     fixture.flusher.flushIfDue(0);
-    const held = fixture.flusher.holding(() => {
+    const held = fixture.flusher.whilePaused(() => {
       fixture.events.push("work");
       return work.promise;
     });
@@ -148,7 +148,7 @@ suite("Flusher", () => {
     const fixture = new Fixture();
     const error = new Error("cannot install");
     await assert.rejects(
-      fixture.flusher.holding(() => Promise.reject(error)),
+      fixture.flusher.whilePaused(() => Promise.reject(error)),
       error,
     );
     fixture.flusher.changed(1000, 0);

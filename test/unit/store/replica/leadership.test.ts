@@ -91,11 +91,11 @@ suite("Leadership.timeoutSince()", () => {
     fixture.learns(3n);
     const electedMs = 10_500;
     const codes = [-2 * ELECTION_MS, -2 * ELECTION_MS + 1, -1, 0, 1].map(
-      (ms) => fixture.leadership.timeoutSince(electedMs + ms).code,
+      (ms) => fixture.leadership.timeoutError(electedMs + ms).code,
     );
     assert.deepEqual(codes, ["Timeout", "TimeoutLeaderFail", "TimeoutLeaderFail", "Timeout", "Timeout"]);
     assert.equal(
-      fixture.leadership.timeoutSince(electedMs - 1).message,
+      fixture.leadership.timeoutError(electedMs - 1).message,
       "etcdserver: request timed out, possibly due to previous leader failure",
     );
   });
@@ -103,9 +103,9 @@ suite("Leadership.timeoutSince()", () => {
   test("knows of no failure before there was a leader, nor while there is none", async () => {
     const fixture = new Fixture();
     await fixture.after(5000);
-    assert.equal(fixture.leadership.timeoutSince(4000).code, "Timeout");
+    assert.equal(fixture.leadership.timeoutError(4000).code, "Timeout");
     fixture.learns(0n);
-    assert.equal(fixture.leadership.timeoutSince(4000).code, "Timeout");
+    assert.equal(fixture.leadership.timeoutError(4000).code, "Timeout");
   });
 
   test("does not take news of the same leader for another one", async () => {
@@ -113,10 +113,10 @@ suite("Leadership.timeoutSince()", () => {
     fixture.learns(2n);
     await fixture.after(10_000);
     fixture.learns(2n);
-    assert.equal(fixture.leadership.timeoutSince(9_900).code, "Timeout");
+    assert.equal(fixture.leadership.timeoutError(9_900).code, "Timeout");
     fixture.learns(0n);
     fixture.learns(2n);
-    assert.equal(fixture.leadership.timeoutSince(9_900).code, "TimeoutLeaderFail", "it was lost in between");
+    assert.equal(fixture.leadership.timeoutError(9_900).code, "TimeoutLeaderFail", "it was lost in between");
   });
 });
 
@@ -124,7 +124,7 @@ suite("Leadership.reached()", () => {
   test("resolves when the member leads, whoever did in between", async () => {
     const fixture = new Fixture();
     let isReached = false;
-    const reached = fixture.leadership.reached(3n, { signal }).then(() => {
+    const reached = fixture.leadership.waitForLeader(3n, { signal }).then(() => {
       isReached = true;
     });
     fixture.leader = 2n;
@@ -134,12 +134,12 @@ suite("Leadership.reached()", () => {
     await fixture.after(TICK_MS);
     assert.equal(isReached, true);
     await reached;
-    await fixture.leadership.reached(3n, { signal });
+    await fixture.leadership.waitForLeader(3n, { signal });
   });
 
   test("rejects with TimeoutLeaderTransfer after an election timeout", async () => {
     const fixture = new Fixture();
-    const reached = fixture.leadership.reached(3n, { signal });
+    const reached = fixture.leadership.waitForLeader(3n, { signal });
     let isOver = false;
     const rejected = assert.rejects(reached, { code: "TimeoutLeaderTransfer" }).then(() => {
       isOver = true;
@@ -154,7 +154,10 @@ suite("Leadership.reached()", () => {
     const fixture = new Fixture();
     const controller = new AbortController();
     const reason = new Error("gone");
-    const rejected = assert.rejects(fixture.leadership.reached(3n, { signal: controller.signal }), reason);
+    const rejected = assert.rejects(
+      fixture.leadership.waitForLeader(3n, { signal: controller.signal }),
+      reason,
+    );
     controller.abort(reason);
     await rejected;
   });
@@ -277,15 +280,15 @@ test("timeoutSince() puts what waited down to a connection that was lost meanwhi
   const before = fixture.clock.monotonicMs();
   fixture.away.add(2n);
   fixture.leadership.tick();
-  assert.equal(fixture.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
+  assert.equal(fixture.leadership.timeoutError(before - 1).code, "TimeoutConnectionLost");
   fixture.away.clear();
   await fixture.after(TICK_MS);
   fixture.leadership.tick();
-  assert.equal(fixture.leadership.timeoutSince(before - 1).code, "TimeoutConnectionLost");
-  assert.equal(fixture.leadership.timeoutSince(before + 1).code, "Timeout");
+  assert.equal(fixture.leadership.timeoutError(before - 1).code, "TimeoutConnectionLost");
+  assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
   fixture.away.add(3n);
   fixture.leadership.tick();
-  assert.equal(fixture.leadership.timeoutSince(before + 1).code, "Timeout");
+  assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
 });
 
 test("timeoutSince() puts what waited down to lost connections where a leader has no quorum of them", async () => {
@@ -295,8 +298,8 @@ test("timeoutSince() puts what waited down to lost connections where a leader ha
   const before = fixture.clock.monotonicMs() - 1;
   fixture.away.add(2n);
   fixture.leadership.tick();
-  assert.equal(fixture.leadership.timeoutSince(before).code, "Timeout");
+  assert.equal(fixture.leadership.timeoutError(before).code, "Timeout");
   fixture.away.add(3n);
   fixture.leadership.tick();
-  assert.equal(fixture.leadership.timeoutSince(before).code, "TimeoutConnectionLost");
+  assert.equal(fixture.leadership.timeoutError(before).code, "TimeoutConnectionLost");
 });

@@ -50,15 +50,15 @@ suite("WaitingProposals", () => {
       fixture.outcome = outcome;
       for (const id of [3n, 1n, 2n]) void fixture.add(id);
       assert.deepEqual(fixture.takeSent(), [3n], "the others would overtake it");
-      fixture.proposals.sendAgain();
+      fixture.proposals.sendUnsent();
       assert.deepEqual(fixture.takeSent(), [3n]);
       fixture.outcome = "accepted";
       void fixture.add(4n);
       assert.deepEqual(fixture.takeSent(), [], "the first of them is still to be sent");
-      fixture.proposals.sendAgain();
+      fixture.proposals.sendUnsent();
       assert.deepEqual(fixture.takeSent(), [3n, 1n, 2n, 4n]);
       fixture.outcome = outcome;
-      fixture.proposals.sendAgain();
+      fixture.proposals.sendUnsent();
       assert.deepEqual(fixture.takeSent(), [], "what the core has taken is never given again");
       assert.equal(fixture.proposals.size, 4);
       fixture.outcome = "accepted";
@@ -74,9 +74,9 @@ suite("WaitingProposals", () => {
     fixture.takeSent();
     const outcomes: ProposeOutcome[] = ["accepted", "noLeader"];
     Object.defineProperty(fixture, "outcome", { get: () => outcomes.shift() ?? "accepted" });
-    fixture.proposals.sendAgain();
+    fixture.proposals.sendUnsent();
     assert.deepEqual(fixture.takeSent(), [1n, 2n]);
-    fixture.proposals.sendAgain();
+    fixture.proposals.sendUnsent();
     assert.deepEqual(fixture.takeSent(), [2n, 3n]);
   });
 
@@ -92,7 +92,7 @@ suite("WaitingProposals", () => {
       fixture.outcome = "noLeader";
       const waiting = fixture.add(2n);
       fixture.outcome = outcome;
-      fixture.proposals.sendAgain();
+      fixture.proposals.sendUnsent();
       await assert.rejects(waiting, { code });
       assert.equal(fixture.proposals.size, 0);
       fixture.outcome = "accepted";
@@ -120,7 +120,7 @@ suite("WaitingProposals", () => {
     assert.deepEqual([asked, fixture.proposals.size], [[10, 20], 1]);
     fixture.takeSent();
     fixture.outcome = "accepted";
-    fixture.proposals.sendAgain();
+    fixture.proposals.sendUnsent();
     assert.deepEqual(fixture.takeSent(), [3n], "what has expired is not sent");
   });
 
@@ -138,7 +138,7 @@ suite("WaitingProposals", () => {
     assert.equal(fixture.proposals.size, 0);
     fixture.proposals.settle(1n, DONE);
     fixture.outcome = "accepted";
-    fixture.proposals.sendAgain();
+    fixture.proposals.sendUnsent();
     void fixture.add(3n);
     assert.deepEqual(fixture.takeSent(), [3n]);
   });
@@ -166,7 +166,7 @@ suite("WaitingProposals", () => {
     fixture.proposals.rejectAll(error);
     for (const call of [sent, unsent]) await assert.rejects(call, error);
     fixture.outcome = "accepted";
-    fixture.proposals.sendAgain();
+    fixture.proposals.sendUnsent();
     assert.deepEqual([fixture.takeSent(), fixture.proposals.size], [[], 0]);
   });
 

@@ -19,7 +19,7 @@ class Fixture {
   }
 
   ask(nowMs = 0): void {
-    this.reads.ask((context) => {
+    this.reads.requestIndex((context) => {
       this.asked.push(context);
       return "accepted";
     }, nowMs);
@@ -41,14 +41,14 @@ suite("WaitingReads", () => {
     const late = fixture.add("late");
     fixture.ask();
     assert.deepEqual(fixture.asked, [1n], "one batch at a time");
-    reads.answered({ context: 1n, index: 5 });
+    reads.handleReadState({ context: 1n, index: 5 });
     reads.appliedTo(4);
     assert.equal(reads.size, 2);
     reads.appliedTo(5);
     await early;
     assert.deepEqual(fixture.served, ["early"]);
     fixture.ask();
-    reads.answered({ context: 2n, index: 5 });
+    reads.handleReadState({ context: 2n, index: 5 });
     reads.appliedTo(5);
     await late;
     assert.deepEqual([fixture.asked, reads.size], [[1n, 2n], 0]);
@@ -58,11 +58,11 @@ suite("WaitingReads", () => {
     test(`ask() keeps the batch gathered after "${refusal}", and asks with a new context`, async () => {
       const fixture = new Fixture();
       const reader = fixture.add("reader");
-      fixture.reads.ask(() => refusal, 0);
+      fixture.reads.requestIndex(() => refusal, 0);
       const joined = fixture.add("joined");
       fixture.ask();
       assert.deepEqual(fixture.asked, [2n]);
-      fixture.reads.answered({ context: 2n, index: 1 });
+      fixture.reads.handleReadState({ context: 2n, index: 1 });
       fixture.reads.appliedTo(1);
       await Promise.all([reader, joined]);
     });
@@ -78,13 +78,13 @@ suite("WaitingReads", () => {
     const fixture = new Fixture();
     void fixture.add("reader");
     fixture.ask(100);
-    fixture.reads.askAgain(100);
+    fixture.reads.retry(100);
     fixture.ask(150);
     assert.deepEqual(fixture.asked, [1n]);
-    fixture.reads.askAgain(101);
+    fixture.reads.retry(101);
     fixture.ask(150);
     assert.deepEqual(fixture.asked, [1n, 2n]);
-    fixture.reads.askAgain(150);
+    fixture.reads.retry(150);
     fixture.ask(200);
     assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
   });
@@ -94,13 +94,13 @@ suite("WaitingReads", () => {
     const first = fixture.add("first");
     fixture.ask();
     const second = fixture.add("second");
-    fixture.reads.askAgain();
+    fixture.reads.retry();
     fixture.ask();
-    fixture.reads.answered({ context: 1n, index: 1 });
+    fixture.reads.handleReadState({ context: 1n, index: 1 });
     fixture.reads.appliedTo(1);
     assert.equal(fixture.reads.size, 2, "an answer to the lost question counts no more");
-    fixture.reads.answered({ context: 2n, index: 3 });
-    fixture.reads.answered({ context: 2n, index: 9 });
+    fixture.reads.handleReadState({ context: 2n, index: 3 });
+    fixture.reads.handleReadState({ context: 2n, index: 9 });
     fixture.reads.appliedTo(3);
     await Promise.all([first, second]);
     assert.deepEqual([fixture.asked, fixture.reads.size], [[1n, 2n], 0]);
@@ -110,8 +110,8 @@ suite("WaitingReads", () => {
     const fixture = new Fixture();
     const reader = fixture.add("reader");
     fixture.ask();
-    fixture.reads.answered({ context: 1n, index: 4 });
-    fixture.reads.askAgain();
+    fixture.reads.handleReadState({ context: 1n, index: 4 });
+    fixture.reads.retry();
     fixture.ask();
     assert.deepEqual(fixture.asked, [1n]);
     fixture.reads.appliedTo(4);
@@ -128,9 +128,9 @@ suite("WaitingReads", () => {
         fixture.ask();
       }
       const reader = fixture.add("quitter", controller.signal);
-      if (state.startsWith("merged")) fixture.reads.askAgain();
+      if (state.startsWith("merged")) fixture.reads.retry();
       if (state === "asked" || state === "indexed" || state === "merged and asked") fixture.ask();
-      if (state === "indexed") fixture.reads.answered({ context: 1n, index: 9 });
+      if (state === "indexed") fixture.reads.handleReadState({ context: 1n, index: 9 });
       const others = state.startsWith("merged") ? 1 : 0;
       assert.equal(fixture.reads.size, others + 1);
       controller.abort(reason);
@@ -142,10 +142,10 @@ suite("WaitingReads", () => {
   test("expire() rejects with Timeout what has waited long enough, in every state", async () => {
     const { reads } = new Fixture();
     const indexed = reads.add(options);
-    reads.ask(() => "accepted", 0);
-    reads.answered({ context: 1n, index: 9 });
+    reads.requestIndex(() => "accepted", 0);
+    reads.handleReadState({ context: 1n, index: 9 });
     const asked = reads.add({ ...options, deadlineMs: 200 });
-    reads.ask(() => "accepted", 0);
+    reads.requestIndex(() => "accepted", 0);
     const gathering = reads.add({ ...options, deadlineMs: 300 });
     reads.expire(99);
     assert.equal(reads.size, 3);

@@ -57,7 +57,7 @@ class Fixture {
         },
       },
       batchBytes,
-      mayInstall: () => this.mayInstall,
+      canInstall: () => this.mayInstall,
       install: (snapshot, hardState) => {
         this.installed.push({ snapshot, hardState });
         return this.#begin(`install ${snapshot.index}`);

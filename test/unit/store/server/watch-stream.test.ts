@@ -13,7 +13,7 @@ import { ResponseHeaders } from "../../../../store/server/rpc/response-header.ts
 import { TimeSlicer } from "../../../../store/server/rpc/time-slicer.ts";
 import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 import { WatchStream } from "../../../../store/server/watch/watch-service.ts";
-import type { WatchHub, WatchOutlet, WatchSpec } from "../../../../store/watch/types.ts";
+import type { WatchHub, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 const BUFFER_BYTES_MAX = 1_000;
@@ -24,7 +24,7 @@ const STORE_REVISION = 7;
 /** A watcher as the hub of these tests has it: the test plays the hub. */
 interface HeldWatcher {
   readonly spec: WatchSpec;
-  readonly outlet: WatchOutlet;
+  readonly outlet: WatchSubscriber;
   synced: boolean;
   resumed: number;
   cancelled: boolean;
@@ -125,7 +125,7 @@ class Fixture {
   #hub(): WatchHub {
     return {
       catchUpStep: () => false,
-      onBehind: () => undefined,
+      onUnsynced: () => undefined,
       counts: { synced: 0, unsynced: 0, slow: 0 },
       watch: (spec, outlet) => {
         const held: HeldWatcher = { spec, outlet, synced: true, resumed: 0, cancelled: false };
@@ -137,8 +137,8 @@ class Fixture {
           get synced() {
             return held.synced;
           },
-          awaitsNoneOf: () => held.synced,
-          tellProgress: () => held.synced && outlet.offer({ kind: "progress", revision: STORE_REVISION }),
+          isUnaffectedBy: () => held.synced,
+          notifyProgress: () => held.synced && outlet.offer({ kind: "progress", revision: STORE_REVISION }),
           cancel: () => {
             held.cancelled = true;
           },

@@ -42,7 +42,7 @@ suite("MvccWatchHub.watch()", () => {
     const seen: unknown[] = [];
     fixture.watch({ key: "a" }).onOutput = (output) => {
       const changes = output.kind === "events" ? (output.changes ?? []) : [];
-      seen.push(...others.map(({ watcher }) => watcher?.awaitsNoneOf(changes)));
+      seen.push(...others.map(({ watcher }) => watcher?.isUnaffectedBy(changes)));
     };
     fixture.write({ put: "a", value: "" }, { put: "b1", value: "" });
     assert.deepEqual(seen, [true, false, false]);
@@ -54,7 +54,7 @@ suite("MvccWatchHub.watch()", () => {
     fixture.put("a", "2");
     fixture.put("a", "3");
     assert.ok(!received.synced);
-    assert.equal(received.watcher?.tellProgress(), false);
+    assert.equal(received.watcher?.notifyProgress(), false);
     fixture.put("a", "4");
     assert.ok(received.synced);
     assert.deepEqual(revisions(received.outputs), [4]);
@@ -301,12 +301,12 @@ suite("Watcher", () => {
     const fixture = new WatchFixture();
     fixture.put("b", "2");
     const received = fixture.watch({ key: "a" });
-    assert.equal(received.watcher?.tellProgress(), true);
+    assert.equal(received.watcher?.notifyProgress(), true);
     received.room = 0;
-    assert.equal(received.watcher?.tellProgress(), false);
+    assert.equal(received.watcher?.notifyProgress(), false);
     assert.ok(received.synced);
     const behind = fixture.watch({ key: "a", startRevision: 1 });
-    assert.equal(behind.watcher?.tellProgress(), false);
+    assert.equal(behind.watcher?.notifyProgress(), false);
     assert.deepEqual(received.texts, ["progress 2"]);
   });
 
@@ -330,7 +330,7 @@ suite("Watcher", () => {
       all.map(({ outputs }) => outputs.length),
       [1, 0, 0],
     );
-    assert.ok(all.every(({ synced, watcher }) => !synced && watcher?.tellProgress() === false));
+    assert.ok(all.every(({ synced, watcher }) => !synced && watcher?.notifyProgress() === false));
   });
 
   test("resume() of a watcher that is not slow does nothing", () => {

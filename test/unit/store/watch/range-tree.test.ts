@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../../base/random.ts";
-import { type Interval, RangeTree } from "../../../../store/watch/range-tree.ts";
+import { type Interval, IntervalTree } from "../../../../store/watch/range-tree.ts";
 
 suite("RangeTree", () => {
   test("visit() finds the intervals that hold a key, as a list would", () => {
@@ -9,7 +9,7 @@ suite("RangeTree", () => {
   });
 
   test("visit() looks at few intervals when many are elsewhere", () => {
-    const tree = new RangeTree<string>();
+    const tree = new IntervalTree<string>();
     let looks = 0;
     for (let i = 0; i < 10_000; i += 1) {
       const start = `host-${String(i).padStart(5, "0")}/`;
@@ -33,7 +33,7 @@ suite("RangeTree", () => {
 });
 
 function compareWithList(random: Random, at: string): void {
-  const tree = new RangeTree<number>();
+  const tree = new IntervalTree<number>();
   let list: { readonly interval: Interval; readonly value: number }[] = [];
   const below = (limit: number) => Math.floor(random.next() * limit);
   const key = () => String.fromCharCode(97 + below(8)).repeat(1 + below(2));

@@ -3,7 +3,7 @@ import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { MvccStore } from "../../../../store/mvcc/mvcc-store.ts";
 import { Event, Event_EventType, type KeyValue } from "../../../../store/proto/gen/kv.ts";
 import { MvccWatchHub } from "../../../../store/watch/mvcc-watch-hub.ts";
-import type { Watcher, WatchOutlet, WatchOutput, WatchSpec } from "../../../../store/watch/types.ts";
+import type { Watcher, WatchOutput, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
 
 /** A put of a key and a value, or the deletion of a key or of a range. Texts are latin1. */
 export type Write =
@@ -62,7 +62,7 @@ export function specOf({ key, end = "", ...rest }: SpecText): WatchSpec {
 }
 
 /** An outlet that keeps what it is given, while it has room. */
-export class Received implements WatchOutlet {
+export class Received implements WatchSubscriber {
   /** Outputs that it still takes. */
   room = Number.POSITIVE_INFINITY;
   refusals = 0;

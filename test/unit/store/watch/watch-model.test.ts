@@ -181,7 +181,7 @@ class ModelRun {
 
   #tellProgress(): void {
     const follower = this.#pick(this.#followers);
-    const told = follower?.received.watcher?.tellProgress();
+    const told = follower?.received.watcher?.notifyProgress();
     if (told === true) assert.ok(follower?.received.synced, this.#at("progress is told to synced watchers"));
   }
 
