@@ -7,6 +7,7 @@ import { systemRandom as random } from "../base/random.ts";
 import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
+import { isFileEntry } from "../conf/collect/entry.ts";
 import type { Variables } from "../conf/collect/variables.ts";
 import { problem } from "../conf/diagnostics/problems.ts";
 import { listRules, variablesOf } from "./control/config/entry-checks.ts";
@@ -25,22 +26,34 @@ import { statusLine } from "./control/status/readiness.ts";
 import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
+import { compileAllowList } from "./inputs/file/disk/allow-list.ts";
 import { MountTable } from "./inputs/file/disk/mount-table.ts";
+import { followPaths } from "./inputs/file/follow-paths.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/file/shared/chunk-pool.ts";
+import { DeletedFiles } from "./inputs/file/shared/deleted-files.ts";
 import { FileClaims } from "./inputs/file/shared/file-claims.ts";
+import { LeftFiles } from "./inputs/file/shared/left-files.ts";
+import { OpenFiles } from "./inputs/file/shared/open-files.ts";
+import { RuleWorkers } from "./inputs/file/shared/rule-workers.ts";
 import { ScanQueue } from "./inputs/file/shared/scan-queue.ts";
-import { combinedTopicStatus, openAgentSink, openExactlyOnce } from "./open-sinks.ts";
-import { openSupervisor } from "./open-supervisor.ts";
+import { startTask } from "./inputs/start-task.ts";
+import { LazySyslog } from "./inputs/syslog/lazy-syslog.ts";
 import type { BatchedSink } from "./outputs/batched-sink.ts";
 import { clientIdOf } from "./outputs/kafka/topic-facts.ts";
+import { openSink } from "./outputs/open-sink.ts";
+import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
+import type { Sink } from "./outputs/port.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
-import type { LazyExactlyOnce } from "./runtime/lazy-exactly-once.ts";
-import { garbageCollector, processHeap } from "./runtime/memory/heap.ts";
+import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "./runtime/lazy-exactly-once.ts";
+import { allowCompilers, garbageCollector, processHeap } from "./runtime/memory/heap.ts";
 import { tuneHeap } from "./runtime/memory/heap-tuner.ts";
-import { fullBudgetBytes, memoryLimitBytes } from "./runtime/memory/limit-bytes.ts";
-import { MemoryLimit } from "./runtime/memory/memory-limit.ts";
+import { fullBudgetBytes, MemoryLimit, memoryLimitBytes } from "./runtime/memory/memory-limit.ts";
+import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
 import { WrittenFiles } from "./runtime/own-files/written-files.ts";
-import type { Supervisor } from "./runtime/supervisor.ts";
+import { Scheduler } from "./runtime/scheduler.ts";
+import { Supervisor } from "./runtime/supervisor.ts";
+import type { TailDeps } from "./runtime/task.ts";
+import { startRuleWorker } from "./start-rule-worker.ts";
 import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
 import { dataPath } from "./state/data-files.ts";
 import { DataFolder } from "./state/data-folder.ts";
@@ -275,4 +288,106 @@ async function drain(
   for (const part of parts) await part.close({ signal: AbortSignal.any([timeout, force]) });
   if (timeout.aborted)
     log.warn({ drainMs }, "not everything was acknowledged in time, the rest is sent again");
+}
+
+/** Creates the supervisor and the resources that its tasks share. */
+export function openSupervisor(
+  config: AgentConfig,
+  parts: {
+    readonly sink: TailDeps["sink"];
+    readonly exactlyOnce: LazyExactlyOnce;
+    readonly taps: Taps;
+    readonly claims: FileClaims;
+    readonly checkpoints: CheckpointStore;
+    readonly chunks: ChunkPool;
+    readonly scans: ScanQueue;
+    readonly own: WrittenFiles;
+    readonly log: Logger;
+  },
+): Supervisor {
+  const { log: logger, claims, ...rest } = parts;
+  const descriptors = descriptorsOfProcess();
+  const { limit, warning } = openFilesLimit(config.openFilesMax, descriptors);
+  if (warning !== undefined) logger.warn({ warning }, "config warning");
+  const openFiles = new OpenFiles(limit);
+  const deletedFiles = new DeletedFiles({ bytesMax: config.deletedFiles.maxHeldBytes, logger });
+  const leftFiles = new LeftFiles({ checkpoints: parts.checkpoints, claims, openFiles, clock, logger });
+  const allow = compileAllowList(config.allow);
+  const { machineName } = config;
+  const workers = new RuleWorkers({
+    startWorker: startRuleWorker,
+    startCompilers: () => allowCompilers(true),
+  });
+  const deps = {
+    ...rest,
+    workers,
+    machineName,
+    claims,
+    openFiles,
+    deletedFiles,
+    leftFiles,
+    allow,
+    clock,
+    logger,
+  };
+  const scheduler = new Scheduler(deps);
+  const folder = dataPath(config.dataDir, "syslogBuffers");
+  const syslog = new LazySyslog({ ...deps, ...config.syslog, folder, descriptors, disk, random });
+  const supervisor: Supervisor = new Supervisor({
+    startTask: (entry, sender) => startTask(entry, { ...deps, ...sender, sender, config, syslog }, scheduler),
+    onConfig: (entries) => {
+      parts.own.setEntries(entries);
+      parts.exactlyOnce.setEntries(entries, () => supervisor.settled());
+      void followPaths(entries.filter(isFileEntry), deps);
+    },
+    onClose: () => leftFiles.close(),
+    onClosed: () => leftFiles.sayAbandoned(),
+    detachedWork: syslog,
+    drainMs: config.shutdown.drainMs,
+    clock,
+    log: logger,
+  });
+  return supervisor;
+}
+
+/** Opens the at-least-once sink. Throws as {@link openSink} does. */
+export function openAgentSink(
+  config: AgentConfig,
+  deps: Pick<SinkDeps, "logger" | "observer" | "variables">,
+): BatchedSink {
+  return openSink(sinkOptionsOf(config), { ...deps, clock, random });
+}
+
+/** The transactional sink shares the memory budget and the dead letters of `host`. */
+export function openExactlyOnce(
+  config: AgentConfig,
+  host: BatchedSink,
+  deps: Pick<LazyExactlyOnceDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
+): LazyExactlyOnce {
+  const loadSink = async () => {
+    const { openTransactions } = await import("./outputs/transactions/open-transactions.ts");
+    return (identity: string) => openTransactions(sinkOptionsOf(config), { host, identity });
+  };
+  return new LazyExactlyOnce({ ...deps, clock, random, disk, loadSink });
+}
+
+/** Topic status across both sinks. Transaction errors are shown only for topics of exactly-once tasks. */
+export function combinedTopicStatus(sink: BatchedSink, exactlyOnce: LazyExactlyOnce): Pick<Sink, "topic"> {
+  return {
+    topic(name) {
+      const status = sink.topic(name);
+      return status.kind === "unknown" && exactlyOnce.shipsTo(name)
+        ? (exactlyOnce.sink?.topic(name) ?? status)
+        : status;
+    },
+  };
+}
+
+function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {
+  return {
+    ...sink,
+    maxInFlightBytes: memory.maxInFlightBytes,
+    deadLetterFolder: dataPath(dataDir, "deadLetters"),
+    clusterFile: dataPath(dataDir, "kafkaCluster"),
+  };
 }

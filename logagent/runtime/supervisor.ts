@@ -4,7 +4,7 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "./diff.ts";
 import type { InputTask, Sender, TaskStatus } from "./task.ts";
-import { addCounts, NO_COUNTS, type TaskCounts } from "./task-counts.ts";
+import { addCounts, NO_COUNTS, type TaskCounts } from "./task.ts";
 
 export interface SupervisorDeps {
   /** Returns immediately. The task retries its own errors. */

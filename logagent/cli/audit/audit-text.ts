@@ -3,7 +3,7 @@ import { lossText } from "../../state/losses/journald-losses.ts";
 import { lostBytes } from "../../state/losses/loss.ts";
 import type { Audit, AuditRow } from "./audit.ts";
 import type { JournalAccount } from "./journal-accounts.ts";
-import type { PortAccount } from "./port-accounts.ts";
+import type { PortAccount } from "./syslog-accounts.ts";
 
 const COLUMNS = [
   "ID",

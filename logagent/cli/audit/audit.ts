@@ -10,8 +10,8 @@ import { weightOf } from "../../state/losses/loss-codec.ts";
 import type { FileLocation } from "./file-locations.ts";
 import type { JournalAccount } from "./journal-accounts.ts";
 import { accountedLosses, lossProblems } from "./loss-problems.ts";
-import { type PortAccount, portAccounts } from "./port-accounts.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
+import { type PortAccount, portAccounts } from "./syslog-accounts.ts";
 
 /**
  * - `at its path`, `moved`: the file exists, under its original name or another one.

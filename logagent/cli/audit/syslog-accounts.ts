@@ -4,7 +4,17 @@ import { z } from "zod";
 import { CodedError, errorCode, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { dataPath } from "../../state/data-files.ts";
+import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
 import { versionedFile } from "../../state/versioned-file.ts";
+
+/** The account of a syslog port that has a buffer or losses. */
+export interface PortAccount extends BufferAccount {
+  /** Sums of `losses`. */
+  readonly lost: number;
+  readonly lossesUnknown: number;
+  /** Newest first. The oldest may have been rotated out. */
+  readonly losses: readonly JournaledLoss[];
+}
 
 // See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
 const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
@@ -75,4 +85,24 @@ async function namesIn(folder: string): Promise<readonly string[]> {
 /** A running agent may delete acknowledged segments at any time. */
 function ifAbsent(error: unknown): undefined {
   if (errorCode(error) !== "ENOENT" && errorCode(error) !== "ENOTDIR") throw error;
+}
+
+export function portAccounts(
+  buffers: readonly BufferAccount[],
+  losses: ReadonlyMap<number, JournaledLoss>,
+): readonly PortAccount[] {
+  const held = new Map(buffers.map((buffer) => [buffer.entry, buffer.held]));
+  const ofPorts = [...losses.values()].filter(({ reason }) => String(reason).startsWith("syslog:"));
+  const byEntry = Map.groupBy(ofPorts.reverse(), ({ entry }) => entry);
+  return [...new Set([...held.keys(), ...byEntry.keys()])].sort().map((entry) => {
+    const own = byEntry.get(entry) ?? [];
+    const weights = own.map(weightOf);
+    return {
+      entry,
+      held: held.get(entry) ?? 0,
+      lost: weights.reduce((sum, { bytes }) => sum + bytes, 0),
+      lossesUnknown: weights.reduce((sum, { unknown }) => sum + unknown, 0),
+      losses: own,
+    };
+  });
 }

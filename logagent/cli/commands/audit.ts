@@ -13,9 +13,8 @@ import { type Audit, audit } from "../audit/audit.ts";
 import { auditText } from "../audit/audit-text.ts";
 import { locateFiles } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
-import { withConfig } from "./config-option.ts";
+import { loadConfig, withConfig } from "./config-option.ts";
 import { readAgent } from "./dry-run.ts";
-import { loadConfig } from "./load-config.ts";
 import { MultilineError, printLines, printNote } from "./terminal.ts";
 
 interface AuditFlags {

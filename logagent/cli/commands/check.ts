@@ -12,8 +12,7 @@ import { entryChecks } from "../../control/config/entry-checks.ts";
 import { literalNameProblem } from "../../inputs/file/disk/literal-name.ts";
 import { MountTable } from "../../inputs/file/disk/mount-table.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
-import { withConfig } from "./config-option.ts";
-import { loadConfig } from "./load-config.ts";
+import { loadConfig, withConfig } from "./config-option.ts";
 import { printLines, printNote } from "./terminal.ts";
 
 interface CheckOptions {

@@ -1,4 +1,6 @@
 import { type Command, Option } from "commander";
+import { type LoadedAgentConfig, loadAgentConfig } from "../../../conf/agent/load.ts";
+import { allowIssues } from "../../control/config/allow-issues.ts";
 
 /** Adds the required `--config FILE` option, which can also be set with LOGAGENT_CONFIG. */
 export function withConfig(command: Command): Command {
@@ -9,4 +11,9 @@ export function withConfig(command: Command): Command {
       if (called.opts().config !== undefined) return;
       called.error("error: required option '--config <file>' not specified");
     });
+}
+
+/** Loads the agent config with this process's environment. Throws CodedError "EBADCONFIG", listing every issue. */
+export function loadConfig(path: string): Promise<LoadedAgentConfig> {
+  return loadAgentConfig(path, process.env, allowIssues);
 }

@@ -11,13 +11,12 @@ import { howToShip } from "../../inputs/file/scanning/unclear-files.ts";
 import { LEFT_OUT } from "../../inputs/file/shared/file-claims.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
 import { foldersOf } from "../../state/checkpoints/pruner.ts";
-import { withConfig } from "./config-option.ts";
+import { loadConfig, withConfig } from "./config-option.ts";
 import type { AgentOnDisk } from "./dry-run.ts";
 import { readAgent } from "./dry-run.ts";
 import { isAboutMessages, journalBlocks, messageBlocks } from "./explain-messages.ts";
 import { originNotes, whyOff } from "./explain-origins.ts";
 import { laneLines, rowsOf } from "./explain-text.ts";
-import { loadConfig } from "./load-config.ts";
 import { printLines } from "./terminal.ts";
 
 /** One line, or the lines of a table. */

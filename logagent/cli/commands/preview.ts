@@ -16,9 +16,9 @@ import { LOOK_MS } from "../../inputs/file/held/look-times.ts";
 import { TailSource } from "../../inputs/file/tail-source.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
 import { nullDisk } from "../../state/checkpoints/null-disk.ts";
+import { loadConfig } from "./config-option.ts";
 import { dryRunDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";
-import { loadConfig } from "./load-config.ts";
 import { PreviewSink } from "./preview-sink.ts";
 import { printNote } from "./terminal.ts";
 

@@ -2,8 +2,7 @@ import { Command } from "commander";
 import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
-import { withConfig } from "./config-option.ts";
-import { loadConfig } from "./load-config.ts";
+import { loadConfig, withConfig } from "./config-option.ts";
 
 /** After a second signal, the process exits within this time even if something hangs. */
 const FORCE_EXIT_MS = 2_000;

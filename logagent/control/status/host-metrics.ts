@@ -3,7 +3,7 @@ import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
-import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
+import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";

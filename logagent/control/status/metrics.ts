@@ -1,5 +1,5 @@
 import type { Registry } from "prom-client";
-import { NO_COUNTS } from "../../runtime/task-counts.ts";
+import { NO_COUNTS } from "../../runtime/task.ts";
 import type { AgentView } from "./agent-view.ts";
 import { hostMetricsText } from "./host-metrics.ts";
 import type { SinkErrors } from "./metrics-registry.ts";

@@ -2,6 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { MessageShipper } from "../shared/message-shipper.ts";
 import type { Message } from "../shared/types.ts";
+import type { JournalProgress } from "./checkpointer.ts";
 import type { Cursor } from "./cursor.ts";
 import { ExportParser, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
@@ -10,7 +11,6 @@ import { FILTER_FIELDS } from "./journal-filter.ts";
 import type { JournalProcessor } from "./journal-processor.ts";
 import type { JournalScan } from "./journal-scanner.ts";
 import { followJournal } from "./journalctl.ts";
-import { FlushDeduplicator } from "./moved-entries.ts";
 import {
   filesToFollow,
   isPastFiles,
@@ -19,8 +19,7 @@ import {
   unreadFiles,
   wasRead,
 } from "./position.ts";
-import type { JournalProgress } from "./progress-file.ts";
-import { type Seek, Seeker } from "./seek.ts";
+import { FlushDeduplicator, type Seek, Seeker } from "./seek.ts";
 
 /** journalctl is restarted after this long without output despite unread entries. Doubles while that doesn't help. */
 const STALL_MS = 10_000;

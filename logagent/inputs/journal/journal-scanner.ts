@@ -2,9 +2,20 @@ import type { Dirent } from "node:fs";
 import { constants, open, readdir, readFile, realpath } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { errorCode } from "../../../base/errors.ts";
+import { JOURNAL_DIRECTORY_DEFAULT } from "../../../conf/collect/inputs/journal.ts";
 import type { AllowList } from "../file/disk/allow-list.ts";
 import { HEADER_BYTES, type JournalFile, parseHeader } from "./file-header.ts";
-import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "./journal-roots.ts";
+
+/** journald's volatile storage, which is lost at reboot. */
+const VOLATILE_DIRECTORY = "/run/log/journal";
+export const MACHINE_ID_FILE = "/etc/machine-id";
+
+/** A folder that contains journal files, or machine ID subfolders that do. */
+export interface JournalRoot {
+  readonly folder: string;
+  /** Whether the subfolders of other machines are ignored. */
+  readonly isOwnMachineOnly: boolean;
+}
 
 /** journalctl accepts machine IDs in either case, with or without dashes. */
 const MACHINE_FOLDER = /^(?:[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i;
@@ -114,4 +125,18 @@ async function pathsBelow(root: string, failures: unknown[]): Promise<readonly s
     .filter((found) => JOURNAL_NAME.test(found.name) && (found.isFile() || found.isSymbolicLink()))
     .map(({ parentPath, name }) => join(parentPath, name))
     .sort();
+}
+
+/** Without a directory, this is the local journal. */
+export function journalRoots(directory: string | undefined): readonly JournalRoot[] {
+  if (directory !== undefined) return [{ folder: directory, isOwnMachineOnly: false }];
+  return [
+    { folder: JOURNAL_DIRECTORY_DEFAULT, isOwnMachineOnly: true },
+    { folder: VOLATILE_DIRECTORY, isOwnMachineOnly: false },
+  ];
+}
+
+/** Parses the contents of {@link MACHINE_ID_FILE}. Returns undefined if the machine has no ID yet. */
+export function machineIdIn(text: string): string | undefined {
+  return /^[0-9a-f]{32}$/.exec(text.trim())?.[0];
 }

@@ -11,6 +11,7 @@ import type { TaskDeps } from "../../runtime/task.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "../../state/losses/journald-losses.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { MessageDeps } from "../shared/types.ts";
+import type { JournalProgress } from "./checkpointer.ts";
 import { JournalCheckpointer } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
 import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-processor.ts";
@@ -18,7 +19,6 @@ import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import type { JournalStatus, JournalTask } from "./journal-status.ts";
 import { backlogOf, initialPosition } from "./position.ts";
-import type { JournalProgress } from "./progress-file.ts";
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;

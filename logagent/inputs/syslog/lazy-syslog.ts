@@ -3,9 +3,8 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Entry, SyslogEntry } from "../../../conf/collect/entry.ts";
 import type { DetachedWork } from "../../runtime/supervisor.ts";
 import type { Sender, StartTask, TaskStatus } from "../../runtime/task.ts";
-import { NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import type { DesiredState } from "./address-slot.ts";
-import type { SyslogSources } from "./syslog-sources.ts";
+import { NO_COUNTS, type TaskCounts } from "../../runtime/task.ts";
+import type { DesiredState, SyslogSources } from "./syslog-sources.ts";
 import type { SyslogDeps } from "./types.ts";
 
 /** Tracks the desired state of the syslog inputs. Loads their code only if an entry needs it or a buffer is on disk. */

@@ -1,10 +1,19 @@
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/entry.ts";
-import type { InputTask, Sender, TaskStatus } from "../../runtime/task.ts";
-import { addCounts, NO_COUNTS, type TaskCounts } from "../../runtime/task-counts.ts";
-import { AddressSlot, type DesiredState } from "./address-slot.ts";
-import { findLeftoverBuffers } from "./buffer-folders.ts";
-import type { SyslogDeps } from "./types.ts";
+import { problem } from "../../../conf/diagnostics/problems.ts";
+import { initialStatus } from "../../runtime/lazy-task.ts";
+import {
+  addCounts,
+  type InputTask,
+  NO_COUNTS,
+  type Sender,
+  type TaskCounts,
+  type TaskStatus,
+} from "../../runtime/task.ts";
+import { findLeftoverBuffers, type LeftoverBuffer, mayHaveFiles } from "./buffer-folders.ts";
+import { BufferShipper } from "./buffer-shipper.ts";
+import { SyslogPort } from "./syslog-port.ts";
+import type { StopOptions, SyslogDeps } from "./types.ts";
 
 /** All syslog inputs of an agent, including the buffers of removed entries. */
 export class SyslogSources {
@@ -70,5 +79,182 @@ export class SyslogSources {
       });
     this.#slots.set(path, slot);
     return slot;
+  }
+}
+
+const NEVER = new AbortController().signal;
+
+/** The desired state of a listen address. */
+export type DesiredState =
+  | { readonly kind: "listen" }
+  /** No entry uses the address any more, but its buffer is still shipped. */
+  | { readonly kind: "drain"; readonly sender: Sender }
+  /** The agent is shutting down. */
+  | { readonly kind: "close"; readonly signal: AbortSignal };
+
+interface SlotOwner {
+  readonly desired: () => DesiredState;
+  /** Receives the counters that no status shows any more. */
+  readonly onEnded: (counts: TaskCounts) => void;
+}
+
+/** Serializes the lifecycle of one listen address. Tasks come and go, and the port stays open as long as needed. */
+export class AddressSlot {
+  readonly #deps: SyslogDeps;
+  readonly #desired: SlotOwner["desired"];
+  readonly #onEnded: SlotOwner["onEnded"];
+  #queue = Promise.resolve();
+  #queued = 0;
+  #port: SyslogPort | undefined;
+  #hasTask = false;
+  /** Ships the buffer of a removed entry. */
+  #drainer: BufferShipper | undefined;
+  #orphanStatus: TaskStatus | undefined;
+
+  constructor(deps: SyslogDeps, { desired, onEnded }: SlotOwner) {
+    this.#deps = deps;
+    this.#desired = desired;
+    this.#onEnded = onEnded;
+  }
+
+  get isIdle(): boolean {
+    return this.#queued === 0 && this.#port === undefined && this.#orphanStatus === undefined;
+  }
+
+  /** The status of a buffer that no longer has an entry. */
+  get drainStatus(): TaskStatus | undefined {
+    if (this.#hasTask) return undefined;
+    const status = this.#drainer?.status;
+    if (status === undefined || status.problems.length === 0) return status ?? this.#orphanStatus;
+    const folder = this.#port?.folder ?? "";
+    return {
+      ...status,
+      problems: [...status.problems, problem("syslog-buffer-not-drained", { folder })],
+    };
+  }
+
+  /** The previous task must have stopped. Throws PatternError. */
+  startTask(entry: SyslogEntry, sender: Sender): InputTask {
+    const shipper = new BufferShipper(entry, { ...this.#deps, ...sender });
+    this.#hasTask = true;
+    void this.#enqueue(async () => {
+      await this.#stopDrain({ drain: false, signal: NEVER });
+      this.#port ??= new SyslogPort(entry, this.#deps);
+      await this.#port.run(entry, { listens: true });
+      shipper.start(this.#port);
+    });
+    let stopped: Promise<void> | undefined;
+    return {
+      entry,
+      get status() {
+        return shipper.status;
+      },
+      stop: (options) => (stopped ??= this.#enqueue(() => this.#stopTask(shipper, options))),
+    };
+  }
+
+  /** Takes over a buffer left by a previous run. */
+  adopt(leftover: LeftoverBuffer): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#hasTask || this.#port !== undefined) return;
+      if (leftover.kind === "known") this.#port = new SyslogPort(leftover.entry, this.#deps);
+      else {
+        this.#deps.logger.error(
+          { code: leftover.problem.code, problem: leftover.problem.message },
+          "syslog buffer is not shipped",
+        );
+        this.#orphanStatus = {
+          ...initialStatus(leftover.entry),
+          state: "waiting",
+          problems: [leftover.problem],
+        };
+      }
+      await this.#applyDesired();
+    });
+  }
+
+  renewId(): void {
+    this.#port?.buffer?.renewId();
+  }
+
+  /** Call when the desired state may have changed. */
+  reconcile(): Promise<void> {
+    return this.#enqueue(() => this.#applyDesired());
+  }
+
+  async #stopTask(shipper: BufferShipper, options: StopOptions): Promise<void> {
+    const { kind } = this.#desired();
+    if (kind !== "listen") await this.#port?.stopListening(options);
+    // Drain the whole buffer, because the agent may never run on this machine again.
+    if (kind === "close" && options.drain && this.#port?.buffer !== undefined)
+      await shipper.whenEmpty(options);
+    await shipper.stop(options);
+    this.#hasTask = false;
+    await this.#applyDesired();
+  }
+
+  async #applyDesired(): Promise<void> {
+    const port = this.#port;
+    const desired = this.#desired();
+    if (this.#hasTask || port === undefined || desired.kind === "listen") return;
+    if (desired.kind === "close") {
+      await port.stopListening(desired);
+      await this.#stopDrain({ drain: true, signal: desired.signal });
+      await this.#closePort({ isEmpty: false });
+    } else if (this.#drainer === undefined) {
+      await port.stopListening({ signal: NEVER });
+      await this.#startDrain(port, desired.sender);
+    }
+  }
+
+  async #startDrain(port: SyslogPort, sender: Sender): Promise<void> {
+    await port.run(port.entry, { listens: false });
+    // Without a buffer folder, there is nothing to drain.
+    if (port.buffer === undefined && !(await mayHaveFiles({ disk: this.#deps.disk, folder: port.folder })))
+      return this.#closePort({ isEmpty: false });
+    const drainer = new BufferShipper(port.entry, { ...this.#deps, ...sender });
+    this.#drainer = drainer;
+    drainer.start(port);
+    const { bytesBehind } = drainer.status;
+    if (bytesBehind > 0)
+      port.logger.info({ bytesBehind }, "the buffer of a removed entry is shipped to its end");
+    void drainer.whenEmpty().then((isEmpty) =>
+      this.#enqueue(async () => {
+        if (!isEmpty || this.#drainer !== drainer) return;
+        await this.#stopDrain({ drain: false, signal: NEVER });
+        await this.#closePort({ isEmpty });
+      }),
+    );
+  }
+
+  async #stopDrain(options: StopOptions): Promise<void> {
+    await this.#drainer?.stop(options);
+    if (this.#drainer !== undefined) this.#onEnded(this.#drainer.status);
+    this.#drainer = undefined;
+    this.#orphanStatus = undefined;
+  }
+
+  async #closePort(how: { readonly isEmpty: boolean }): Promise<void> {
+    const port = this.#port;
+    if (port === undefined) return;
+    this.#port = undefined;
+    await port.close(how).finally(() => this.#onEnded({ ...NO_COUNTS, bytesLost: port.uncountedBytesLost }));
+  }
+
+  /** Runs the action after all earlier ones. Never rejects. */
+  #enqueue(action: () => Promise<void>): Promise<void> {
+    this.#queued += 1;
+    this.#queue = this.#queue
+      .then(action)
+      .catch((error: unknown) =>
+        this.#deps.logger.error(
+          { reason: errorMessage(error) },
+          "syslog port not started or stopped in order",
+        ),
+      )
+      .finally(() => {
+        this.#queued -= 1;
+      });
+    return this.#queue;
   }
 }

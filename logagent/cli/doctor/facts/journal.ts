@@ -3,7 +3,7 @@ import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import type { JournalEntry } from "../../../../conf/collect/entry.ts";
 import type { Journal } from "../../../../conf/collect/inputs/journal.ts";
 import { compileAllowList } from "../../../inputs/file/disk/allow-list.ts";
-import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-roots.ts";
+import { journalRoots, MACHINE_ID_FILE, machineIdIn } from "../../../inputs/journal/journal-scanner.ts";
 import type { JournalFacts } from "../checks/journal.ts";
 import { collectFileFacts, type FileProbe } from "./files.ts";
 import { textOf } from "./processes.ts";

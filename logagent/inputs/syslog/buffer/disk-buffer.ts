@@ -7,13 +7,13 @@ import type { Random } from "../../../../base/random.ts";
 import { newFileId } from "../../../state/checkpoints/checkpoint.ts";
 import { type BufferState, STATE_FILE, stateFile } from "./buffer-state.ts";
 import { type Arrival, FrameBatch } from "./frame.ts";
-import { SegmentWriter } from "./segment-writer.ts";
 import {
   type BufferLocation,
   type ReadResult,
   readSegment,
   recoverSegments,
   type Segment,
+  SegmentWriter,
 } from "./segments.ts";
 
 /** Disk space is freed one segment at a time. A segment is an eighth of the buffer, up to this size. */

@@ -1,14 +1,15 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
-import { isIPv6 } from "node:net";
+import { readFile } from "node:fs/promises";
+import { isIPv6, SocketAddress } from "node:net";
 import { sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import type { HostPort } from "../../../../base/net/address.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Peer } from "../buffer/frame.ts";
 import { withoutTrailer } from "../wire/stream-framer.ts";
-import { kernelDrops } from "./kernel-drops.ts";
 import { type Intake, type Listener, peerOf } from "./listener.ts";
+import { SOCKET_TABLES, socketsAt } from "./socket-table.ts";
 
 /** The SO_RCVBUF requested to absorb bursts. The kernel caps it at net.core.rmem_max. */
 const RECEIVE_BUFFER_BYTES = 16 * 1024 * 1024;
@@ -123,4 +124,16 @@ export class DatagramListener implements Listener {
       );
     }
   }
+}
+
+/** The kernel's drop counter for the UDP socket at this address, or undefined if it is unavailable. */
+export async function kernelDrops(address: HostPort): Promise<number | undefined> {
+  const name = isIPv6(address.host) ? "udp6" : "udp";
+  const table = await readFile(`${SOCKET_TABLES}/${name}`, "latin1").catch(() => "");
+  const wanted = canonical(address.host);
+  return socketsAt(table, address.port).find(({ host }) => host === wanted)?.drops;
+}
+
+function canonical(address: string): string {
+  return isIPv6(address) ? new SocketAddress({ address, family: "ipv6" }).address : address;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { progressPath } from "../../../../logagent/inputs/journal/progress-file.ts";
+import { progressPath } from "../../../../logagent/inputs/journal/checkpointer.ts";
 import {
   type Fields,
   numbered,

@@ -4,7 +4,7 @@ import {
   CGROUP_SHARE,
   fullBudgetBytes,
   memoryLimitBytes,
-} from "../../../../../logagent/runtime/memory/limit-bytes.ts";
+} from "../../../../../logagent/runtime/memory/memory-limit.ts";
 import {
   BUDGET_BYTES_MIN,
   type BudgetState,
