@@ -289,7 +289,7 @@ function mistakesDigest(error: unknown): string {
 }
 
 /** A host's lists, resolved from one read of the store. */
-export interface ResolvedLists {
+interface ResolvedLists {
   readonly lists: HostLists;
   /** The values that came from the store. */
   readonly stored: readonly Source[];
@@ -301,7 +301,7 @@ export interface ResolvedLists {
 }
 
 /** The last good config fills in for keys that the store has `lost`, and for those that the read did not cover. */
-export function resolveLists(
+function resolveLists(
   host: Host,
   { read, saved, lost }: { readonly read: HostRead } & Record<"saved" | "lost", readonly SavedSource[]>,
 ): ResolvedLists {

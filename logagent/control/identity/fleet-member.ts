@@ -210,7 +210,7 @@ export class FleetMember {
 }
 
 /** Caches the machine's addresses, and looks up routes again when they may have changed. */
-export class AddressCache {
+class AddressCache {
   readonly #deps: MemberDeps;
   #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
 

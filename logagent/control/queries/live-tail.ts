@@ -25,6 +25,10 @@ export const TAILS_MAX = 4;
 /** Timeout for the console to accept the request. */
 const CONNECT_MS = 8_000;
 const SEND_EVERY_MS = 200;
+const SECOND_MS = 1_000;
+/** The loopback addresses are normalized to this name. */
+const LOCALHOST = "localhost";
+const LOOPBACK_HOSTS = ["127.0.0.1", "[::1]"];
 
 export interface LiveTailDeps {
   readonly config: TailRules;
@@ -134,10 +138,6 @@ export interface TailRules {
   readonly store: Pick<AgentConfig["store"], "endpoints" | "tls">;
 }
 
-/** The loopback addresses are normalized to this name. */
-const LOCALHOST = "localhost";
-const LOOPBACK_HOSTS = ["127.0.0.1", "[::1]"];
-
 /** The URL to post the lines to, or the reason why the agent's config forbids it. */
 export function tailTarget({ url, id }: TailRequest, { liveTail, store }: TailRules): URL | TailRefusal {
   if (!liveTail.enabled) return { why: "off", reason: "Live tail is turned off in the agent's own file" };
@@ -161,8 +161,6 @@ function hostOf(address: string): string | undefined {
   const host = URL.parse(address.includes("://") ? address : `http://${address}`)?.hostname;
   return host !== undefined && LOOPBACK_HOSTS.includes(host) ? LOCALHOST : host;
 }
-
-const SECOND_MS = 1_000;
 
 /** Samples lines up to the live tail's rate limit, and counts the rest. A skipped delivery costs one addition. */
 export class LineSampler {

@@ -37,7 +37,7 @@ const NOTES = {
   partial: "there may be more: the agent has not looked at all",
   folder: "a folder cannot be read",
   mount: "network mounts and the kernel's files are not looked at",
-  outside: LEAVES_ALLOW,
+  outside: "a link leads out of allow",
   own: "the agent's own files are left out",
   unreadable: "some files cannot be read",
 } as const;
@@ -164,13 +164,11 @@ class Tally {
   }
 }
 
-export const LEAVES_ALLOW = "a link leads out of allow";
-
 /**
  * Limits the folder walk of a query. It stops at symlinks that leave `allow`, so the response reveals nothing outside.
  * It also stops at network mounts, even if the config allows them, because a hung mount would block all shipping.
  */
-export class WalkBoundary extends MountTable {
+class WalkBoundary extends MountTable {
   /** The literal prefixes of the `allow` patterns. */
   readonly #roots: readonly string[];
 
@@ -184,7 +182,7 @@ export class WalkBoundary extends MountTable {
   override refusalBehind(path: string): MountRefusal | undefined {
     return (
       super.refusalBehind(path) ??
-      (this.#leaves(path) ? { kind: "outside allow", why: LEAVES_ALLOW } : undefined)
+      (this.#leaves(path) ? { kind: "outside allow", why: NOTES.outside } : undefined)
     );
   }
 

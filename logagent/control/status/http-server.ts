@@ -28,6 +28,8 @@ interface HttpResult {
 
 const TEXT = "text/plain; charset=utf-8";
 const CONNECTIONS_MAX = 100;
+/** Delay between attempts to listen. */
+const RETRY_MS = 5_000;
 
 /** Listens on `address` (`host:port`; port 0 picks any). Throws CodedError "ELISTEN" on failure. */
 export async function startStatusServer(options: {
@@ -125,9 +127,6 @@ function send(
   response.writeHead(code, { "content-type": contentType, "content-length": Buffer.byteLength(body) });
   response.end(request.method === "HEAD" ? undefined : body);
 }
-
-/** Delay between attempts to listen. */
-const RETRY_MS = 5_000;
 
 type Options = Parameters<typeof startStatusServer>[0] & { readonly clock: Clock };
 

@@ -159,7 +159,7 @@ export class KeyHolder {
 }
 
 /** Refresh interval. It is long because an identity conflict lasts until an operator resolves it. */
-const REFRESH_MS = 60_000;
+const RIVAL_REFRESH_MS = 60_000;
 
 /**
  * The key `<status key>/<instance id>`, where an agent publishes its status while another one holds the status key. It
@@ -192,7 +192,7 @@ export class RivalKey {
     if (
       this.#written?.lease === lease &&
       this.#written.summary === summary &&
-      atMs - this.#written.atMs < REFRESH_MS
+      atMs - this.#written.atMs < RIVAL_REFRESH_MS
     )
       return;
     if (status.instance === undefined) return;

@@ -265,7 +265,7 @@ export class StatusWriter {
 const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;
 
 /** Serializes the stats that an operator or a gate acts on. The result is constant while the agent ships normally. */
-export function notableStats({ totals, worst, losses }: AgentStatus): string {
+function notableStats({ totals, worst, losses }: AgentStatus): string {
   const { tasks, bytesLost, lossesUnknown, sinkErrors } = totals;
   const lag = isBehind(totals) && [totals.bytesBehind, totals.oldestUnackedAgeMs];
   const unhealthy = worst.filter(

@@ -46,8 +46,6 @@ export interface CheckpointStoreOptions {
   readonly logger: Logger;
 }
 
-export type { CheckpointStoreOptions };
-
 /**
  * Keeps the shipping progress of each file, in memory and on disk. The task that owns a file mutates its checkpoint and
  * calls `touch()`. Writes are batched. A failed write does not stop shipping: it is logged, exposed as `failure`, and
@@ -333,7 +331,7 @@ export class CheckpointStore implements AsyncDisposable {
 }
 
 /** Indexes checkpoints by id, by inode and by entry. */
-export class CheckpointIndex {
+class CheckpointIndex {
   readonly #byId = new Map<string, Checkpoint>();
   /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
   readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
@@ -426,7 +424,7 @@ function removeFrom<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: C
 }
 
 /** Checkpoints whose id or first fingerprint is not on disk yet. */
-export class PendingCheckpoints {
+class PendingCheckpoints {
   /** Checkpoint → the first store version that includes it. */
   readonly #versions = new Map<Checkpoint, number>();
 

@@ -2,6 +2,20 @@ import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 
+/** Minimum interval between progress writes. It bounds what is resent after a crash. */
+export const CHECKPOINT_INTERVAL_MS = 1_000;
+export const CHECKPOINT_RETRY_MS = 5_000;
+/**
+ * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate (about 2% of a core)
+ * makes the interval grow above 4,000 files.
+ */
+export const CHECKPOINT_BYTES_PER_SECOND_MAX = 2 * 1024 * 1024;
+export const CHECKPOINT_INTERVAL_MAX_MS = 30_000;
+/** New files cannot ship until their ids are durable, so those writes get a higher limit. */
+export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
+/** Below this size, writes for new ids are not rate limited. */
+const NEW_ID_FREE_BYTES = 1024 * 1024;
+
 export interface CheckpointWriterOptions {
   /** For messages only. */
   readonly path: string;
@@ -118,22 +132,6 @@ export class CheckpointWriter {
     onFinished(version);
   }
 }
-
-/** Minimum interval between progress writes. It bounds what is resent after a crash. */
-export const CHECKPOINT_INTERVAL_MS = 1_000;
-export const CHECKPOINT_RETRY_MS = 5_000;
-
-/**
- * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate (about 2% of a core)
- * makes the interval grow above 4,000 files.
- */
-export const CHECKPOINT_BYTES_PER_SECOND_MAX = 2 * 1024 * 1024;
-export const CHECKPOINT_INTERVAL_MAX_MS = 30_000;
-
-/** New files cannot ship until their ids are durable, so those writes get a higher limit. */
-export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
-/** Below this size, writes for new ids are not rate limited. */
-const NEW_ID_FREE_BYTES = 1024 * 1024;
 
 /** Rate limits checkpoint writes, based on the size of the last one. */
 export class WriteRateLimiter {

@@ -73,7 +73,7 @@ export function foldersOf({ path, folder }: Checkpoint): readonly string[] {
  * The checkpoints whose inode is no longer in any of their folders, under any name. Files in a missing folder count as
  * gone; files in an unreadable one do not.
  */
-export async function goneCheckpoints(
+async function goneCheckpoints(
   checkpoints: readonly Checkpoint[],
   folders: Folders,
 ): Promise<readonly Checkpoint[]> {

@@ -177,7 +177,7 @@ export interface LossState {
 }
 
 /** Sums the losses of all accounts. The result equals the `totals` of the last loss record that they include. */
-export function lossState({ files, removed, losses }: CheckpointContent): LossState {
+function lossState({ files, removed, losses }: CheckpointContent): LossState {
   let { lost: bytes, lossesUnknown: unknown } = removed;
   for (const { account } of files) {
     bytes += account.lost;

@@ -283,11 +283,11 @@ const beginningSchema = z.object({
 const contentSchema = z.object({ beginnings: z.array(beginningSchema) });
 
 /** A file at the time of the snapshot. The fields are those of its checkpoint. */
-export type FileSnapshot = z.output<typeof snapshotSchema>;
+type FileSnapshot = z.output<typeof snapshotSchema>;
 export type StoredBeginning = z.output<typeof beginningSchema>;
 
 /** See docs/file-formats.md. */
-export function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
+function beginningsFile(disk: Disk, path: string): VersionedFile<z.output<typeof contentSchema>> {
   return versionedFile({
     disk,
     path,

@@ -197,7 +197,7 @@ function settleAccount({ account, seen, offset }: Checkpoint, bytes: number): vo
 }
 
 /** What is known about a checkpoint that has no position in the topic. */
-export interface MissingPositionFacts {
+interface MissingPositionFacts {
   readonly identity: string;
   /** Undefined if its entry is not in the config. */
   readonly isExactlyOnce: boolean | undefined;
@@ -212,10 +212,10 @@ export interface MissingPositionFacts {
 }
 
 /** "vanished": the checkpoint is kept, and the agent reports that the topic has lost its position. */
-export type MergeDecision = "kept" | "forgotten" | "vanished";
+type MergeDecision = "kept" | "forgotten" | "vanished";
 
 /** Decides what happens to a checkpoint that has no position in the topic. */
-export function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
+function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
   const { identity, isExactlyOnce, topicSerial, isCacheStale } = facts;
   // The topic does not cover files that ship at least once, or did until their entry was removed.
   if (!(isExactlyOnce ?? checkpoint.mirrored !== undefined)) return "kept";

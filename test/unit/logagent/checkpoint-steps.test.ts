@@ -57,8 +57,8 @@ function ackAll(one: Checkpoint): void {
   one.offset = SIZE;
 }
 
-const contentOf = (records: Iterable<Checkpoint>) => ({
-  records,
+const contentOf = (files: Iterable<Checkpoint>) => ({
+  files,
   entries: new Map<string, number>(),
   removed: newRemovedTotals(),
   losses: 0,
@@ -90,9 +90,17 @@ suite("encodeInSteps()", () => {
     assert.ok(decoded.files.every(({ offset, account }) => offset === 0 && account.acked === 0));
     assert.equal(decoded.removed.files, 0);
   });
+
+  test("stores tombstones under the key that released agents read", () => {
+    const tombstones = [{ id: "1", mirrored: { session: 7 }, account: newAccount(SIZE, 0) }];
+    const bytes = Buffer.concat(runAtOnce(encodeInSteps(snapshotOf({ ...contentOf([]), tombstones }))));
+    const [, , totals = ""] = bytes.toString().split("\n");
+    assert.deepEqual(JSON.parse(totals).graves, tombstones);
+    assert.deepEqual(decodeCheckpoints(bytes, "test").tombstones, tombstones);
+  });
 });
 
-suite("CheckpointPace", () => {
+suite("WriteRateLimiter", () => {
   test("lets small checkpoints be written each second, and large ones within its bytes a second", async () => {
     const clock = new ManualClock();
     const pace = new WriteRateLimiter(clock);
