@@ -8,7 +8,9 @@ import type { PackageFile } from "./package-file.ts";
 import { fileNameOf, folderNameOf, type Target } from "./target.ts";
 
 const BLOCK_BYTES = 512;
+/** The sizes of the ustar header fields `name` and `prefix`. */
 const NAME_BYTES_MAX = 100;
+const PREFIX_BYTES_MAX = 155;
 const COMPRESSED_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
@@ -74,20 +76,18 @@ async function bytesOf(content: PackageFile["content"]): Promise<Buffer | undefi
   return content === undefined || Buffer.isBuffer(content) ? content : readFile(content.file);
 }
 
-/** POSIX's ustar. A folder has no `bytes`. */
+/** A POSIX ustar header. `bytes` is undefined for a folder. */
 function header(entry: {
   name: string;
   mode: number;
   bytes: number | undefined;
   timeSeconds: number;
 }): Buffer {
-  const name = entry.bytes === undefined ? `${entry.name}/` : entry.name;
-  // A longer name goes on in the field `prefix`.
-  const cut = name.length > NAME_BYTES_MAX ? name.indexOf("/") : -1;
+  const { prefix, name } = splitPath(entry.bytes === undefined ? `${entry.name}/` : entry.name);
   const block = Buffer.alloc(BLOCK_BYTES);
   const octal = (value: number, at: number, digits: number) =>
     block.write(value.toString(8).padStart(digits, "0"), at);
-  block.write(name.slice(cut + 1), 0, NAME_BYTES_MAX);
+  block.write(name, 0);
   octal(entry.mode, 100, 7);
   octal(0, 108, 7);
   octal(0, 116, 7);
@@ -96,13 +96,26 @@ function header(entry: {
   block.write(`        ${entry.bytes === undefined ? "5" : "0"}`, 148);
   block.write("ustar\u000000root", 257);
   block.write("root", 297);
-  block.write(name.slice(0, Math.max(cut, 0)), 345);
+  block.write(prefix, 345);
   octal(
     block.reduce((sum, byte) => sum + byte, 0),
     148,
     7,
   );
   return block;
+}
+
+/** ustar stores a long path as `prefix` and `name`, split at a slash. Throws if no split fits both fields. */
+function splitPath(fullPath: string): { readonly prefix: string; readonly name: string } {
+  const parts = fullPath.split("/");
+  for (let at = 0; at < parts.length; at += 1) {
+    const [prefix, name] = [parts.slice(0, at).join("/"), parts.slice(at).join("/")];
+    const fits = Buffer.byteLength(prefix) <= PREFIX_BYTES_MAX && Buffer.byteLength(name) <= NAME_BYTES_MAX;
+    if (fits && name !== "") return { prefix, name };
+  }
+  throw new Error(
+    `Cannot pack ${fullPath}: the path is too long for a ustar header (${PREFIX_BYTES_MAX} bytes, a slash, then ${NAME_BYTES_MAX} bytes). Shorten it.`,
+  );
 }
 
 function gzipFast(bytes: Buffer): Promise<Buffer> {
