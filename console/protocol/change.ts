@@ -107,6 +107,7 @@ export interface HistoryEntry {
   /** ISO 8601. */
   readonly time: string | null;
   readonly user: string | null;
+  /** "taken back" is the stored name of a rollback, and "by hand" of a put outside a rollout. */
   readonly outcome: "applied" | "taken back" | "by hand";
   readonly what: string;
   readonly reason: string | null;

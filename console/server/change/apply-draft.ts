@@ -15,7 +15,7 @@ import {
   readSteps,
 } from "../../../ctl/fleet/rollout/gates/pace.ts";
 import { digestOrNull } from "../../../ctl/fleet/rollout/storage/edits.ts";
-import type { Pace } from "../../../ctl/fleet/rollout/storage/schema.ts";
+import { type Pace, ROLLED_BACK } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import type { ApplyRequest, ApplyResult } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext } from "../http/module.ts";
@@ -37,7 +37,7 @@ export async function applyDraft(
     return { revision: null, warning: bakeWarning(pace.bakeMs) ?? null };
   }
   const { outcome, revision, why } = await runEngine(context, (engine) => applyChanges(engine, request));
-  if (outcome === "taken back") throw new ApiError("conflict", `The change is taken back: ${why}.`);
+  if (outcome === ROLLED_BACK) throw new ApiError("conflict", `The change was rolled back: ${why}.`);
   return { revision, warning: why ?? null };
 }
 

@@ -68,7 +68,7 @@ export async function startEngine(
     call({ ...engine, client: notifyOnWrite(engine.client, written.resolve) }),
   );
   await Promise.race([written.promise, ended]);
-  ended.catch((error) => context.log.warn({ err: error }, "the console no longer steers a rollout"));
+  ended.catch((error) => context.log.warn({ err: error }, "the console no longer drives a rollout"));
 }
 
 function notifyOnWrite(client: RolloutClient, onWrite: () => void): RolloutClient {

@@ -8,6 +8,7 @@ import {
   timelineFor,
   timelineOf,
 } from "../../../ctl/fleet/rollout/history/timeline.ts";
+import { ROLLED_BACK } from "../../../ctl/fleet/rollout/storage/schema.ts";
 import type { ChangeMessage, HistoryEntry, Target } from "../../protocol/change.ts";
 import { draftText } from "./draft.ts";
 import { formatDiff, reformatDurations } from "./format.ts";
@@ -49,6 +50,6 @@ function draftOf(past: Past, { prefix, target }: { readonly prefix: string; read
   const key = keyOfSetting(prefix, settingOf(target));
   const edit: ManualEdit | undefined = past.edits.find((one) => one.key === key);
   if (edit === undefined || edit.isBeforeUnknown) return null;
-  const value = (past.outcome === "taken back" ? edit.after : edit.before) ?? "[]";
+  const value = (past.outcome === ROLLED_BACK ? edit.after : edit.before) ?? "[]";
   return value.length > DRAFT_CHARACTERS_MAX ? null : draftText(target, value);
 }

@@ -13,7 +13,7 @@ export const GONE_HOSTS_MAX = 10_000;
 
 const GONE = {
   why: "no living agent: it has stopped, or cannot reach the store",
-  next: "start it, and read its log; if its server is gone for good, open this row to forget it",
+  next: "start it, and read its log; if its server is permanently gone, open this row to forget it",
 } as const;
 
 /**

@@ -70,7 +70,7 @@ export function ApplyForm({ draft, against, liveHosts, obstacle, onReason }: Pro
           {paceField("steps", "Steps")}
           {paceField("bake", "Watch each for")}
           <p class="muted small">
-            It takes itself back if the reached hosts refuse it, fail, lose lines, fall behind or die.
+            It is rolled back if the reached hosts refuse it, fail, lose lines, fall behind or die.
           </p>
         </div>
       )}

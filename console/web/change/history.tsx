@@ -41,7 +41,7 @@ function HistoryRow({ entry, onDraft }: Pick<Props, "onDraft"> & { readonly entr
   return (
     <details class="past">
       <summary>
-        <Badge tone={TONES[outcome]}>{outcome}</Badge>
+        <Badge tone={TONES[outcome]}>{outcome === "taken back" ? "rolled back" : outcome}</Badge>
         <span>
           <strong>{printable(what)}</strong> {printable(reason ?? "")}
           {why && <span class="why muted">{printable(sentence(why))}</span>}

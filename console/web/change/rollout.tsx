@@ -35,7 +35,7 @@ export function Progress({ rollout, history }: ChangeMessage) {
   const isApplied = newest.outcome === "applied";
   const title = isApplied
     ? `The change of ${newest.what} is applied`
-    : `The change of ${newest.what} is taken back`;
+    : `The change of ${newest.what} was rolled back`;
   return (
     <Notice key={newest.id} tone={isApplied ? "good" : "bad"} title={printable(title)} isAlert>
       {newest.why && <p>{printable(sentence(newest.why))}</p>}
@@ -98,8 +98,8 @@ function RolloutStatus({ pausedBy, steerer: driver, note, stepAt }: Rollout) {
     driver === null
       ? ([
           "bad",
-          "Nobody steers it",
-          "It stays where it is, even if a gate fails. Resume it, or take it back.",
+          "No process is driving it",
+          "It stays where it is, even if a gate fails. Resume it, or roll it back.",
         ] as const)
       : pausedBy === null
         ? (["busy", "Running", note && sentence(note)] as const)
@@ -165,14 +165,14 @@ function Controls({ id, pausedBy, steerer: driver, steps }: Rollout) {
           </button>
         )}
         <input
-          aria-label="Why it is taken back"
-          placeholder="Why take it back?"
+          aria-label="Why it is rolled back"
+          placeholder="Why roll it back?"
           maxLength={500}
           value={reason}
           onInput={(event) => setReason(event.currentTarget.value)}
         />
         <button type="button" class="danger" disabled={undo.isBusy} onClick={rollBack}>
-          Take it back
+          Roll back
         </button>
       </div>
       <ProblemNotice problem={undo.problem ?? toggle.problem} />

@@ -15,7 +15,7 @@ const OBSTACLES: Readonly<Record<Validation["verdict"], string | undefined>> = {
   untouched: "Nothing is changed yet.",
   same: "Nothing is changed yet.",
   checking: "Checking…",
-  refused: "Mend the mistakes first.",
+  refused: "Fix the mistakes first.",
   valid: undefined,
 };
 
@@ -69,7 +69,7 @@ function obstacleOf(
     showsConflict,
   }: Readonly<Record<"isLocked" | "hasConflict" | "showsConflict", boolean>>,
 ): string | undefined {
-  if (isLocked) return "A rollout is changing this. Wait for its end, or take it back.";
+  if (isLocked) return "A rollout is changing this. Wait for its end, or roll it back.";
   if (verdict === "checking" && problem !== undefined) return `It cannot be checked now. ${problem.message}`;
   if (showsConflict) return "Look at the other change first.";
   // Until the check returns, the concurrent change may be this user's own.

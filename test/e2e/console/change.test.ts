@@ -43,7 +43,7 @@ async function post(action: string, body: object): Promise<{ code?: string; mess
   return answer.json() as Promise<object>;
 }
 
-test("a refused change names its lines, and is mended with the help of the page alone", async () => {
+test("a refused change names its lines, and is fixed with the help of the page alone", async () => {
   await addGroup("web", 3);
   await using tab = await open("");
   const { page } = tab;
@@ -93,7 +93,7 @@ test("a refused change names its lines, and is mended with the help of the page 
   await eventually(async () => assert.deepEqual(await listOf("web"), LIST), PATIENT);
 });
 
-test("a rollout takes itself back, says why, and leaves the draft to be mended", async () => {
+test("a rollout rolls back, says why, and leaves the draft to be fixed", async () => {
   const refuses = (lists: string) => (lists.includes("secret") ? "the topic is not allowed here" : undefined);
   await addGroup("shop", 12, { refuses });
   await using tab = await open("/group/shop");
@@ -109,7 +109,7 @@ test("a rollout takes itself back, says why, and leaves the draft to be mended",
   assert.deepEqual([await listOf("shop"), await editor(page).inputValue()], [LIST, draft]);
 });
 
-test("a rollout outlives its page and its console, and a page and a terminal steer the same one", async () => {
+test("a rollout outlives its page and its console, and a page and a terminal drive the same one", async () => {
   await addGroup("api", 40);
   {
     await using first = await open("/group/api");
@@ -135,11 +135,11 @@ test("a rollout outlives its page and its console, and a page and a terminal ste
   await button(page, "Pause").waitFor();
 
   await harness.startConsole();
-  await shows(page, "Nobody steers it");
+  await shows(page, "No process is driving it");
   await button(page, "Resume").click();
   await shows(page, "Step 1 of 3 (30%): watching");
-  await page.getByLabel("Why it is taken back").fill("not tonight");
-  await button(page, "Take it back").click();
+  await page.getByLabel("Why it is rolled back").fill("not tonight");
+  await button(page, "Roll back").click();
   await page
     .getByRole("alert")
     .getByText(/undone by .*not tonight/i)
@@ -250,7 +250,7 @@ test("a real agent tells which files match, and a draft that is typed without a 
   await shows(page, "1 host up to date");
 });
 
-test("a draft outlives a session, belongs to its user, and is applied with that user's rights and name", async () => {
+test("a draft outlives a session, belongs to its user, and is applied with that user's permissions and name", async () => {
   await using own = await Harness.start();
   await own.put("groups/web/collect_config", LIST);
   const call = { signal: AbortSignal.timeout(PATIENT.timeoutMs) };

@@ -91,7 +91,7 @@ test("filters are in the address, and the counts follow them", async () => {
   await listed(["10.0.0.5"]);
 });
 
-test("a person forgets a host that is gone for good", async () => {
+test("a person forgets a host that is permanently gone", async () => {
   await page.getByRole("link", { name: "1 down" }).click();
   await button("Forget 1 host").click();
   await page.getByRole("link", { name: "Show all hosts" }).click();

@@ -33,7 +33,7 @@ function harness() {
   return { client, clock, context, questions, answer, [Symbol.dispose]: () => client.close() };
 }
 
-test("Asker.ask() asks again when an answer was lost, and keeps one question in the store", async () => {
+test("AgentQueryClient.send() resends when a response was lost, and keeps one query in the store", async () => {
   using world = harness();
   const { clock, context, questions, answer } = world;
   await using queries = new AgentQueryClient(context, "a");
@@ -54,7 +54,7 @@ test("Asker.ask() asks again when an answer was lost, and keeps one question in 
   assert.deepEqual(heard, ["silent", "an answer"]);
 });
 
-test("Asker.ask() waits for a new lease, although a renewal of the old one has failed once", async ({
+test("AgentQueryClient.send() waits for a new lease, although a renewal of the old one has failed once", async ({
   mock,
 }) => {
   using world = harness();
@@ -78,7 +78,7 @@ test("Asker.ask() waits for a new lease, although a renewal of the old one has f
   await answers.return(undefined);
 });
 
-test("Asker.ask() asks for no figures while half of the store's quota is in use, and a live tail still begins", async () => {
+test("AgentQueryClient.send() asks for no stats while half of the store's quota is in use, and a live tail still begins", async () => {
   using world = harness();
   const { client, clock, context, questions, answer } = world;
   const hasRoom = (expected: boolean) =>

@@ -102,8 +102,10 @@ await put("old/status", statusOf({ ip: "old" }));
 
 const caches = new FleetCaches();
 const { feeds = {}, agentEndpoints = {} } = hostModule(caches);
-const door = stack.use(await serve((request, response) => void agentEndpoints.lines?.(request, response)));
-const as = (client = root, advertisedUrl = door.url) => ({ client, advertisedUrl });
+const tailServer = stack.use(
+  await serve((request, response) => void agentEndpoints.lines?.(request, response)),
+);
+const as = (client = root, advertisedUrl = tailServer.url) => ({ client, advertisedUrl });
 const host = (id: string, who = as()) => new Viewer<HostView>(feeds.host ?? assert.fail(), who, id);
 const tail = (id: string, task: string, who = as()) =>
   new Viewer<TailMessage>(feeds.tail ?? assert.fail(), who, id, { path: task });
@@ -117,7 +119,7 @@ const isStuck = (words: RegExp) => (message: TailMessage) =>
 const questions = async () =>
   (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs;
 
-suite("hostTopic()", { concurrency: true }, () => {
+suite("hostFeed()", { concurrency: true }, () => {
   test("names a rate limit and a wrong path as causes, each with its list, and tells how far a file is", async () => {
     await using viewer = host("web");
     await viewer.until(({ findings, tasks, figures, health }) => {
@@ -196,7 +198,7 @@ suite("hostTopic()", { concurrency: true }, () => {
   });
 });
 
-test("hostTopic() links a refusal to the list that has changed, and goes on showing what runs", async () => {
+test("hostFeed() links a refusal to the list that has changed, and goes on showing what runs", async () => {
   await using viewer = host("web");
   await put("groups/all/collect_config", [{ path: "/not/allowed.log", topic: "app" }]);
   await viewer.until(({ config, findings, tasks }) =>
@@ -205,7 +207,7 @@ test("hostTopic() links a refusal to the list that has changed, and goes on show
   await root.delete(`${PREFIX}/groups/all/collect_config`, call);
 });
 
-suite("tailTopic()", () => {
+suite("tailFeed()", () => {
   test("shows the records of a file, a journal and a port after their rules, and none goes through the store", async () => {
     await using ofFile = tail("web", app);
     await using ofJournal = tail("web", "journal:cron");

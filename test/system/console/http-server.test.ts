@@ -35,7 +35,7 @@ suite("a console before a store without users", () => {
     assert.equal((await new Caller(served.url).send("page.js", { headers })).statusCode, 304);
   });
 
-  test("runs an action, and gives a topic the decoded parts of its address", async () => {
+  test("runs an action, and gives a feed the decoded parts of its address", async () => {
     await using served = await serve(store.endpoint);
     const caller = new Caller(served.url);
     assert.equal((await caller.post("actions/put", { key: "/logagent/a" })).status, 200);
@@ -68,21 +68,21 @@ suite("a console before a store without users", () => {
     assert.equal((await caller.refusal({ host: "localhost:8000" })).code, "open");
   });
 
-  test("asks a topic for no more than a slow page takes, and cuts that page off", async () => {
-    const topic = { given: 0, hasEnded: false };
+  test("asks a feed for no more than a slow page takes, and cuts that page off", async () => {
+    const feed = { given: 0, hasEnded: false };
     async function* flood() {
-      using _end = { [Symbol.dispose]: () => Object.assign(topic, { hasEnded: true }) };
-      for (; ; topic.given += 1) yield "x".repeat(2 ** 20);
+      using _end = { [Symbol.dispose]: () => Object.assign(feed, { hasEnded: true }) };
+      for (; ; feed.given += 1) yield "x".repeat(2 ** 20);
     }
     await using served = await serve(store.endpoint, { modules: [{ feeds: { flood } }] });
     const response = await new Caller(served.url).send("api/stream/flood");
     assert.equal(response.headers["x-accel-buffering"], "no");
-    await served.inTime(() => assert.ok(topic.hasEnded));
-    assert.ok(topic.given < 64, `${topic.given} MiB`);
+    await served.inTime(() => assert.ok(feed.hasEnded));
+    assert.ok(feed.given < 64, `${feed.given} MiB`);
     response.destroy();
   });
 
-  test("starts a topic again that has failed, and beats while nothing happens", async () => {
+  test("starts a feed again that has failed, and beats while nothing happens", async () => {
     let starts = 0;
     async function* shaky() {
       if (++starts === 1) throw new Error("not yet");

@@ -9,7 +9,7 @@ import { Authority } from "../../unit/store/tls/tls-fixture.ts";
 
 const files = (await Authority.make()).contents("members/m1");
 
-test("ShownCertificates.at() names a certificate once for its addresses, also where clients need one too", async () => {
+test("CertificateCache.at() names a certificate once for its addresses, also where clients need one too", async () => {
   const options = { ...files, requestCert: true };
   await using first = createServer(options);
   await using second = createServer(options);
@@ -25,7 +25,7 @@ test("ShownCertificates.at() names a certificate once for its addresses, also wh
   assert.ok(authority !== undefined && authority.toMs > Date.now());
 });
 
-test("ShownCertificates.at() keeps what an address has shown when a look times out, and asks a silent one sooner", async () => {
+test("CertificateCache.at() keeps what an address has shown when a probe times out, and asks a silent one sooner", async () => {
   await using server = createServer(files);
   const urls = [`https://127.0.0.1:${await listenOn(server, { host: "127.0.0.1", port: 0 })}`];
   const clock = new ManualClock();

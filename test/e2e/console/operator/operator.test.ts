@@ -16,7 +16,7 @@ const PICTURE = path.resolve(import.meta.dirname, "../../../../docs/console.png"
 const BUSINESS = { turns: 45, turnMs: 2_000, orders: 800 } as const;
 const SCREEN = { viewport: { width: 1280, height: 630 }, deviceScaleFactor: RENEWS_PICTURE ? 1.5 : 1 };
 
-test("a new operator finds out why a host is behind, mends its list, and sees it catch up", async () => {
+test("a new operator finds out why a host is behind, fixes its list, and sees it catch up", async () => {
   const kafka = await sharedKafka();
   await using harness = await Harness.start();
   const shop = await Shop.open(harness, kafka);

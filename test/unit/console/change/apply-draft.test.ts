@@ -5,7 +5,7 @@ import { applyDraft } from "../../../../console/server/change/apply-draft.ts";
 import { WorkThrottle } from "../../../../console/server/change/work-throttle.ts";
 import type { RequestContext } from "../../../../console/server/http/module.ts";
 
-test("applyDraft() judges a draft in its turn at the breather", async (t) => {
+test("applyDraft() validates a draft through the throttle", async (t) => {
   const empty = async () => ({ header: { revision: 1 }, kvs: [], responses: [] });
   const client = { range: empty, txn: empty };
   const detach = () => ({ ...context, [Symbol.dispose]: () => undefined });

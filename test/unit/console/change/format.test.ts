@@ -22,7 +22,7 @@ for (const [bakeMs, time] of [
   });
 }
 
-test("noteOf() tells why a change is taken back, else the phase where nobody waits for a step", () => {
+test("noteOf() tells why a change is rolled back, else the phase where nobody waits for a step", () => {
   assert.equal(
     noteOf({ phase: "sweeping", reaches, why: "a: no word after 1m0s" }, "old"),
     "a: no word after 1 min",
@@ -32,6 +32,6 @@ test("noteOf() tells why a change is taken back, else the phase where nobody wai
   assert.equal(noteOf({ phase: "stepping", reaches }, ""), "");
 });
 
-test("withPageTimes() leaves a person's text and paths alone", () => {
+test("reformatDurations() leaves a person's text and paths alone", () => {
   assert.equal(reformatDurations("/log/2m0s hung for 5m0s"), "/log/2m0s hung for 5m0s");
 });

@@ -23,9 +23,9 @@ function check(text: string, target = WEB, keys = KEYS) {
 }
 
 function review(text: string, target = WEB) {
-  const { valid: sound, checked } = check(text, target);
-  assert.ok(sound, JSON.stringify(checked));
-  return reviewDraft(sound, fleetOf(KEYS));
+  const { valid, checked } = check(text, target);
+  assert.ok(valid, JSON.stringify(checked));
+  return reviewDraft(valid, fleetOf(KEYS));
 }
 
 for (const [what, text, line, words] of [
@@ -40,8 +40,8 @@ for (const [what, text, line, words] of [
   ["a text of comments alone", "# nothing\n", null, /write \[\] to ship nothing/],
 ] as const) {
   test(`checkDraft() names the line of ${what}`, () => {
-    const { checked, valid: sound } = check(text);
-    assert.equal(sound, undefined);
+    const { checked, valid } = check(text);
+    assert.equal(valid, undefined);
     assert.equal(checked.mistakes[0]?.line, line, JSON.stringify(checked));
     assert.match(checked.mistakes[0]?.text ?? "", words);
   });
@@ -72,9 +72,9 @@ test("a list that is opened and not edited is no change, whatever its texts are"
 test("a value that is no JSON is shown as it is, and can be replaced", () => {
   const broken = '[{"path": "/var/log/a.log", "topic": "a"';
   assert.equal(draftText(WEB, broken), broken);
-  const { checked, valid: sound } = check(A, WEB, { "groups/web/collect_config": broken });
+  const { checked, valid } = check(A, WEB, { "groups/web/collect_config": broken });
   assert.match(checked.difference?.[0] ?? "", /a value that cannot be read/);
-  assert.equal(sound?.change.after, JSON.stringify([entry("a")]));
+  assert.equal(valid?.change.after, JSON.stringify([entry("a")]));
 });
 
 test("checkDraft() walks through no keys, so its cost does not grow with the fleet", () => {

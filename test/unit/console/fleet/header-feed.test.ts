@@ -30,7 +30,7 @@ function twoPages(failure?: Error) {
   return { clock, world, [Symbol.asyncDispose]: close };
 }
 
-test("headerTopic() asks for no fresh figures while half of the store's quota is in use", async () => {
+test("headerFeed() asks for no fresh stats while half of the store's quota is in use", async () => {
   await using pages = twoPages();
   const { clock, world } = pages;
   const asksAt = async (percentInUse: number) => {
@@ -43,7 +43,7 @@ test("headerTopic() asks for no fresh figures while half of the store's quota is
   assert.deepEqual([await asksAt(49), await asksAt(50), await asksAt(10)], [true, false, true]);
 });
 
-test("headerTopic() logs an error that lasts once in a while, for all pages of a user together", async () => {
+test("headerFeed() logs an error that lasts once in a while, for all pages of a user together", async () => {
   await using pages = twoPages(new Error("unforeseen"));
   const { clock, world } = pages;
   await clock.advance(WARN_AGAIN_MS / 2);

@@ -79,7 +79,7 @@ suite("hostRow()", () => {
   });
 });
 
-suite("Roster", () => {
+suite("HostTable", () => {
   const status = statusOf({ groups: ["web"] });
   const after = (table: HostTable, keys: Record<string, unknown>) => {
     table.update(reports({ "groups/web/collect_config": [], ...keys }));

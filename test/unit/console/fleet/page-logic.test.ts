@@ -41,7 +41,7 @@ test("selectHosts() counts what passes the other filters, and takes a search as 
   assert.equal(ids({ state: "constructor", sort: "constructor", group: "all" }).length, 3);
 });
 
-test("drawnRows() gives the rows in sight, and the one with the focus", () => {
+test("renderedRows() gives the rows in the viewport, and the one with the focus", () => {
   const offsets = offsetsOf([3, 3, 2, 2, 2, 2], (height) => height);
   assert.deepEqual(renderedRows(offsets, { from: 6, to: 9, kept: 0 }), [0, 2, 3]);
   assert.deepEqual(renderedRows(offsets, { from: -9, to: 2, kept: 5 }), [0, 5]);

@@ -27,36 +27,36 @@ function fixture({ mayWrite = true } = {}) {
       return { header, prevKv: undefined };
     },
   };
-  /** Two pages look, and five seconds pass. */
-  const look = async (keeper: StatsRequester, hosts: number) => {
+  /** Two pages tick, and five seconds pass. */
+  const tick = async (requester: StatsRequester, hosts: number) => {
     const context = { client, clock, signal: new AbortController().signal };
-    const wish = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
-    await Promise.all([keeper.maintain(context, wish), keeper.maintain(context, wish)]);
+    const request = { fleet: { prefix: "/p", revision: 1, keys }, hosts };
+    await Promise.all([requester.maintain(context, request), requester.maintain(context, request)]);
     await clock.advance(5_000);
   };
-  return { keys, calls, look };
+  return { keys, calls, tick };
 }
 
-suite("WishKeeper.keep()", () => {
+suite("StatsRequester.maintain()", () => {
   test("puts the key once, and again only when the fleet has grown by a tenth", async () => {
-    const [{ calls, look }, keeper] = [fixture(), new StatsRequester()];
-    for (const hosts of [0, 1_000, 1_001, 1_090, 2_000]) await look(keeper, hosts);
+    const [{ calls, tick }, requester] = [fixture(), new StatsRequester()];
+    for (const hosts of [0, 1_000, 1_001, 1_090, 2_000]) await tick(requester, hosts);
     assert.deepEqual(calls, ['{"everyMs":55000}', "renew", "renew", '{"everyMs":110000}']);
   });
 
   test("leaves the key of another console alone, and takes over when that is gone", async () => {
-    const [{ keys, calls, look }, keeper] = [fixture(), new StatsRequester()];
-    await look(new StatsRequester(), 5);
-    await look(keeper, 5);
+    const [{ keys, calls, tick }, requester] = [fixture(), new StatsRequester()];
+    await tick(new StatsRequester(), 5);
+    await tick(requester, 5);
     assert.equal(calls.length, 1);
     keys.delete(statsRequestKey("/p"));
-    await look(keeper, 5);
+    await tick(requester, 5);
     assert.equal(calls.length, 2);
   });
 
   test("tries once a minute for a login that may not write", async () => {
-    const [{ calls, look }, keeper] = [fixture({ mayWrite: false }), new StatsRequester()];
-    for (let turn = 0; turn < 13; turn += 1) await look(keeper, 5);
+    const [{ calls, tick }, requester] = [fixture({ mayWrite: false }), new StatsRequester()];
+    for (let turn = 0; turn < 13; turn += 1) await tick(requester, 5);
     assert.equal(calls.length, 2);
   });
 });

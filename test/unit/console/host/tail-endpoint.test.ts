@@ -7,9 +7,9 @@ import { TailEndpoint } from "../../../../console/server/host/tail-endpoint.ts";
 import { serve } from "./fixture.ts";
 
 async function harness() {
-  const door = new TailEndpoint();
-  const server = await serve((request, response) => void door.serve(request, response));
-  const expected = door.reserve();
+  const endpoint = new TailEndpoint();
+  const server = await serve((request, response) => void endpoint.serve(request, response));
+  const expected = endpoint.reserve();
   const admit = () => expected.authorize(createHash("sha256").update("right").digest("hex"));
   const post = async ({ secret = "right", id = expected.id, body = "" }) => {
     const headers = { authorization: `Bearer ${secret}` };
@@ -19,21 +19,24 @@ async function harness() {
   return { ...server, admit, post, rows };
 }
 
-test("LinesDoor lets one call in, the one with the secret, also if that comes before its hash", async () => {
-  using door = await harness();
-  const [wrong, right] = [door.post({ secret: "wrong" }), door.post({ body: '[{"skipped":3}]\n[]\n' })];
-  assert.equal(await door.post({ id: "00" }), 403);
-  door.admit();
-  assert.deepEqual([await wrong, await right, await door.post({})], [403, 200, 403]);
-  assert.deepEqual(await door.rows(), [[{ skipped: 3 }], []]);
+test("TailEndpoint accepts one upload, the one with the secret, also if that comes before its hash", async () => {
+  using endpoint = await harness();
+  const [wrong, right] = [
+    endpoint.post({ secret: "wrong" }),
+    endpoint.post({ body: '[{"skipped":3}]\n[]\n' }),
+  ];
+  assert.equal(await endpoint.post({ id: "00" }), 403);
+  endpoint.admit();
+  assert.deepEqual([await wrong, await right, await endpoint.post({})], [403, 200, 403]);
+  assert.deepEqual(await endpoint.rows(), [[{ skipped: 3 }], []]);
 });
 
-test("LinesDoor ends a call at what is no row, and at a row without an end", async () => {
+test("TailEndpoint ends an upload at a malformed row, and at a row without an end", async () => {
   for (const bad of ['[{"skipped":-1}]\n', `${" ".repeat(2 * TAIL_ROW_BYTES_MAX)}[]\n`]) {
-    using door = await harness();
-    door.admit();
-    const posted = door.post({ body: `[]\n${bad}[]\n` }).catch(() => undefined);
-    assert.deepEqual(await door.rows(), [[]]);
+    using endpoint = await harness();
+    endpoint.admit();
+    const posted = endpoint.post({ body: `[]\n${bad}[]\n` }).catch(() => undefined);
+    assert.deepEqual(await endpoint.rows(), [[]]);
     await posted;
   }
 });

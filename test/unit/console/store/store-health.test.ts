@@ -18,7 +18,7 @@ function member(id: bigint, told: Partial<StatusResult> | "silent" = {}): Member
   return { id, name: `m${id}`, peerUrls: [], clientUrls: [`http://m${id}:2379`], isLearner: false, status };
 }
 
-const judged = (facts: Partial<StoreFacts>) =>
+const evaluated = (facts: Partial<StoreFacts>) =>
   evaluateStore({
     members: [member(1n)],
     alarms: [],
@@ -28,9 +28,9 @@ const judged = (facts: Partial<StoreFacts>) =>
     nowMs: 0,
     ...facts,
   });
-const problems = (facts: Partial<StoreFacts>) => judged(facts).troubles.map(({ problem }) => problem);
+const problems = (facts: Partial<StoreFacts>) => evaluated(facts).troubles.map(({ problem }) => problem);
 
-test("judgeStore() tells the urgent first: an alarm and a silent member, then size and lag", () => {
+test("evaluateStore() tells the urgent first: an alarm and a silent member, then size and lag", () => {
   const members = [member(1n, { dbSize: 850 }), member(2n, { raftAppliedIndex: 10 }), member(3n, "silent")];
   assert.deepEqual(problems({ members, alarms: [{ memberId: 1n, type: "NOSPACE" }] }), [
     "Alarm NOSPACE on m1: the store is full, and takes no writes",
@@ -40,21 +40,21 @@ test("judgeStore() tells the urgent first: an alarm and a silent member, then si
   ]);
 });
 
-test("judgeStore() says that there is no leader only if the members say so, and believes the newest term", () => {
+test("evaluateStore() says that there is no leader only if the members say so, and believes the newest term", () => {
   assert.match(problems({ members: [member(2n, { leader: 0n }), member(1n, "silent")] }).join(), /no leader/);
   assert.doesNotMatch(problems({ members: [member(2n), member(1n, "silent")] }).join(), /no leader/);
-  const { members } = judged({ members: [member(1n), member(2n, { leader: 2n, raftTerm: 3 })] });
+  const { members } = evaluated({ members: [member(1n), member(2n, { leader: 2n, raftTerm: 3 })] });
   assert.deepEqual(
     members.map(({ role }) => role),
     ["follower", "leader"],
   );
 });
 
-test("judgeStore() finds nothing wrong with an etcd that tells no quota", () => {
+test("evaluateStore() finds nothing wrong with an etcd that tells no quota", () => {
   assert.deepEqual(problems({ members: [member(1n, { dbSizeQuota: 0 })] }), []);
 });
 
-test("judgeStore() warns of a certificate in its last month, and not of a short one that is fresh", () => {
+test("evaluateStore() warns of a certificate in its last month, and not of a short one that is fresh", () => {
   const lasting = (name: string, from: number, to: number) => ({
     name,
     urls: [],
