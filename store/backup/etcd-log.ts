@@ -107,7 +107,7 @@ function convertEntry(entry: Entry, { isAuthEnabled }: { readonly isAuthEnabled:
     throw refusal(`${beyond}, and changes users, roles or something else that only etcd can apply`);
   }
   // Permissions are checked at apply time. Deciding differently from etcd would lose the write or split the members.
-  if (isAuthEnabled) throw refusal(`${beyond}, and only etcd can judge the rights of its user`);
+  if (isAuthEnabled) throw refusal(`${beyond}, and only etcd can check its user's permissions`);
   return entry;
 }
 

@@ -27,7 +27,9 @@ function start(
   Member = TestMember,
 ): Promise<TestMember> {
   const onCall: CallHandler = async () => Buffer.from(`${id}`);
-  const limits = { idleChecksMax: 1_000_000, dialMs: 10_000, helloMs: 10_000, ...options.limits };
+  // The released version calls this limit silentLooksMax.
+  const neverIdle = { idleChecksMax: 1_000_000, silentLooksMax: 1_000_000 };
+  const limits = { ...neverIdle, dialMs: 10_000, helloMs: 10_000, ...options.limits };
   return Member.start(id, { onCall, ...options, limits });
 }
 
@@ -224,7 +226,7 @@ test("TcpTransport.isActiveFor() counts from the newest connection", async () =>
 
 test("TcpTransport works beside the release, and never asks it to dial back", async () => {
   const released: { TestMember: typeof TestMember } = await import(
-    `${await checkOutRelease()}/test/unit/store/peer/peer-fixture.ts`
+    `${await checkOutRelease()}/test/store/peer/peer-fixture.ts`
   );
   await using old = await start(1n, {}, released.TestMember);
   await using today = await start(2n, { limits: { errorLogMs: 0 } });

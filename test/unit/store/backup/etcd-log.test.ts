@@ -60,7 +60,10 @@ test("EtcdLog leaves a client's request to etcd when logins are enabled", () => 
   log.replay(entry(6, 2, request(1301)));
   assert.equal(log.position({ isAuthEnabled: true }).entries.length, 1);
   log.replay(entry(7, 2));
-  assert.throws(() => log.position({ isAuthEnabled: true }), /entry 7 .* only etcd can judge the rights/);
+  assert.throws(
+    () => log.position({ isAuthEnabled: true }),
+    /entry 7 .* only etcd can check its user's permissions/,
+  );
 });
 
 test("EtcdWalReader reads over files, and finds one that is missing between them", async () => {

@@ -68,7 +68,7 @@ suite("handshake", () => {
     });
   });
 
-  test("decodeHello() and decodeAnswer() take or refuse whatever they are given", () => {
+  test("decodeHello() and decodeHelloResponse() take or refuse whatever they are given", () => {
     const hello = encodeHello(HELLO);
     const answer = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
     fc.assert(
@@ -90,7 +90,7 @@ suite("handshake", () => {
     );
   });
 
-  test("decodeAnswer() reads what it knows of a newer version's answer", () => {
+  test("decodeHelloResponse() reads what it knows of a newer version's answer", () => {
     const frame = frameOf(encodeHelloResponse({ refusal: "version", clusterId: 5n, memberId: 6n }));
     const body = Buffer.concat([frame.body, Buffer.from("more")]);
     body.writeUInt16LE(2, 8);
