@@ -129,7 +129,7 @@ export class MemberServices implements AsyncDisposable {
       lessor,
       headers,
       slicer,
-      askLeader: callLeader,
+      callLeader,
       callers,
       proposals: this.proposals,
     };

@@ -93,7 +93,7 @@ export class Gateway implements AsyncDisposable {
     while (!client.destroyed) {
       const sinceMs = clock.monotonicMs() - this.#settings.retryDelayMs;
       const available = [...untried].filter((one) => (this.#failedAtMs.get(one) ?? sinceMs) <= sinceMs);
-      const choice = { turn: this.#sequence++, chance: random.next() };
+      const choice = { sequence: this.#sequence++, random: random.next() };
       const target = chooseTarget(available.length > 0 ? available : [...untried], choice);
       if (target === undefined) break;
       untried.delete(target);

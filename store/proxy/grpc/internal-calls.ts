@@ -29,23 +29,23 @@ interface Types<Request, Response> {
   readonly response: { decode(bytes: Uint8Array): Response };
 }
 
-export const RANGE = { method: "KV/Range", request: RangeRequest, answer: RangeResponse };
-export const PUT = { method: "KV/Put", request: PutRequest, answer: PutResponse };
-export const GRANT = { method: "Lease/LeaseGrant", request: LeaseGrantRequest, answer: LeaseGrantResponse };
+export const RANGE = { method: "KV/Range", request: RangeRequest, response: RangeResponse };
+export const PUT = { method: "KV/Put", request: PutRequest, response: PutResponse };
+export const GRANT = { method: "Lease/LeaseGrant", request: LeaseGrantRequest, response: LeaseGrantResponse };
 export const RENEW = {
   method: "Lease/LeaseKeepAlive",
   request: LeaseKeepAliveRequest,
-  answer: LeaseKeepAliveResponse,
+  response: LeaseKeepAliveResponse,
 };
 export const REVOKE = {
   method: "Lease/LeaseRevoke",
   request: LeaseRevokeRequest,
-  answer: LeaseRevokeResponse,
+  response: LeaseRevokeResponse,
 };
 export const MEMBER_LIST = {
   method: "Cluster/MemberList",
   request: MemberListRequest,
-  answer: MemberListResponse,
+  response: MemberListResponse,
 };
 
 /** Makes a call that originates in the proxy, with a timeout. Throws CallError, or the signal's reason. */

@@ -8,7 +8,7 @@ import { PROXY_LIMITS } from "../proxy-limits.ts";
 import { isUnavailable, type MemberCall, unavailable } from "./member-call.ts";
 import { type CallSpec, type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 
-export interface MemberPoolOptions extends ProxyDeps, Omit<ConnectionOptions, "onUnfit" | "hasOthers"> {
+export interface MemberPoolOptions extends ProxyDeps, Omit<ConnectionOptions, "onUnhealthy" | "hasOthers"> {
   readonly endpoints: readonly Endpoint[];
   readonly dial: (endpoint: Endpoint, options: Abortable) => Promise<Socket>;
 }

@@ -31,7 +31,7 @@ Object.assign(TXN, { 2: OPERATION, 3: OPERATION });
 const TXN_RESPONSE: Shape = {};
 TXN_RESPONSE[3] = { 1: PAIRS, 2: PAIRS, 3: DELETED, 4: TXN_RESPONSE };
 
-const SHAPES: ReadonlyMap<string, readonly [request: Shape, answer: Shape]> = new Map([
+const SHAPES: ReadonlyMap<string, readonly [request: Shape, response: Shape]> = new Map([
   ["/etcdserverpb.KV/Range", [RANGE, PAIRS]],
   ["/etcdserverpb.KV/RangeStream", [RANGE, { 1: PAIRS }]],
   ["/etcdserverpb.KV/Put", [KEY, PAIRS]],

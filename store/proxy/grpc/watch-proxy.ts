@@ -12,7 +12,7 @@ export interface WatchCounts {
   readonly memberWatchers: number;
 }
 
-type Options = ProxyDeps & Omit<ClientWatchOptions, "onLeft"> & { readonly members: MemberPool };
+type Options = ProxyDeps & Omit<ClientWatchOptions, "onClosed"> & { readonly members: MemberPool };
 
 /** Proxies the Watch service. Members authorize by the stream's token, so only clients with the same token share one. */
 export class WatchProxy {

@@ -18,7 +18,7 @@ export interface CorruptionCheckOptions {
     readonly state: Pick<Replica["state"], "members" | "alarms" | "revision">;
   };
   /** The local member's hashes. */
-  readonly hashes: Pick<KvHashes, "now" | "compactions">;
+  readonly hashes: Pick<KvHashes, "compute" | "compactions">;
   readonly callMember: CallMember;
   readonly proposals: Pick<Proposals, "propose">;
   readonly clock: Clock;

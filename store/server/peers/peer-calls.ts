@@ -36,7 +36,7 @@ export interface PeerServices {
   };
   readonly changes: Pick<MemberChanges, "promote">;
   readonly leases: Pick<LeaderLeases, "renew" | "remainingSeconds">;
-  readonly hashes: Pick<KvHashes, "now" | "ofCompaction">;
+  readonly hashes: Pick<KvHashes, "compute" | "ofCompaction">;
 }
 
 /** Handles calls from other members. The transport starts before the services, so `serve()` binds them later. */

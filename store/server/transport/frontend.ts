@@ -55,7 +55,7 @@ export function createFrontend(options: FrontendOptions): Frontend {
     clock,
   });
   const v2 = v2Route(flags, { ...options, table });
-  const probes = { prefix: "", answer: new HttpEndpoints({ replica, metrics }).handle };
+  const probes = { prefix: "", handle: new HttpEndpoints({ replica, metrics }).handle };
   const httpHandler = withBrowserAccess(routeHttp([...gateway, v2, probes], logger), flags);
   const grpc = new options.Adapter({
     ...callOptions,

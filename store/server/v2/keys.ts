@@ -22,7 +22,7 @@ export interface KeysOptions {
   readonly clock: Clock;
   readonly requestBytesMax: number;
   readonly requestTimeoutMs: number;
-  readonly lines: WriteQueues;
+  readonly queues: WriteQueues;
   readonly tree: Tree;
 }
 
@@ -81,7 +81,7 @@ async function execute(
 }
 
 async function write(request: Write, http: HttpRequest, options: KeysOptions): Promise<Change> {
-  const { tree, clock, lines, requestTimeoutMs } = options;
+  const { tree, clock, queues, requestTimeoutMs } = options;
   const { kind, path } = request;
   const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
   const needsChildren = kind === "delete" && request.isDirectory && !request.isRecursive;
@@ -91,7 +91,7 @@ async function write(request: Write, http: HttpRequest, options: KeysOptions): P
   if (kind === "set" && !request.isRefresh) return run();
   // Check read permission first, so that unauthorized callers can't fill the queue.
   await tree.read([], { isLocal: true });
-  return lines.run(path, run, http);
+  return queues.run(path, run, http);
 }
 
 /** Clients retry status 500 on another member, so a request that every member would reject gets 400. */

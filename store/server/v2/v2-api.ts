@@ -39,7 +39,7 @@ export interface V2Api {
 export function startV2Api(options: V2ApiOptions): V2Api {
   const { replica, signal } = options;
   const logins = new BasicAuth({ ...options, auth: replica.state.auth });
-  const parts = { ...options, logins, lines: new WriteQueues() };
+  const parts = { ...options, logins, queues: new WriteQueues() };
   // The root user exists whenever auth is enabled.
   const asRoot = logins.userOf({ headers: new Map(), signal, peer: "this member", commonName: ROOT });
   return {
@@ -50,7 +50,7 @@ export function startV2Api(options: V2ApiOptions): V2Api {
 
 async function route(
   request: HttpRequest,
-  parts: V2ApiOptions & { readonly logins: BasicAuth; readonly lines: WriteQueues },
+  parts: V2ApiOptions & { readonly logins: BasicAuth; readonly queues: WriteQueues },
 ): Promise<HttpResponse> {
   const [, rawPath = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url) ?? [];
   const path = decodePath(rawPath);

@@ -335,7 +335,7 @@ export class WatchEntry implements WatchSubscriber {
   quiet = true;
   readonly #host: EntryHost;
 
-  constructor(host: EntryHost, watch: Pick<WatchEntry, "watchId" | "fragment" | "progressNotify" | "claim">) {
+  constructor(host: EntryHost, watch: Pick<WatchEntry, "watchId" | "fragment" | "progressNotify" | "owner">) {
     this.#host = host;
     this.watchId = watch.watchId;
     this.fragment = watch.fragment;

@@ -10,5 +10,5 @@ export function jsonGateway(options: JsonGatewayOptions): Routes {
     loading ??= import("./json-handler.ts").then(({ jsonHandler }) => jsonHandler(options));
     return (await loading)(request);
   };
-  return ["/v3/", "/v3beta/"].map((prefix) => ({ prefix, answer: handle }));
+  return ["/v3/", "/v3beta/"].map((prefix) => ({ prefix, handle }));
 }

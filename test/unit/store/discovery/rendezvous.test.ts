@@ -40,7 +40,7 @@ function fixture(onSleep: (ms: number) => void) {
 test("meet() reads again when a wait stays silent, and registers again when its key is gone", async () => {
   const events = [() => registrations.splice(0), () => registrations.push(OTHER)];
   const { registrations, registry, ports } = fixture((ms) => void (ms === WAIT_MS_MAX && events.shift()?.()));
-  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasOver: false });
+  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: false });
 });
 
 test("meet() goes on when the answer to its registration is lost", async () => {
@@ -52,13 +52,13 @@ test("meet() goes on when the answer to its registration is lost", async () => {
   };
   assert.deepEqual(await rendezvous({ ...registry, add }, OWN, ports), {
     initialCluster: BOTH,
-    wasOver: false,
+    wasComplete: false,
   });
   assert.deepEqual(
     lines.map(({ level, reason }) => [level, reason]),
     [["warn", "the connection broke"]],
   );
-  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasOver: true });
+  assert.deepEqual(await rendezvous(registry, OWN, ports), { initialCluster: BOTH, wasComplete: true });
 });
 
 test("meet() ends with the signal's reason while the service is down", async () => {

@@ -22,7 +22,7 @@ function fixture() {
     await Promise.resolve();
     return use({
       send: (bytes: Uint8Array) => stream.ids.push(LeaseKeepAliveRequest.decode(bytes).ID),
-      answers: () => stream.answers,
+      responses: () => stream.answers,
       endRequests: () => stream.answers.end(),
     });
   };

@@ -116,7 +116,7 @@ test("StepPump runs until a step says that nothing is left, and again when kicke
 test("StepPump tells what a step threw, and stops", async () => {
   const errors: unknown[] = [];
   const pump = new StepPump({
-    turns: new TimeSlicer(tickingClock(0)),
+    slicer: new TimeSlicer(tickingClock(0)),
     onError: (error) => errors.push(error),
     step: () => {
       throw new Error("broken");

@@ -72,7 +72,7 @@ class Fixture {
         guard: new WatchGuard(callersWithoutLogins()),
         headers: new ResponseHeaders(replica),
         catchUp: new StepPump({
-          turns: new TimeSlicer(this.clock),
+          slicer: new TimeSlicer(this.clock),
           onError: (error) => assert.fail(String(error)),
           step: () => {
             this.catchUpSteps += 1;
