@@ -25,7 +25,7 @@ export const PROXY_LIMITS = {
   /** Bytes queued for a client's watch stream before its watchers are paused. */
   clientQueueBytes: 1024 * KIB,
   /** In-flight watch create requests per upstream stream. */
-  createsUnderWay: 512,
+  createsInFlight: 512,
   /** Interval of progress requests on a stream with several watchers. */
   progressEveryMs: 5_000,
   /** Retry interval for a client's progress request, which a member drops while any watcher is unsynced. */
@@ -35,7 +35,7 @@ export const PROXY_LIMITS = {
   outageMs: 5_000,
   reopen: { baseMs: 50, maxMs: 1_000 },
   /** In-flight renewals, per client stream and per upstream stream. */
-  renewalsUnderWay: 64,
+  renewalsInFlight: 64,
   /** A member handles a stream's renewals sequentially, so more streams are opened once a renewal waits this long. */
   renewalWaitMs: 250,
   renewalStreams: 32,

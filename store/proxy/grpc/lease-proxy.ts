@@ -32,7 +32,7 @@ export class LeaseProxy {
       response.catch(() => undefined);
       responded = responded.then(() => response).then(respond);
       responded.catch((error: unknown) => context.stop?.(error));
-      if (++count % PROXY_LIMITS.renewalsUnderWay === 0) await responded;
+      if (++count % PROXY_LIMITS.renewalsInFlight === 0) await responded;
     }
     await responded;
   };

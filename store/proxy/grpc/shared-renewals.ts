@@ -89,7 +89,7 @@ export class SharedRenewals {
       }
       const stream = this.#streams
         .values()
-        .find(({ call, sent }) => call && sent.length < PROXY_LIMITS.renewalsUnderWay);
+        .find(({ call, sent }) => call && sent.length < PROXY_LIMITS.renewalsInFlight);
       if (stream === undefined) {
         this.#openIfNeeded(nowMs - Math.max(renewal.sinceMs, this.#openedAtMs));
         return;

@@ -23,7 +23,7 @@ export interface WatchClient {
 
 /** The upstream watch stream shared by all clients with the same token. It reconnects after a failover. */
 export class SharedWatches {
-  readonly broadcasts = new WatchBroadcasts(PROXY_LIMITS.createsUnderWay);
+  readonly broadcasts = new WatchBroadcasts(PROXY_LIMITS.createsInFlight);
   readonly clients = new Set<WatchClient>();
   readonly #token: Token;
   readonly #options: ProxyDeps & { readonly members: MemberPool };

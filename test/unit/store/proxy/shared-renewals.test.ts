@@ -51,7 +51,7 @@ function fixture() {
 
 test("SharedRenewals joins what waits, drops it when its client is gone, and opens a stream when one is too slow", async () => {
   using member = fixture();
-  const first = Array.from({ length: PROXY_LIMITS.renewalsUnderWay }, (_, id) => id);
+  const first = Array.from({ length: PROXY_LIMITS.renewalsInFlight }, (_, id) => id);
   for (const id of first) void member.renew(id);
   await member.sent([first]);
   const gone = new AbortController();
