@@ -69,9 +69,9 @@ export async function findAddresses(
   );
   const routed = routes.find((route) => !isSharedAddress(route));
   const shared = routed === undefined ? routes[0] : undefined;
-  const isKept = known !== undefined && !isSharedAddress(known) && machine.addresses().includes(known);
+  const hasKnown = known !== undefined && !isSharedAddress(known) && machine.addresses().includes(known);
   // Do not guess while an endpoint has no route: the interface with the right address may not be up yet.
   const mayGuess = shared !== undefined && failures.length === 0;
-  const address = isKept ? known : (routed ?? (mayGuess ? await machine.mainAddress() : undefined));
+  const address = hasKnown ? known : (routed ?? (mayGuess ? await machine.mainAddress() : undefined));
   return { address, shared, failures };
 }

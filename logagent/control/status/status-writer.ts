@@ -84,7 +84,7 @@ export class StatusWriter {
   /** When the last change will have settled. Undefined once that time has been handled. */
   #settledAtMs: number | undefined;
   /** When due stats will be written. It is aligned with other agents' writes. */
-  #beatAtMs: number | undefined;
+  #alignedAtMs: number | undefined;
   #alertUntilMs = 0;
   readonly #rival: RivalKey;
   readonly #rate = new LineRate();
@@ -180,7 +180,7 @@ export class StatusWriter {
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isUrgent) this.#settledAtMs = atMs + SETTLE_MS;
     const statsAtMs = atMs + STATS_MS * (1 + JITTER * random.next());
-    this.#beatAtMs = undefined;
+    this.#alignedAtMs = undefined;
     this.#written = { ...next, atMs, statsAtMs };
     return true;
   }
@@ -192,22 +192,22 @@ export class StatusWriter {
     if (hasSettled) this.#settledAtMs = undefined;
     const haveChanged = stats !== written.stats;
     if (hasSettled && haveChanged) return true;
-    if (this.#beatAtMs === undefined) {
+    if (this.#alignedAtMs === undefined) {
       const budget = this.#budgets[notable === written.notable ? "routine" : "notable"];
       const isOld = atMs >= written.atMs + CONFIRM_MS;
       if (!isOld && !(haveChanged && atMs >= written.statsAtMs && budget.tryTake(atMs))) return false;
-      this.#beatAtMs = atMs + untilAlignedMs(this.#deps.clock);
+      this.#alignedAtMs = atMs + untilAlignedMs(this.#deps.clock);
     }
-    return atMs >= this.#beatAtMs;
+    return atMs >= this.#alignedAtMs;
   }
 
   /** Clamped to 0, because a slow write may outlast the settling delay. */
   #untilNextPollMs(): number {
     const { clock } = this.#deps;
-    const beatMs = Math.ceil((this.#beatAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
+    const alignedMs = Math.ceil((this.#alignedAtMs ?? Number.POSITIVE_INFINITY) - clock.monotonicMs());
     const pollMs = clock.monotonicMs() < this.#alertUntilMs ? ALERT_POLL_MS : POLL_MS;
     const requestedMs = untilAlignedMs(clock, this.#requested.dueAtMs - clock.monotonicMs());
-    return Math.max(0, Math.min(untilGridMs(clock, pollMs), this.#untilSettledMs(), beatMs, requestedMs));
+    return Math.max(0, Math.min(untilGridMs(clock, pollMs), this.#untilSettledMs(), alignedMs, requestedMs));
   }
 
   #untilSettledMs(): number {
