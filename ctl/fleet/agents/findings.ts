@@ -70,7 +70,7 @@ export function taskFindings({ problems, problemDetails }: ReportedProblems): Fi
   );
 }
 
-/** The finding's row in conf/problems.ts. */
+/** The finding's row in conf/diagnostics/problems.ts. */
 export function definitionFor({ code }: Pick<Finding, "code">): ProblemDefinition {
   return definitionOf(isProblemCode(code) ? code : "unclassified");
 }
