@@ -242,8 +242,8 @@ function lazyQueryHandler(
   >,
 ): QueryHandler {
   return async (query, signal) => {
-    const { handleQuery: answerOf } = await import("./control/queries/handle-query.ts");
-    return answerOf(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
+    const { handleQuery } = await import("./control/queries/handle-query.ts");
+    return handleQuery(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };
 }
 
@@ -351,7 +351,7 @@ export function openSupervisor(
 }
 
 /** Opens the at-least-once sink. Throws as {@link openSink} does. */
-export function openAgentSink(
+function openAgentSink(
   config: AgentConfig,
   deps: Pick<SinkDeps, "logger" | "observer" | "variables">,
 ): BatchedSink {
@@ -359,7 +359,7 @@ export function openAgentSink(
 }
 
 /** The transactional sink shares the memory budget and the dead letters of `host`. */
-export function openExactlyOnce(
+function openExactlyOnce(
   config: AgentConfig,
   host: BatchedSink,
   deps: Pick<LazyExactlyOnceDeps, "checkpoints" | "claims" | "isAlone" | "logger">,
@@ -372,7 +372,7 @@ export function openExactlyOnce(
 }
 
 /** Topic status across both sinks. Transaction errors are shown only for topics of exactly-once tasks. */
-export function combinedTopicStatus(sink: BatchedSink, exactlyOnce: LazyExactlyOnce): Pick<Sink, "topic"> {
+function combinedTopicStatus(sink: BatchedSink, exactlyOnce: LazyExactlyOnce): Pick<Sink, "topic"> {
   return {
     topic(name) {
       const status = sink.topic(name);

@@ -28,7 +28,7 @@ function startExactlyOnce(entry: FileEntry, deps: TaskDeps & InputDeps, schedule
   return startLazyTask(entry, deps, async (options) => {
     const { exactlyOnce, sender, taps } = deps;
     const start = await exactlyOnce.load();
-    await exactlyOnce.noteBeginning(entry, deps, options);
+    await exactlyOnce.recordBeginning(entry, deps, options);
     return () =>
       start(entry, sender, (sink) => {
         const beginning = exactlyOnce.enterBeginning(entry, deps);

@@ -66,7 +66,7 @@ export class LazyExactlyOnce {
   }
 
   /** Records where a new entry starts in its files. Rejects if aborted, or if the file can't be opened. */
-  async noteBeginning(
+  async recordBeginning(
     entry: FileEntry,
     deps: TailDeps,
     options: { readonly signal: AbortSignal },

@@ -7,15 +7,6 @@ import { dataPath } from "../../state/data-files.ts";
 import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
 import { versionedFile } from "../../state/versioned-file.ts";
 
-/** The account of a syslog port that has a buffer or losses. */
-export interface PortAccount extends BufferAccount {
-  /** Sums of `losses`. */
-  readonly lost: number;
-  readonly lossesUnknown: number;
-  /** Newest first. The oldest may have been rotated out. */
-  readonly losses: readonly JournaledLoss[];
-}
-
 // See docs/file-formats.md for the layout. The audit reads only file names, sizes and the acked position.
 const FOLDER_NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 const SEGMENT_NAME = /^(\d{16})-[0-9a-z]+\.seg$/;
@@ -27,6 +18,15 @@ export interface BufferAccount {
   readonly entry: string;
   /** Unacknowledged bytes in the buffer, including frame headers. */
   readonly held: number;
+}
+
+/** The account of a syslog port that has a buffer or losses. */
+export interface PortAccount extends BufferAccount {
+  /** Sums of `losses`. */
+  readonly lost: number;
+  readonly lossesUnknown: number;
+  /** Newest first. The oldest may have been rotated out. */
+  readonly losses: readonly JournaledLoss[];
 }
 
 /** Reports corrupt state files in `damaged`. Throws CodedError "EUNREADABLE", or "EVERSION" for a newer format. */

@@ -122,17 +122,14 @@ export class JournalProcessor {
 }
 
 /** The source timestamp if there is one, otherwise the time at which journald received the entry. */
-export function timeOf(record: JournalRecord, cursor: Cursor): Instant | undefined {
+function timeOf(record: JournalRecord, cursor: Cursor): Instant | undefined {
   const written = Number(fieldOf(record, "_SOURCE_REALTIME_TIMESTAMP"));
   const us = Number.isSafeInteger(written) && written > 0 ? written : cursor.timeUs;
   return instantOf(Math.floor(us / 1e6), `${us % 1e6}`.padStart(6, "0"));
 }
 
 /** Maps each field to a well-known attribute, or else puts it under `journal`. Address fields (`__*`) are dropped. */
-export function attributesOf(
-  record: JournalRecord,
-  { isRedacted }: { readonly isRedacted: boolean },
-): Attributes {
+function attributesOf(record: JournalRecord, { isRedacted }: { readonly isRedacted: boolean }): Attributes {
   const taken = new Set(["_SOURCE_REALTIME_TIMESTAMP"]);
   // SYSLOG_RAW repeats the message between a header and a newline, where anchored patterns would miss a secret.
   if (isRedacted) taken.add("SYSLOG_RAW");

@@ -3,6 +3,9 @@ import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./position.ts";
 
+/** The most entries to hold back. journald reads 48 KiB of a stream at a time, which is fewer lines than this. */
+const HELD_ENTRIES_MAX = 32_768;
+
 /** Where a journalctl run starts. */
 export interface Seek {
   /** Undefined for the head of the journal. */
@@ -48,9 +51,6 @@ function isRenumbered(start: Cursor | undefined, first: Cursor): boolean {
   return start.bootId !== first.bootId && start.timeUs < first.timeUs;
 }
 
-/** The most entries to hold back. journald reads 48 KiB of a stream at a time, which is fewer lines than this. */
-const HELD_ENTRIES_MAX = 32_768;
-
 /** A journal entry with its parsed cursor. */
 export interface ParsedEntry {
   readonly record: JournalRecord;
@@ -92,7 +92,7 @@ export class FlushDeduplicator {
 }
 
 /** Whether the entry is gone and a file may hold its flushed copy. Only systemd 254 keeps the seqnum ID on a flush. */
-export function mayBeFlushed(last: Cursor, files: readonly JournalFile[]): boolean {
+function mayBeFlushed(last: Cursor, files: readonly JournalFile[]): boolean {
   const filled = files.filter(({ entries }) => entries > 0);
   if (filled.some(({ seqnumId, head }) => seqnumId === last.seqnumId && head.seqnum <= last.seqnum))
     return false;
@@ -103,7 +103,7 @@ export function mayBeFlushed(last: Cursor, files: readonly JournalFile[]): boole
   );
 }
 
-export function isAtSameTime(last: Cursor | undefined, { bootId, timeUs }: Cursor): boolean {
+function isAtSameTime(last: Cursor | undefined, { bootId, timeUs }: Cursor): boolean {
   return last?.timeUs === timeUs && last.bootId === bootId;
 }
 

@@ -15,6 +15,16 @@ import { BufferShipper } from "./buffer-shipper.ts";
 import { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
 
+const NEVER = new AbortController().signal;
+
+/** The desired state of a listen address. */
+export type DesiredState =
+  | { readonly kind: "listen" }
+  /** No entry uses the address any more, but its buffer is still shipped. */
+  | { readonly kind: "drain"; readonly sender: Sender }
+  /** The agent is shutting down. */
+  | { readonly kind: "close"; readonly signal: AbortSignal };
+
 /** All syslog inputs of an agent, including the buffers of removed entries. */
 export class SyslogSources {
   readonly #deps: SyslogDeps;
@@ -82,16 +92,6 @@ export class SyslogSources {
   }
 }
 
-const NEVER = new AbortController().signal;
-
-/** The desired state of a listen address. */
-export type DesiredState =
-  | { readonly kind: "listen" }
-  /** No entry uses the address any more, but its buffer is still shipped. */
-  | { readonly kind: "drain"; readonly sender: Sender }
-  /** The agent is shutting down. */
-  | { readonly kind: "close"; readonly signal: AbortSignal };
-
 interface SlotOwner {
   readonly desired: () => DesiredState;
   /** Receives the counters that no status shows any more. */
@@ -99,7 +99,7 @@ interface SlotOwner {
 }
 
 /** Serializes the lifecycle of one listen address. Tasks come and go, and the port stays open as long as needed. */
-export class AddressSlot {
+class AddressSlot {
   readonly #deps: SyslogDeps;
   readonly #desired: SlotOwner["desired"];
   readonly #onEnded: SlotOwner["onEnded"];

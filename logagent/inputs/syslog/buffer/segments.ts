@@ -42,7 +42,7 @@ export type ReadResult =
     }
   | { readonly kind: "damaged"; readonly id: string; readonly to: number };
 
-export function newSegment({ id, base }: Pick<Segment, "id" | "base">): Segment {
+function newSegment({ id, base }: Pick<Segment, "id" | "base">): Segment {
   return { name: `${String(base).padStart(16, "0")}-${id}.seg`, id, base, end: base };
 }
 

@@ -127,7 +127,7 @@ export class DatagramListener implements Listener {
 }
 
 /** The kernel's drop counter for the UDP socket at this address, or undefined if it is unavailable. */
-export async function kernelDrops(address: HostPort): Promise<number | undefined> {
+async function kernelDrops(address: HostPort): Promise<number | undefined> {
   const name = isIPv6(address.host) ? "udp6" : "udp";
   const table = await readFile(`${SOCKET_TABLES}/${name}`, "latin1").catch(() => "");
   const wanted = canonical(address.host);

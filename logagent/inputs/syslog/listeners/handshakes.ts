@@ -154,7 +154,7 @@ const NO_KEY = Buffer.alloc(16);
  * SSL_OP_NO_TICKET only switches to stateful tickets, and Node has no option for the number of tickets. But OpenSSL
  * sends none if the ticket key callback returns 0.
  */
-export function disableSessionTickets(
+function disableSessionTickets(
   server: Server & { readonly _sharedCreds?: { readonly context: TicketContext } },
 ): void {
   const context = server._sharedCreds?.context;

@@ -28,11 +28,11 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
 /** The tasks of an agent, as the agent runs them. */
 function supervise(fixture: SourceFixture): Supervisor {
   const deps = { ...fixture.deps, clock: systemClock };
-  const pulse = new Scheduler(deps);
+  const scheduler = new Scheduler(deps);
   return new Supervisor({
     startTask: (entry) => {
       assert.ok(isFileEntry(entry));
-      return startTailTask(entry, deps, pulse);
+      return startTailTask(entry, deps, scheduler);
     },
     onConfig: (entries) => void followPaths(entries.filter(isFileEntry), fixture.deps),
     onClose: () => deps.leftFiles?.close(),
