@@ -25,7 +25,7 @@ export interface Lodger {
 }
 
 export interface Lodging {
-  readonly bytes: FairBytes;
+  readonly budget: FairBytes;
   readonly leave: () => void;
 }
 
@@ -37,7 +37,7 @@ export class BatchedSink implements Sink {
   /** Shared with sibling sinks, so the dead-letter files have a single writer. */
   readonly deps: QueueDeps;
   readonly #destination: Destination;
-  readonly #bytes: FairBytes;
+  readonly #budget: FairBytes;
   readonly #troubleLog: TroubleLog;
   readonly #topics = new Map<string, TopicQueues>();
   readonly #lodgers = new Set<Lodger>();
@@ -58,7 +58,7 @@ export class BatchedSink implements Sink {
     // Every waiting topic adds a listener.
     setMaxListeners(0, this.#closing.signal);
     this.#troubleLog = new TroubleLog(options.deps);
-    this.#bytes = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
+    this.#budget = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
   }
 
   get inFlightBytes(): number {
@@ -67,17 +67,17 @@ export class BatchedSink implements Sink {
 
   /** Memory charged against the limit, including record framing. */
   get heldBytes(): number {
-    return this.#bytes.heldBytes;
+    return this.#budget.heldBytes;
   }
 
   /** The limit on `heldBytes`. A single larger delivery is admitted alone. */
   get limitBytes(): number {
-    return this.#bytes.limitBytes;
+    return this.#budget.limitBytes;
   }
 
   /** Changes the in-flight limit (record framing included), and empties the buffer pools. */
   limitInFlight(bytes: number): void {
-    this.#bytes.resize(bytes);
+    this.#budget.resize(bytes);
     this.#spareBytes = bytes * SPARE_SHARE;
     this.#shareSpares();
   }
@@ -90,7 +90,7 @@ export class BatchedSink implements Sink {
       this.#lodgers.delete(lodger);
       this.#shareSpares();
     };
-    return { bytes: this.#bytes, leave };
+    return { budget: this.#budget, leave };
   }
 
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
@@ -143,7 +143,7 @@ export class BatchedSink implements Sink {
   async #close(): Promise<void> {
     const reason = new CodedError("ESINKCLOSED", "Cannot deliver: the sink is closed");
     this.#closing.abort(reason);
-    this.#bytes.fail(reason);
+    this.#budget.fail(reason);
     for (const topic of this.#topics.values()) topic.fail(reason);
     await this.#destination.close();
   }
@@ -158,7 +158,7 @@ export class BatchedSink implements Sink {
     let topic = this.#topics.get(name);
     if (topic === undefined) {
       topic = new TopicQueues(name, {
-        bytes: this.#bytes,
+        budget: this.#budget,
         destination: this.#destination,
         deps: this.deps,
         signal: this.#closing.signal,

@@ -67,7 +67,7 @@ export interface Batch {
 }
 
 /**
- * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.abandon` does.
+ * What the sink does after a failed attempt. No error makes it drop lines; only `Sink.letGo` does.
  *
  * - `again`: retry with fresh metadata or a new connection.
  * - `too-large`: split the batch in half and retry. A single line is dead-lettered.
@@ -82,7 +82,7 @@ export type DeliveryRemedy =
   | "rewrite"
   | "next-epoch"
   | "new-producer"
-  | "set-aside"
+  | "dead-letter"
   | "wait";
 
 /** A failed send or metadata request. The message is shown to operators. */
@@ -124,6 +124,6 @@ export class DeliveryError extends CodedError {
 
   /** Retrying the batch unchanged can't succeed. */
   get needsMending(): boolean {
-    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "set-aside";
+    return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "dead-letter";
   }
 }

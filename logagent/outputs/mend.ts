@@ -20,26 +20,26 @@ interface MendParts {
 }
 
 /** Single-line batches that were rejected once without a per-record error. */
-const suspects = new WeakSet<Batch>();
+const rejectedOnce = new WeakSet<Batch>();
 
 /** Splits, rewrites or dead-letters a rejected batch. The caller releases the original. Rejects with DeliveryError. */
-export async function mend(batch: Batch, error: DeliveryError, parts: MendParts): Promise<Mended> {
+export async function mend(batch: Batch, error: DeliveryError, context: MendParts): Promise<Mended> {
   const { ledger } = batch;
   if (error.remedy === "rewrite") {
-    const rewritten = await parts.destination.rewrite?.(parts.topic, batch, error);
+    const rewritten = await context.destination.rewrite?.(context.topic, batch, error);
     if (rewritten === undefined)
       throw new DeliveryError(error.code, error.message, { remedy: "wait", isTopicStale: true });
     return { parts: [rewritten] };
   }
   const named = ledger.linesWhere((line) => error.refusedLines.has(line));
-  if (named.length > 0) return await setAside(batch, named, { error, ...parts });
+  if (named.length > 0) return await deadLetter(batch, named, { error, ...context });
   if (ledger.lines > 1) return { parts: await halvesOf(batch) };
-  if (error.remedy === "too-large" || suspects.has(batch))
-    return await setAside(batch, [0], { error, ...parts });
+  if (error.remedy === "too-large" || rejectedOnce.has(batch))
+    return await deadLetter(batch, [0], { error, ...context });
   // The record may have been corrupted in transit, so retry it once.
-  const again = await batch.select([0]);
-  suspects.add(again);
-  return { parts: [again] };
+  const retry = await batch.select([0]);
+  rejectedOnce.add(retry);
+  return { parts: [retry] };
 }
 
 /** Requires at least two lines. */
@@ -50,19 +50,19 @@ export function halvesOf(batch: Batch): Promise<readonly [Batch, Batch]> {
 }
 
 /** Lines that don't fit into the dead-letter file stay in the batch. */
-async function setAside(
+async function deadLetter(
   batch: Batch,
   refused: readonly number[],
   { error, topic, deps }: MendParts & { readonly error: DeliveryError },
 ): Promise<Mended> {
   const { ledger } = batch;
   const values = await batch.lines();
-  const places = [...ledger.eachLine()];
+  const runs = [...ledger.eachLine()];
   const letters = refused.map((line): DeadLetter => {
-    const [place, bytes] = [places[line], values[line]];
-    invariant(place !== undefined && bytes !== undefined, "a refused line is in its batch");
+    const [run, bytes] = [runs[line], values[line]];
+    invariant(run !== undefined && bytes !== undefined, "a refused line is in its batch");
     return {
-      ...place,
+      ...run,
       topic,
       bytes,
       atMs: deps.clock.wallMs(),
@@ -71,7 +71,10 @@ async function setAside(
     };
   });
   const count = deps.deadLetters === undefined ? letters.length : await deps.deadLetters.write(letters);
-  const aside = new Set(refused.slice(0, count));
-  const rest = ledger.linesWhere((line) => !aside.has(line));
-  return { parts: rest.length === 0 ? [] : [await batch.select(rest)], setAside: ledger.select([...aside]) };
+  const written = new Set(refused.slice(0, count));
+  const rest = ledger.linesWhere((line) => !written.has(line));
+  return {
+    parts: rest.length === 0 ? [] : [await batch.select(rest)],
+    setAside: ledger.select([...written]),
+  };
 }

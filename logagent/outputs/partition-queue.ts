@@ -25,7 +25,7 @@ interface Closed {
 export class PartitionQueue {
   readonly index: number;
   readonly #host: QueueHost;
-  readonly #parts: QueueParts;
+  readonly #context: QueueParts;
   readonly #window: SendWindow<Closed>;
   /** Opened by any event that may change the next step. */
   readonly #changed = new Gate();
@@ -41,11 +41,11 @@ export class PartitionQueue {
   /** The metadata version that an error showed to be stale. Nothing is sent until the topic has a newer one. */
   #staleDescription = -1;
 
-  constructor(host: QueueHost, index: number, parts: QueueParts) {
+  constructor(host: QueueHost, index: number, context: QueueParts) {
     this.#host = host;
     this.index = index;
-    this.#parts = parts;
-    this.#window = new SendWindow({ isNumbered: parts.destination.identify !== undefined });
+    this.#context = context;
+    this.#window = new SendWindow({ isNumbered: context.destination.identify !== undefined });
   }
 
   /** True if the last attempt failed. The partition then accepts no more lines. */
@@ -70,7 +70,7 @@ export class PartitionQueue {
     const { from, to, count } = delivery.spans;
     this.#queuedBytes += to - from + count * lineOverheadBytes;
     for (let first = 0; first < delivery.spans.count; ) {
-      this.#open ??= this.#parts.destination.newBatch(this.#host.info, delivery.compression);
+      this.#open ??= this.#context.destination.newBatch(this.#host.info, delivery.compression);
       first = this.#open.append(delivery, { first, lineOverheadBytes });
       if (first < delivery.spans.count) this.#closeOpen();
     }
@@ -102,7 +102,7 @@ export class PartitionQueue {
     this.#open = undefined;
     for (const { batch } of this.#window.batches()) batch.release();
     this.#window.clear();
-    this.#changed.fail(this.#parts.signal.reason);
+    this.#changed.fail(this.#context.signal.reason);
   }
 
   #closeOpen(): void {
@@ -133,7 +133,7 @@ export class PartitionQueue {
         else await this.#linger();
       }
     } catch (error) {
-      if (!this.#parts.signal.aborted) throw error;
+      if (!this.#context.signal.aborted) throw error;
     } finally {
       this.#isRunning = false;
     }
@@ -141,7 +141,7 @@ export class PartitionQueue {
 
   async #linger(): Promise<void> {
     const closedBefore = this.#closedBatches;
-    void this.#parts.linger().then(() => this.#closedBatches === closedBefore && this.wake());
+    void this.#context.linger().then(() => this.#closedBatches === closedBefore && this.wake());
     await this.#wait(undefined);
     this.#closeOpen();
   }
@@ -160,14 +160,14 @@ export class PartitionQueue {
       case "send":
         // Compression can finish out of order, so wait here to keep the send order.
         await step.batch.prepared;
-        this.#parts.signal.throwIfAborted();
+        this.#context.signal.throwIfAborted();
         return void this.#send(step);
-      case "identify": {
-        const identity = await this.#parts.destination.identify?.(step);
+      case "init-producer": {
+        const identity = await this.#context.destination.identify?.(step);
         invariant(identity !== undefined, "a destination that numbers batches has identities");
         return this.#window.identified(identity);
       }
-      case "mend":
+      case "fix":
         return await this.#mend(step.batch, step.error);
       case "wait":
         return await this.#wait(step.untilMs);
@@ -178,7 +178,7 @@ export class PartitionQueue {
 
   /** Waits for a state change, or until `untilMs`. */
   async #wait(untilMs: number | undefined): Promise<void> {
-    const { signal, deps } = this.#parts;
+    const { signal, deps } = this.#context;
     signal.throwIfAborted();
     if (untilMs === undefined) return await this.#changed.wait();
     const timer = new AbortController();
@@ -191,7 +191,7 @@ export class PartitionQueue {
 
   /** Rejects only on a bug, which should crash the process. */
   async #send({ batch, partition, attempt, stamp }: Extract<Step<Closed>, { kind: "send" }>): Promise<void> {
-    const { destination, signal } = this.#parts;
+    const { destination, signal } = this.#context;
     let error: DeliveryError | undefined;
     try {
       await destination.send({ topic: this.#host.name, partition }, batch.batch, stamp);
@@ -212,7 +212,7 @@ export class PartitionQueue {
   }
 
   async #mend(closed: Closed, error: DeliveryError): Promise<void> {
-    const { parts, setAside } = await mend(closed.batch, error, { ...this.#parts, topic: this.#host.name });
+    const { parts, setAside } = await mend(closed.batch, error, { ...this.#context, topic: this.#host.name });
     this.#replace(closed, parts);
     if (setAside === undefined) return;
     this.#setTrouble(undefined);
@@ -237,7 +237,7 @@ export class PartitionQueue {
   }
 
   #replace(old: Closed, parts: readonly Batch[]): void {
-    this.#parts.signal.throwIfAborted();
+    this.#context.signal.throwIfAborted();
     this.#window.replace(
       old,
       parts.map((batch) => ({ batch: { ...old, batch }, lines: batch.ledger.lines })),
@@ -247,14 +247,14 @@ export class PartitionQueue {
 
   /** Handles the failure of an "init-producer" or "fix" step. */
   #hold(error: unknown): void {
-    this.#parts.signal.throwIfAborted();
+    this.#context.signal.throwIfAborted();
     if (!(error instanceof DeliveryError)) throw error;
     this.#window.held(error, this.#now());
     this.#failed(error);
   }
 
   #failed(error: DeliveryError): void {
-    this.#parts.deps.observer?.onError({ topic: this.#host.name, code: error.code });
+    this.#context.deps.observer?.onError({ topic: this.#host.name, code: error.code });
     if (error.isTopicStale) this.#staleDescription = this.#host.descriptions;
     if (!error.needsMending) this.#setTrouble(error);
   }
@@ -275,7 +275,7 @@ export class PartitionQueue {
   }
 
   #now(): Now {
-    const { clock, random } = this.#parts.deps;
+    const { clock, random } = this.#context.deps;
     return { nowMs: clock.monotonicMs(), random };
   }
 }

@@ -27,9 +27,9 @@ export type Step<B> =
       readonly stamp: ProducerStamp | undefined;
     }
   /** Get a producer id: the shared one, or with `isFresh` an unused one. */
-  | { readonly kind: "identify"; readonly isFresh: boolean }
+  | { readonly kind: "init-producer"; readonly isFresh: boolean }
   /** The batch was rejected as it is, so `replace` it. Nothing is in flight. */
-  | { readonly kind: "mend"; readonly batch: B; readonly error: DeliveryError }
+  | { readonly kind: "fix"; readonly batch: B; readonly error: DeliveryError }
   /** Wait until an attempt completes or a batch is added, or until `untilMs`. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
@@ -128,10 +128,10 @@ export class SendWindow<B> {
     const limit = this.#isProven ? this.#sentMax : 1;
     if (slot === undefined || this.#isBroken || this.#sent >= limit) return FOREVER;
     if (now.nowMs < this.#notBeforeMs) return { kind: "wait", untilMs: this.#notBeforeMs };
-    if (this.#refusal !== undefined) return { kind: "mend", batch: slot.batch, error: this.#refusal };
+    if (this.#refusal !== undefined) return { kind: "fix", batch: slot.batch, error: this.#refusal };
     const partition = this.#aim(now.partition);
     if (this.#isNumbered && this.#identity === undefined) {
-      return { kind: "identify", isFresh: this.#needsFresh };
+      return { kind: "init-producer", isFresh: this.#needsFresh };
     }
     slot.attempt = this.#nextAttempt++;
     slot.outcome = undefined;

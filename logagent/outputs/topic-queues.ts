@@ -24,7 +24,7 @@ interface Leftover {
 }
 
 interface TopicParts extends QueueParts {
-  readonly bytes: FairBytes;
+  readonly budget: FairBytes;
   readonly troubleLog: TroubleLog;
   readonly onFreed: (lines: BatchLedger) => void;
 }
@@ -32,7 +32,7 @@ interface TopicParts extends QueueParts {
 /** One topic's metadata and partition queues. A failing partition does not block the others. */
 export class TopicQueues implements QueueHost {
   readonly name: string;
-  readonly #parts: TopicParts;
+  readonly #context: TopicParts;
   readonly #account: ByteAccount;
   /** Queues are never removed, because a new one would reuse sequence numbers. */
   readonly #queues = new Map<number, PartitionQueue>();
@@ -48,12 +48,12 @@ export class TopicQueues implements QueueHost {
   /** A task has abandoned the topic, and nothing has been delivered since. */
   #isLetGo = false;
 
-  constructor(name: string, parts: TopicParts) {
+  constructor(name: string, context: TopicParts) {
     this.name = name;
-    this.#parts = parts;
-    this.#account = parts.bytes.newAccount(() => this.#stuckBytes());
+    this.#context = context;
+    this.#account = context.budget.newAccount(() => this.#stuckBytes());
     this.#metadata = new TopicInfoCache(name, {
-      ...parts,
+      ...context,
       isUnused: () => this.#isUnused,
       onUpdate: (info, previous) => this.#onMetadata(info, previous),
       onError: (error) => this.#onMetadataError(error),
@@ -78,7 +78,7 @@ export class TopicQueues implements QueueHost {
 
   /** Waits until the target partitions accept lines and memory is available, then appends the lines. */
   async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    const { bytes } = this.#parts;
+    const { budget } = this.#context;
     const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
     const isPaused = () => !this.#hasRoomFor(shares);
     this.#isLetGo = false;
@@ -86,16 +86,16 @@ export class TopicQueues implements QueueHost {
     if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
     try {
       if (!this.#admission.isOpen) await this.#admission.wait({ signal });
-      while (!bytes.tryTake(this.#account, chargedBytes, isPaused)) {
-        await bytes.take(this.#account, chargedBytes, { signal, isPaused });
+      while (!budget.tryTake(this.#account, chargedBytes, isPaused)) {
+        await budget.take(this.#account, chargedBytes, { signal, isPaused });
         // A partition may have filled up or failed since the memory was granted.
         if (!isPaused()) break;
-        bytes.give(this.#account, chargedBytes);
+        budget.give(this.#account, chargedBytes);
       }
     } finally {
       this.#waitingDeliveries -= 1;
     }
-    this.#parts.signal.throwIfAborted();
+    this.#context.signal.throwIfAborted();
     for (const { delivery, hash, lineOverheadBytes } of shares)
       this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
@@ -133,7 +133,7 @@ export class TopicQueues implements QueueHost {
   }
 
   hasRoomAgain(): void {
-    this.#parts.bytes.wake();
+    this.#context.budget.wake();
   }
 
   isWanted(file: ShippedFile): boolean {
@@ -141,34 +141,35 @@ export class TopicQueues implements QueueHost {
   }
 
   trouble(part: number | "topic", error: DeliveryError | undefined): void {
-    const { troubleLog, deps, bytes } = this.#parts;
+    const { troubleLog, deps, budget } = this.#context;
     if (error !== undefined) {
       this.#troubles.set(part, { error, sinceMs: this.#troubles.get(part)?.sinceMs ?? deps.clock.wallMs() });
       troubleLog.failed(this.name, error);
     } else if (this.#troubles.delete(part) && this.#troubles.size === 0) troubleLog.over(this.name);
-    bytes.wake();
+    budget.wake();
   }
 
   refused({ lines, bytes }: BatchLedger, error: DeliveryError): void {
-    this.#parts.troubleLog.refused(this.name, { error, lineBytes: bytes, lines });
+    this.#context.troubleLog.refused(this.name, { error, lineBytes: bytes, lines });
   }
 
   freed(lines: BatchLedger): void {
-    this.#parts.onFreed(lines);
-    this.#parts.bytes.give(this.#account, lines.chargedBytes);
+    this.#context.onFreed(lines);
+    this.#context.budget.give(this.#account, lines.chargedBytes);
     this.#forgetTroubleIfUnused();
   }
 
   get #isUnused(): boolean {
     return (
-      this.#parts.signal.aborted || (this.#isLetGo && this.#account.heldBytes + this.#waitingDeliveries === 0)
+      this.#context.signal.aborted ||
+      (this.#isLetGo && this.#account.heldBytes + this.#waitingDeliveries === 0)
     );
   }
 
   #forgetTroubleIfUnused(): void {
     if (this.#troubles.size === 0 || !this.#isUnused) return;
     this.#troubles.clear();
-    this.#parts.troubleLog.letGo(this.name);
+    this.#context.troubleLog.letGo(this.name);
   }
 
   #hasRoomFor(shares: readonly Share[]): boolean {
@@ -193,20 +194,20 @@ export class TopicQueues implements QueueHost {
   #queue(index: number): PartitionQueue {
     const known = this.#queues.get(index);
     if (known !== undefined) return known;
-    const queue = new PartitionQueue(this, index, this.#parts);
+    const queue = new PartitionQueue(this, index, this.#context);
     this.#queues.set(index, queue);
     return queue;
   }
 
   #onMetadataError(error: DeliveryError): void {
-    this.#parts.deps.observer?.onError({ topic: this.name, code: error.code });
+    this.#context.deps.observer?.onError({ topic: this.name, code: error.code });
     if (!this.#metadata.isStale) return;
     this.#admission.shut();
     this.trouble("topic", error);
   }
 
   #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
-    const { logger } = this.#parts.deps;
+    const { logger } = this.#context.deps;
     const { partitions } = previous ?? info;
     for (const queue of this.#queues.values()) {
       if (info.partitions !== partitions) void this.#keepOrderBehind(queue, partitions);
@@ -232,7 +233,7 @@ export class TopicQueues implements QueueHost {
     this.#leftovers.add(leftover);
     await queue.drain();
     this.#leftovers.delete(leftover);
-    this.#parts.bytes.wake();
+    this.#context.budget.wake();
   }
 }
 

@@ -4,7 +4,7 @@ import type { Batch, Destination, SendTarget } from "./destination.ts";
 import type { Position, PositionWrite } from "./transactional-port.ts";
 
 /** A destination that writes lines and positions atomically. It manages producer ids, epochs and sequences itself. */
-export interface TransactionLog extends Omit<Destination, "identify" | "send"> {
+export interface TransactionLog extends Omit<Destination, "initProducer" | "send"> {
   /**
    * Ensures that the positions topic exists, fences earlier producers with this transactional id, and ends their open
    * transaction. After a DeliveryError, retry with backoff.

@@ -8,7 +8,7 @@ import type { Delivery, ShippedFile, Sink } from "./port.ts";
  * - Each delivery's file is a {@link PositionedFile}, and its deliveries arrive in order, without gaps.
  * - A delivery is settled as a whole, after its commit, even if it has no lines.
  * - Outside a session, or for a file from an earlier session, `deliver()` accepts nothing and waits for its signal.
- * - After `abandon()` no line of those files is committed. If their commit was already requested, the session is lost.
+ * - After `letGo()` no line of those files is committed. If their commit was already requested, the session is lost.
  */
 export interface TransactionalSink extends Sink {
   /**

@@ -92,7 +92,7 @@ export class TroubleLog {
     const { code, message: reason } = error;
     this.#logger.error(
       { topic, code, lineBytes, reason, lines: refusals.lines },
-      "Lines were refused for good",
+      "Lines were rejected permanently",
     );
     refusals.lines = 0;
     refusals.toldAtMs = nowMs;

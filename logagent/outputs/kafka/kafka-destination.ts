@@ -51,15 +51,15 @@ export class KafkaDestination implements Destination {
     this.#timestamps = new Timestamps(deps);
     const onReplaced = () => {
       this.#cluster.close(new CodedError("ECANCELED", "the cluster was replaced"));
-      this.#cluster = new Cluster(options.brokers, parts);
+      this.#cluster = new Cluster(options.brokers, context);
       this.#configs.clear();
     };
-    const parts = {
+    const context = {
       deps,
       dialer: new Dialer(options, deps),
       pin: new ClusterPin(options, { logger: deps.logger, onReplaced }),
     };
-    this.#cluster = new Cluster(options.brokers, parts);
+    this.#cluster = new Cluster(options.brokers, context);
     if (options.idempotent)
       this.identify = ({ isFresh }) =>
         isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();

@@ -23,10 +23,10 @@ export function protocolError(
   const [firstDetail] = recordErrors?.values() ?? [];
   return new DeliveryError(name, sentence(firstDetail || message), {
     remedy: remedy === "done" ? "again" : remedy,
-    isTopicStale: remedy !== "set-aside" && remedy !== "rewrite",
+    isTopicStale: remedy !== "dead-letter" && remedy !== "rewrite",
     mayBeWritten,
     refusedLines: new Map(
-      remedy === "set-aside"
+      remedy === "dead-letter"
         ? recordErrors?.entries().map(([line, detail]) => [line, sentence(detail)] as const)
         : [],
     ),

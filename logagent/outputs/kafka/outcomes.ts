@@ -21,7 +21,7 @@ const AGAIN_SMALLER: Treatment = { remedy: "too-large" };
 const AGAIN_REWRITTEN: Treatment = { remedy: "rewrite" };
 const AGAIN_NEXT_EPOCH: Treatment = { remedy: "next-epoch" };
 const AGAIN_NEW_PRODUCER: Treatment = { remedy: "new-producer" };
-const SET_ASIDE: Treatment = { remedy: "set-aside" };
+const SET_ASIDE: Treatment = { remedy: "dead-letter" };
 /** Needs an operator. Meanwhile the agent keeps refreshing its metadata, connection and credentials. */
 const WAIT: Treatment = { remedy: "wait" };
 const UNEXPECTED: Treatment = {

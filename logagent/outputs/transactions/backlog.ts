@@ -22,7 +22,7 @@ interface Flush {
 
 /** Everything that a session has accepted but not committed: lines by topic, and staged position changes. */
 export class Backlog {
-  readonly #parts: SessionParts;
+  readonly #context: SessionParts;
   readonly #onChange: () => void;
   readonly #topics = new Map<string, TopicParcels>();
   readonly #unwanted = new WeakSet<ShippedFile>();
@@ -34,8 +34,8 @@ export class Backlog {
   #hasUnwanted = false;
 
   /** `onChange` is called when the next transaction may have become due earlier. */
-  constructor(parts: SessionParts, onChange: () => void) {
-    this.#parts = parts;
+  constructor(context: SessionParts, onChange: () => void) {
+    this.#context = context;
     this.#onChange = onChange;
   }
 
@@ -52,20 +52,20 @@ export class Backlog {
   }
 
   situation(): Situation<TopicParcel> {
-    const { deps, limits, bytes, setbacks } = this.#parts;
+    const { deps, limits, budget, setbacks } = this.#context;
     return {
       nowMs: deps.clock.monotonicMs(),
       topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
       stagedSinceMs: this.#staged.values().next().value,
       lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
       chargedBytesMax: limits.bytes * setbacks.sizeShare,
-      heldBytesMax: bytes.limitBytes * SHARE_OF_MEMORY,
+      heldBytesMax: budget.limitBytes * SHARE_OF_MEMORY,
     };
   }
 
   /** Waits until the topic accepts lines and has memory. If the session ends or the file is abandoned, waits for `signal`. */
   async accept(delivery: Admitted["delivery"], { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    const { log, bytes, signal: ended } = this.#parts;
+    const { log, budget, signal: ended } = this.#context;
     const topic = this.#topicOf(delivery.topic);
     const shares = delivery.spans.count === 0 ? [] : sharesOf(delivery, log);
     const chargedBytes =
@@ -74,14 +74,14 @@ export class Backlog {
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
       await topic.admit(chargedBytes, { signal, isPaused });
       if (!isPaused()) break;
-      bytes.give(topic.account, chargedBytes);
+      budget.give(topic.account, chargedBytes);
     }
     if (topic.append({ delivery, shares, chargedBytes }, this.#parcelBytes)) this.#onChange();
   }
 
   stage(changes: StagedChanges): void {
     if (this.#staged.has(changes)) return;
-    this.#staged.set(changes, this.#parts.deps.clock.monotonicMs());
+    this.#staged.set(changes, this.#context.deps.clock.monotonicMs());
     this.#onChange();
   }
 
@@ -138,10 +138,10 @@ export class Backlog {
   }
 
   get #parcelBytes(): number {
-    const { limits, bytes, setbacks } = this.#parts;
+    const { limits, budget, setbacks } = this.#context;
     return Math.min(
       (limits.bytes * setbacks.sizeShare) / PARCELS_PER_TRANSACTION,
-      bytes.limitBytes * SHARE_OF_MEMORY,
+      budget.limitBytes * SHARE_OF_MEMORY,
     );
   }
 
@@ -159,7 +159,7 @@ export class Backlog {
   }
 
   #topicOf(name: string): TopicParcels {
-    const topic = this.#topics.get(name) ?? new TopicParcels(name, this.#parts, this.#onChange);
+    const topic = this.#topics.get(name) ?? new TopicParcels(name, this.#context, this.#onChange);
     this.#topics.set(name, topic);
     return topic;
   }

@@ -25,7 +25,7 @@ const LEFT_IN_DOUBT: SessionLoss = {
 /** The commit loop of one session: it turns the backlog into transactions until the session ends or is lost. */
 export class Committer {
   readonly backlog: Backlog;
-  readonly #parts: SessionParts;
+  readonly #context: SessionParts;
   readonly #onLoss: (loss: SessionLoss) => void;
   readonly #ending = new AbortController();
   readonly #producers: SessionProducers;
@@ -36,15 +36,15 @@ export class Committer {
   /** False if every transaction batch of this session was closed at the minimum size. */
   #mayHaveLargeParcels: boolean;
 
-  constructor(parts: SinkParts, onLoss: (loss: SessionLoss) => void) {
-    this.#parts = { ...parts, signal: this.#ending.signal };
+  constructor(context: SinkParts, onLoss: (loss: SessionLoss) => void) {
+    this.#context = { ...context, signal: this.#ending.signal };
     // Every waiting topic adds a listener.
     setMaxListeners(0, this.#ending.signal);
     this.#onLoss = onLoss;
-    this.#mayHaveLargeParcels = !parts.setbacks.isAtSmallestSize;
-    this.#pause = new Wakeable(parts.deps.clock);
-    this.#producers = new SessionProducers(this.#parts);
-    this.backlog = new Backlog(this.#parts, () => this.#pause.wake());
+    this.#mayHaveLargeParcels = !context.setbacks.isAtSmallestSize;
+    this.#pause = new Wakeable(context.deps.clock);
+    this.#producers = new SessionProducers(this.#context);
+    this.backlog = new Backlog(this.#context, () => this.#pause.wake());
   }
 
   get trouble(): SessionTrouble | undefined {
@@ -83,7 +83,7 @@ export class Committer {
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#parts;
+    const { signal } = this.#context;
     try {
       while (!signal.aborted) await this.#step();
     } catch (error) {
@@ -99,7 +99,7 @@ export class Committer {
     const plan = this.#schedule.next(situation);
     if (plan.kind === "wait") {
       const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - situation.nowMs);
-      return await this.#pause.pause(waitMs, this.#parts.signal);
+      return await this.#pause.pause(waitMs, this.#context.signal);
     }
     await this.#transact(plan.parcels, { isTrial: plan.kind === "trial", isFull: plan.isFull });
     this.#transaction = undefined;
@@ -109,7 +109,7 @@ export class Committer {
     parcels: readonly TopicParcel[],
     { isTrial, isFull }: { readonly isTrial: boolean; readonly isFull: boolean },
   ): Promise<void> {
-    const { deps, counts, setbacks, signal } = this.#parts;
+    const { deps, counts, setbacks, signal } = this.#context;
     const transaction = new Transaction(parcels);
     this.#transaction = transaction;
     const staged = this.backlog.takeStaged();
@@ -140,7 +140,7 @@ export class Committer {
 
   /** Handles a lost producer. Resolves to whether the transaction was committed. */
   async #recover(lost: ProducerLost, { isCommitAsked }: Transaction, beganAtMs: number): Promise<boolean> {
-    const { deps, setbacks, signal } = this.#parts;
+    const { deps, setbacks, signal } = this.#context;
     signal.throwIfAborted();
     const trouble = setbacks.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
     const verdict = await this.#producers.recover(trouble, { wasAsked: isCommitAsked });
@@ -152,14 +152,14 @@ export class Committer {
   }
 
   async #aborted({ failures, ownFailure }: Transaction, trialBeganAtMs: number | undefined): Promise<void> {
-    const { deps, counts } = this.#parts;
+    const { deps, counts } = this.#context;
     counts.aborted += 1;
     this.backlog.aborted();
     // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
     const blamed = failures.filter(({ error }) => ownFailure === undefined || error.remedy !== "again");
     const heldUp = new Set<object>();
     for (const { parcel, piece, error } of blamed)
-      if (!heldUp.has(parcel.topic) && (await parcel.topic.failed(parcel, piece, error)) === "held-up")
+      if (!heldUp.has(parcel.topic) && (await parcel.topic.failed(parcel, piece, error)) === "blocked")
         heldUp.add(parcel.topic);
     if (trialBeganAtMs !== undefined && heldUp.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });

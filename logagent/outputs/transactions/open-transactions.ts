@@ -15,7 +15,7 @@ export function openTransactions(
 ): TransactionalSink {
   const { transactions } = options;
   const log = new KafkaTransactionLog(options, logOptionsOf(transactions, identity), host.deps);
-  const { bytes, leave } = host.lodge({
+  const { budget, leave } = host.lodge({
     inFlightBytes: () => sink.inFlightBytes,
     limitSpares: (spareBytes) => log.limitSpares(spareBytes),
   });
@@ -24,7 +24,7 @@ export function openTransactions(
     log,
     limits: transactions,
     deps: host.deps,
-    bytes,
+    budget,
     onClose: leave,
   });
   return sink;

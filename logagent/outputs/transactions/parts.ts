@@ -20,7 +20,7 @@ export interface SinkParts {
   readonly log: TransactionLog;
   readonly limits: TransactionLimits;
   /** Shared with the agent's other sinks. */
-  readonly bytes: FairBytes;
+  readonly budget: FairBytes;
   readonly deps: QueueDeps;
   readonly troubleLog: TroubleLog;
   readonly setbacks: Setbacks;

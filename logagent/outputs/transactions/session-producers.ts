@@ -24,7 +24,7 @@ export interface Opening {
 
 /** Manages a session's successive producers: fencing, recovery after a loss, and errors that block all transactions. */
 export class SessionProducers {
-  readonly #parts: SessionParts;
+  readonly #context: SessionParts;
   readonly #run: string;
   readonly #markKey: Buffer;
   /** Error codes logged since the last commit. */
@@ -35,10 +35,10 @@ export class SessionProducers {
   #failures = 0;
   #trouble: SessionTrouble | undefined;
 
-  constructor(parts: SessionParts) {
-    this.#parts = parts;
-    this.#run = parts.deps.random.uint64().toString(16).padStart(16, "0");
-    this.#markKey = markKeyOf(parts.identity);
+  constructor(context: SessionParts) {
+    this.#context = context;
+    this.#run = context.deps.random.uint64().toString(16).padStart(16, "0");
+    this.#markKey = markKeyOf(context.identity);
   }
 
   get trouble(): SessionTrouble | undefined {
@@ -55,7 +55,7 @@ export class SessionProducers {
    * successor. Retries until it succeeds, and rejects when the session ends.
    */
   async open(): Promise<Opening> {
-    const { log, identity, ownRuns, signal } = this.#parts;
+    const { log, identity, ownRuns, signal } = this.#context;
     const isSuperseded = await this.#persist(async () => {
       if (await this.#hasSuccessor()) return true;
       this.#producer = await log.fence({ signal });
@@ -79,7 +79,7 @@ export class SessionProducers {
 
   /** Records that the transaction with the latest mark is committed. */
   committed(): void {
-    const { clock, logger } = this.#parts.deps;
+    const { clock, logger } = this.#context.deps;
     if (this.#trouble !== undefined)
       logger.info({ heldUpMs: clock.wallMs() - this.#trouble.sinceMs }, "Transactions go on");
     this.#lastCommitted = this.#attempts;
@@ -96,7 +96,7 @@ export class SessionProducers {
     lost: ProducerLost | DeliveryError,
     { wasAsked }: { readonly wasAsked: boolean },
   ): Promise<Verdict> {
-    const { log, deps, counts, signal } = this.#parts;
+    const { log, deps, counts, signal } = this.#context;
     const own = {
       run: this.#run,
       committed: this.#lastCommitted,
@@ -117,7 +117,7 @@ export class SessionProducers {
 
   /** Reports the error and sleeps for the backoff. */
   async backOff(error: DeliveryError | ProducerLost): Promise<void> {
-    const { deps, signal } = this.#parts;
+    const { deps, signal } = this.#context;
     const nowMs = deps.clock.monotonicMs();
     this.#report(error);
     await deps.clock.sleep(retryAtMs(error, this.#failures++, { nowMs, random: deps.random }) - nowMs, {
@@ -126,7 +126,7 @@ export class SessionProducers {
   }
 
   async #hasSuccessor(): Promise<boolean> {
-    const { log, ownRuns, signal } = this.#parts;
+    const { log, ownRuns, signal } = this.#context;
     if (ownRuns.size === 0) return false;
     ownRuns.add(this.#run);
     // Otherwise the read would block on a transaction that the previous session left open.
@@ -136,7 +136,7 @@ export class SessionProducers {
 
   /** The mark is committed before the positions are read, so an earlier run quickly sees that it has a successor. */
   async #commitMark(producer: Producer): Promise<void> {
-    const { signal } = this.#parts;
+    const { signal } = this.#context;
     try {
       await producer.put([this.nextMark()]);
       await producer.commit({ signal });
@@ -153,11 +153,11 @@ export class SessionProducers {
 
   async #persist<T>(attempt: () => Promise<T>): Promise<T> {
     for (;;) {
-      this.#parts.signal.throwIfAborted();
+      this.#context.signal.throwIfAborted();
       try {
         return await attempt();
       } catch (error) {
-        this.#parts.signal.throwIfAborted();
+        this.#context.signal.throwIfAborted();
         if (!(error instanceof DeliveryError || error instanceof ProducerLost)) throw error;
         await this.backOff(error);
       }
@@ -165,7 +165,7 @@ export class SessionProducers {
   }
 
   #report(error: CodedError): void {
-    const { clock, logger, observer } = this.#parts.deps;
+    const { clock, logger, observer } = this.#context.deps;
     const { code, message: reason } = error;
     observer?.onError({ topic: NO_TOPIC, code });
     this.#trouble = { problem: sinkProblem(error), sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };

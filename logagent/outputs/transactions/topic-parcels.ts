@@ -21,7 +21,7 @@ export class TopicParcels implements ParcelHost {
   readonly account: ByteAccount;
   /** Oldest first. Only the last one can be open. */
   readonly parcels: TopicParcel[] = [];
-  readonly #parts: SessionParts;
+  readonly #context: SessionParts;
   readonly #onDescribed: () => void;
   readonly #metadata: TopicInfoCache;
   #trouble: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
@@ -30,14 +30,14 @@ export class TopicParcels implements ParcelHost {
   #unpreparedBytes = 0;
   #waitingDeliveries = 0;
 
-  constructor(name: string, parts: SessionParts, onDescribed: () => void) {
+  constructor(name: string, context: SessionParts, onDescribed: () => void) {
     this.name = name;
-    this.#parts = parts;
+    this.#context = context;
     this.#onDescribed = onDescribed;
-    this.account = parts.bytes.newAccount();
+    this.account = context.budget.newAccount();
     this.#metadata = new TopicInfoCache(name, {
-      ...parts,
-      destination: parts.log,
+      ...context,
+      destination: context.log,
       isUnused: () => this.#isUnused,
       onUpdate: (info, previous) => this.#onMetadata(info, previous),
       onError: (error) => {
@@ -74,7 +74,7 @@ export class TopicParcels implements ParcelHost {
   /** Acquires memory for a delivery without waiting, or returns false. */
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
     if (this.#metadata.isExpired && !this.#metadata.isStale) void this.#metadata.refresh();
-    return this.#parts.bytes.tryTake(this.account, chargedBytes, isPaused);
+    return this.#context.budget.tryTake(this.account, chargedBytes, isPaused);
   }
 
   async admit(
@@ -84,7 +84,7 @@ export class TopicParcels implements ParcelHost {
     this.#waitingDeliveries += 1;
     if (this.#metadata.isStale) void this.#metadata.refresh();
     try {
-      await this.#parts.bytes.take(this.account, chargedBytes, options);
+      await this.#context.budget.take(this.account, chargedBytes, options);
     } finally {
       this.#waitingDeliveries -= 1;
     }
@@ -93,7 +93,7 @@ export class TopicParcels implements ParcelHost {
   /** Returns true if a transaction batch was started or closed. */
   append(admitted: Admitted, parcelBytes: number): boolean {
     const last = this.parcels.at(-1);
-    const parcel = last?.isClosed === false ? last : new Parcel(this, this.#parts.deps.clock.monotonicMs());
+    const parcel = last?.isClosed === false ? last : new Parcel(this, this.#context.deps.clock.monotonicMs());
     if (parcel !== last) this.parcels.push(parcel);
     parcel.append(admitted);
     if (parcel.chargedBytes >= parcelBytes) parcel.close();
@@ -101,7 +101,7 @@ export class TopicParcels implements ParcelHost {
   }
 
   newBatch(compression: Delivery["compression"]): Batch {
-    return this.#parts.log.newBatch(this.#metadata.info, compression);
+    return this.#context.log.newBatch(this.#metadata.info, compression);
   }
 
   async prepare(batch: Batch): Promise<void> {
@@ -109,11 +109,11 @@ export class TopicParcels implements ParcelHost {
     this.#unpreparedBytes += chargedBytes;
     await batch.prepare();
     this.#unpreparedBytes -= chargedBytes;
-    this.#parts.bytes.wake();
+    this.#context.budget.wake();
   }
 
   giveBack(bytes: number): void {
-    this.#parts.bytes.give(this.account, bytes);
+    this.#context.budget.give(this.account, bytes);
   }
 
   committed(parcel: TopicParcel): void {
@@ -124,11 +124,11 @@ export class TopicParcels implements ParcelHost {
   }
 
   /** Handles a failed record batch after its transaction was aborted. */
-  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<"mended" | "held-up"> {
-    const { log, deps, troubleLog } = this.#parts;
+  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<"fixed" | "blocked"> {
+    const { log, deps, troubleLog } = this.#context;
     if (!error.needsMending) {
       this.#holdUp(error);
-      return "held-up";
+      return "blocked";
     }
     deps.observer?.onError({ topic: this.name, code: error.code });
     try {
@@ -140,11 +140,11 @@ export class TopicParcels implements ParcelHost {
     } catch (thrown) {
       if (!(thrown instanceof DeliveryError)) throw thrown;
       this.#holdUp(thrown);
-      return "held-up";
+      return "blocked";
     }
     this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
     if (error.isTopicStale) this.#metadata.invalidate();
-    return "mended";
+    return "fixed";
   }
 
   /** Must not be called while a transaction is open. */
@@ -164,7 +164,7 @@ export class TopicParcels implements ParcelHost {
   }
 
   get #isUnused(): boolean {
-    return this.#parts.signal.aborted || this.parcels.length + this.#waitingDeliveries === 0;
+    return this.#context.signal.aborted || this.parcels.length + this.#waitingDeliveries === 0;
   }
 
   #remove(parcel: TopicParcel): void {
@@ -179,7 +179,7 @@ export class TopicParcels implements ParcelHost {
   }
 
   #report(error: DeliveryError): void {
-    const { deps, troubleLog } = this.#parts;
+    const { deps, troubleLog } = this.#context;
     deps.observer?.onError({ topic: this.name, code: error.code });
     troubleLog.failed(this.name, error);
     this.#trouble = {
@@ -189,25 +189,25 @@ export class TopicParcels implements ParcelHost {
   }
 
   #forgetTrouble(): void {
-    this.#parts.troubleLog.letGo(this.name);
+    this.#context.troubleLog.letGo(this.name);
     this.#recovered();
-    this.#parts.bytes.wake();
+    this.#context.budget.wake();
   }
 
   #recovered(): void {
-    this.#parts.troubleLog.over(this.name);
+    this.#context.troubleLog.over(this.name);
     this.#trouble = undefined;
     this.#trialAtMs = undefined;
     this.#failures = 0;
   }
 
   #retryAtMs(error: DeliveryError, failures: number): number {
-    const { clock, random } = this.#parts.deps;
+    const { clock, random } = this.#context.deps;
     return retryAtMs(error, failures, { nowMs: clock.monotonicMs(), random });
   }
 
   #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
-    const { deps, bytes } = this.#parts;
+    const { deps, budget } = this.#context;
     for (const warning of info.warnings.filter((one) => previous?.warnings.includes(one) !== true))
       deps.logger.warn(
         { topic: this.name, warning },
@@ -215,7 +215,7 @@ export class TopicParcels implements ParcelHost {
       );
     if (info.partitions !== previous?.partitions) this.parcels.at(-1)?.close();
     if (this.#trialAtMs === undefined || this.parcels.length === 0) this.#recovered();
-    bytes.wake();
+    budget.wake();
     this.#onDescribed();
   }
 }

@@ -32,13 +32,13 @@ export interface TransactionSinkOptions {
   readonly limits: TransactionLimits;
   readonly deps: QueueDeps;
   /** Shared with other sinks. If absent, the sink gets its own budget of the default size. */
-  readonly bytes?: FairBytes;
+  readonly budget?: FairBytes;
   readonly onClose?: () => void;
 }
 
 /** The exactly-once sink. It runs one session at a time, and ties each file to the session that first saw it. */
 export class TransactionSink implements TransactionalSink {
-  readonly #parts: SinkParts;
+  readonly #context: SinkParts;
   readonly #onClose: (() => void) | undefined;
   readonly #closing = new AbortController();
   /** Ordinal of the current session. */
@@ -50,14 +50,14 @@ export class TransactionSink implements TransactionalSink {
   #closed: Promise<void> | undefined;
 
   constructor({
-    bytes = new FairBytes(MAX_IN_FLIGHT_BYTES_DEFAULT),
+    budget = new FairBytes(MAX_IN_FLIGHT_BYTES_DEFAULT),
     onClose,
     ...given
   }: TransactionSinkOptions) {
     const counts = { committed: 0, aborted: 0, fenced: 0, commitSeconds: 0 };
-    this.#parts = {
+    this.#context = {
       ...given,
-      bytes,
+      budget,
       counts,
       troubleLog: new TroubleLog(given.deps),
       setbacks: new Setbacks(given.limits.timeoutMs),
@@ -74,7 +74,7 @@ export class TransactionSink implements TransactionalSink {
   }
 
   get counts(): TransactionCounts {
-    return { ...this.#parts.counts };
+    return { ...this.#context.counts };
   }
 
   get inFlightBytes(): number {
@@ -88,11 +88,11 @@ export class TransactionSink implements TransactionalSink {
     const before = this.#committer?.end();
     const lose = (loss: SessionLoss) => {
       // The caller decides when the successor is gone, so its next `open()` must fence.
-      if (loss.kind === "superseded") this.#parts.ownRuns.clear();
+      if (loss.kind === "superseded") this.#context.ownRuns.clear();
       this.#enter("closed", loss);
       lost.resolve(loss);
     };
-    const committer = new Committer(this.#parts, lose);
+    const committer = new Committer(this.#context, lose);
     this.#committer = committer;
     this.#session += 1;
     this.#enter("opening");
@@ -166,13 +166,13 @@ export class TransactionSink implements TransactionalSink {
     this.#enter("closed");
     const ended = this.#committer?.end();
     await this.#abortLast();
-    await Promise.all([ended, this.#parts.log.close()]);
+    await Promise.all([ended, this.#context.log.close()]);
     this.#onClose?.();
   }
 
   /** An open transaction would block `read_committed` consumers of its partitions until it times out. */
   async #abortLast(): Promise<void> {
-    const { log, deps } = this.#parts;
+    const { log, deps } = this.#context;
     const over = new AbortController();
     await Promise.race([log.retire(over), sleepUnlessAborted(deps.clock, LAST_ABORT_MS, over)]);
     over.abort(new CodedError("ESINKCLOSED", "Cannot abort a transaction: the sink is closed"));

@@ -31,29 +31,29 @@ export class ContainerPipeline {
   readonly #rules: RecordRules | undefined;
   readonly #recordKeys: RecordKeys;
 
-  private constructor(entry: Entry, parts: PipelineParts) {
+  private constructor(entry: Entry, context: PipelineParts) {
     this.#field = entry.container;
     const { maxLineBytes, multiline, partialLineTimeoutMs } = entry;
     const spreadBytesMax = 2 * Math.max(maxLineBytes, multiline?.maxBytes ?? 0);
-    const { coding, lineBytesMax } = parts.framing;
+    const { coding, lineBytesMax } = context.framing;
     const linesOfRowMax = 2 + Math.ceil((ROW_BYTES_MAX * coding.utf8BytesMax) / (lineBytesMax - 3));
     this.#log = {
-      framing: parts.framing,
+      framing: context.framing,
       waits: { groupMs: multiline?.timeoutMs, lineMs: partialLineTimeoutMs ?? CONTAINER_LINE_TIMEOUT_MS },
       rowBytesMax: ROW_BYTES_MAX,
       spreadBytesMax,
       linesOfRowMax,
     };
-    this.#rules = parts.rules;
-    this.#recordKeys = parts.recordKeys;
+    this.#rules = context.rules;
+    this.#recordKeys = context.recordKeys;
     this.chunkBytesMin = spreadBytesMax + ROW_BYTES_MAX + 1;
     this.roomMin = linesOfRowMax;
   }
 
   /** Returns undefined if the entry can't match container logs. Runtimes can't carry UTF-16. */
-  static for(entry: Entry, parts: PipelineParts): ContainerPipeline | undefined {
-    const isOne = mayMatchContainers(entry.container, entry.path) && parts.framing.coding.unitBytes === 1;
-    return isOne ? new ContainerPipeline(entry, parts) : undefined;
+  static for(entry: Entry, context: PipelineParts): ContainerPipeline | undefined {
+    const isOne = mayMatchContainers(entry.container, entry.path) && context.framing.coding.unitBytes === 1;
+    return isOne ? new ContainerPipeline(entry, context) : undefined;
   }
 
   formatOf(path: string): ContainerFormat {

@@ -294,7 +294,7 @@ describe("Kafka sink in trouble", () => {
     assert.equal(file.rejections.length, 1);
     const errors = logged.filter(({ level }) => level === "error");
     assert.equal(errors.length, 1);
-    assert.equal(errors[0]?.msg, "Lines were refused for good");
+    assert.equal(errors[0]?.msg, "Lines were rejected permanently");
   });
 
   it("warns once of a topic whose lines one broker can lose", async () => {

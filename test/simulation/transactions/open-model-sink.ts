@@ -43,6 +43,6 @@ export function openModelSink(
       timeoutMs: options.timeoutMs,
     },
     deps,
-    bytes: new FairBytes(dice.pick([64 * 1024, 64 * 1024 * 1024])),
+    budget: new FairBytes(dice.pick([64 * 1024, 64 * 1024 * 1024])),
   });
 }

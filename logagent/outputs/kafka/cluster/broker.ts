@@ -27,7 +27,7 @@ export class Broker {
   /** When it last failed or returned unhelpful metadata. Brokers are tried in ascending order of this time. */
   doubtedAtMs = -1;
   readonly #address: HostPort;
-  readonly #parts: BrokerParts;
+  readonly #context: BrokerParts;
   readonly #closing = new AbortController();
   #connection: KafkaConnection | undefined;
   #dialing: Promise<KafkaConnection> | undefined;
@@ -35,12 +35,12 @@ export class Broker {
 
   constructor(
     address: HostPort,
-    { isConfigured, ...parts }: BrokerParts & { readonly isConfigured: boolean },
+    { isConfigured, ...context }: BrokerParts & { readonly isConfigured: boolean },
   ) {
     this.name = `Kafka broker ${hostPortText(address)}${isConfigured ? "" : " (an address that the brokers advertise)"}`;
     this.isConfigured = isConfigured;
     this.#address = address;
-    this.#parts = parts;
+    this.#context = context;
   }
 
   get isConnected(): boolean {
@@ -85,11 +85,11 @@ export class Broker {
   }
 
   get #nowMs(): number {
-    return this.#parts.deps.clock.monotonicMs();
+    return this.#context.deps.clock.monotonicMs();
   }
 
   async #dial(): Promise<KafkaConnection> {
-    const { dialer, pin, deps } = this.#parts;
+    const { dialer, pin, deps } = this.#context;
     if (this.#failure !== undefined && this.#nowMs < this.#failure.retryAtMs) throw this.#failure.error;
     // Requests on the new connection must not overtake those on the old one.
     await this.#connection?.drain();

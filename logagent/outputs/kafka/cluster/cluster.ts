@@ -55,7 +55,7 @@ export class Cluster {
   /** `sink.brokers`, for error messages. */
   readonly #name: string;
   readonly #configured: readonly string[];
-  readonly #parts: BrokerParts;
+  readonly #context: BrokerParts;
   /** By `host:port`. */
   readonly #nodes = new Map<string, Node>();
   readonly #leaders = new Leaders();
@@ -68,10 +68,10 @@ export class Cluster {
   #informantSinceMs = 0;
   #closedBy: Error | undefined;
 
-  constructor(brokers: readonly string[], parts: BrokerParts) {
+  constructor(brokers: readonly string[], context: BrokerParts) {
     this.#configured = brokers.map((broker) => hostPortText(splitHostPort(broker)));
     this.#name = this.#configured.join(",");
-    this.#parts = parts;
+    this.#context = context;
   }
 
   /** The largest record payload that fits into a request to every broker. */
@@ -118,7 +118,7 @@ export class Cluster {
     try {
       return await this.#configs.about(topic);
     } catch (error) {
-      this.#parts.deps.logger.debug(
+      this.#context.deps.logger.debug(
         { topic, reason: errorMessage(error) },
         "The limits of a topic cannot be read",
       );
@@ -160,7 +160,7 @@ export class Cluster {
   ask<Answer>(question: Question<Answer>, address?: string): Promise<Answer> {
     if (address === undefined) return this.#ask(question);
     return askAny([this.#node(address).broker], question, {
-      clock: this.#parts.deps.clock,
+      clock: this.#context.deps.clock,
       name: this.#name,
     });
   }
@@ -182,7 +182,7 @@ export class Cluster {
   }
 
   #doubtInformant(keptMs: number): void {
-    if (this.#parts.deps.clock.monotonicMs() - this.#informantSinceMs >= keptMs) this.#informant?.doubt();
+    if (this.#context.deps.clock.monotonicMs() - this.#informantSinceMs >= keptMs) this.#informant?.doubt();
   }
 
   #initProducerId(): Promise<ProducerIdentity> {
@@ -203,7 +203,7 @@ export class Cluster {
         response.errorCode || (response.nodes.size === 0 ? CODES.BROKER_NOT_AVAILABLE : CODES.NONE);
       if (code !== CODES.NONE) throw protocolError(code, `${broker.name} has no metadata`);
       // A proxy can switch clusters without closing the connection.
-      await this.#parts.pin.check(response.clusterId, broker).catch((error) => {
+      await this.#context.pin.check(response.clusterId, broker).catch((error) => {
         connection.close(error);
         throw connectionError(`Cannot use ${broker.name}`, error);
       });
@@ -212,7 +212,7 @@ export class Cluster {
     const controller = response.nodes.get(response.controllerId);
     this.#controller = controller && hostPortText(controller);
     this.#advertised = [...response.nodes.values().map(hostPortText)];
-    if (broker !== this.#informant) this.#informantSinceMs = this.#parts.deps.clock.monotonicMs();
+    if (broker !== this.#informant) this.#informantSinceMs = this.#context.deps.clock.monotonicMs();
     this.#informant = broker;
     this.#leaders.learn(response);
     this.#dropUnused();
@@ -255,7 +255,7 @@ export class Cluster {
     const brokers = [...this.#advertised, ...this.#configured].map((address) => this.#node(address).broker);
     brokers.sort((a, b) => a.doubtedAtMs - b.doubtedAtMs || Number(b.isConnected) - Number(a.isConnected));
     if (preferred !== undefined) brokers.unshift(this.#node(preferred).broker);
-    return askAny([...new Set(brokers)], question, { clock: this.#parts.deps.clock, name: this.#name });
+    return askAny([...new Set(brokers)], question, { clock: this.#context.deps.clock, name: this.#name });
   }
 
   /** Closes connections to brokers that lead none of our partitions. With thousands of agents they would add up. */
@@ -275,11 +275,11 @@ export class Cluster {
     const known = this.#nodes.get(address);
     if (known !== undefined) return known;
     const broker = new Broker(splitHostPort(address), {
-      ...this.#parts,
+      ...this.#context,
       isConfigured: this.#configured.includes(address),
     });
     if (this.#closedBy !== undefined) broker.close(this.#closedBy);
-    const node = { broker, requests: new ProduceRequests(broker, this.#parts) };
+    const node = { broker, requests: new ProduceRequests(broker, this.#context) };
     this.#nodes.set(address, node);
     return node;
   }

@@ -48,6 +48,7 @@ export class ProduceRequests {
   #waiting: Waiting[] = [];
   #isSending = false;
   #isProbing = false;
+  /** No Produce request is sent before this time. Unlike the connection's mute time, it survives a reconnect. */
   #throttledUntilMs = 0;
   #hasToldLimit = false;
 

@@ -39,14 +39,14 @@ interface OpenTransaction {
 
 /** A transactional producer (KIP-98, KIP-890), from InitProducerId until it is lost. */
 export class KafkaProducer implements Producer {
-  readonly #parts: ProducerParts;
+  readonly #context: ProducerParts;
   /** Each partition's next sequence in the current epoch, by `keyOf`. */
   readonly #sequences = new Map<string, number>();
   #open: OpenTransaction | undefined;
   #lost: ProducerLost | undefined;
 
-  constructor(parts: ProducerParts) {
-    this.#parts = parts;
+  constructor(context: ProducerParts) {
+    this.#context = context;
   }
 
   async send(target: SendTarget, batch: Batch): Promise<void> {
@@ -64,7 +64,7 @@ export class KafkaProducer implements Producer {
   }
 
   async put(records: readonly PositionWrite[]): Promise<void> {
-    const { positions } = this.#parts;
+    const { positions } = this.#context;
     const batches = positionBatches(records, positions.recordsBytesMax);
     const results = await Promise.allSettled(batches.map((batch) => this.send(positions.target, batch)));
     const failure: unknown = results.find((result) => result.status === "rejected")?.reason;
@@ -85,7 +85,7 @@ export class KafkaProducer implements Producer {
     // Every batch was appended, so a delayed retry is dropped as a duplicate.
     open.isInDoubt = false;
     await this.#orLose(
-      this.#end(open, () => this.#parts.epochs.commit(signal)),
+      this.#end(open, () => this.#context.epochs.commit(signal)),
       signal,
     );
   }
@@ -107,7 +107,7 @@ export class KafkaProducer implements Producer {
   }
 
   async #abort(signal: AbortSignal): Promise<void> {
-    const { epochs, cluster, destination, positions } = this.#parts;
+    const { epochs, cluster, destination, positions } = this.#context;
     const open = this.#open;
     if (open === undefined) return;
     for (const lane of open.lanes.values()) lane.stop();
@@ -121,7 +121,7 @@ export class KafkaProducer implements Producer {
   }
 
   async #end(open: OpenTransaction, end: () => Promise<void>): Promise<void> {
-    const { epochs } = this.#parts;
+    const { epochs } = this.#context;
     const before = epochs.current;
     try {
       await end();
@@ -169,7 +169,7 @@ export class KafkaProducer implements Producer {
   }
 
   #requireAlive(): void {
-    if (this.#parts.cluster !== this.#parts.destination.cluster)
+    if (this.#context.cluster !== this.#context.destination.cluster)
       this.#lose(
         new ProducerLost("CLUSTER_REPLACED", "The Kafka cluster was replaced, so a new epoch is needed"),
       );
@@ -177,7 +177,7 @@ export class KafkaProducer implements Producer {
   }
 
   #laneOf(target: SendTarget): PartitionLane {
-    const { coordinator, epochs, deps } = this.#parts;
+    const { coordinator, epochs, deps } = this.#context;
     this.#open ??= {
       lanes: new Map(),
       partitions: new AddedPartitions(coordinator, epochs.current),
@@ -200,7 +200,7 @@ export class KafkaProducer implements Producer {
   }
 
   async #enter(open: OpenTransaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
-    const { cluster, epochs } = this.#parts;
+    const { cluster, epochs } = this.#context;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);
     // A transaction can't complete while one of its partitions has no leader, so don't add such a partition.
@@ -211,7 +211,7 @@ export class KafkaProducer implements Producer {
   }
 
   async #produce(target: SendTarget, batch: Batch, baseSequence: number): Promise<void> {
-    const { destination, cluster, epochs, options } = this.#parts;
+    const { destination, cluster, epochs, options } = this.#context;
     const { id, producerId, epoch } = epochs.current;
     const transaction = { id, isVersion2: epochs.isVersion2 };
     try {

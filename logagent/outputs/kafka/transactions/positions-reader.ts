@@ -29,17 +29,17 @@ export class PositionsReader {
   readonly #signal: AbortSignal;
   readonly #what: string;
 
-  constructor(parts: {
+  constructor(context: {
     readonly cluster: Cluster;
     readonly target: SendTarget;
     readonly deps: SinkDeps;
     readonly signal: AbortSignal;
   }) {
-    this.#cluster = parts.cluster;
-    this.#target = parts.target;
-    this.#deps = parts.deps;
-    this.#signal = parts.signal;
-    this.#what = `Cannot read the positions topic ${parts.target.topic}`;
+    this.#cluster = context.cluster;
+    this.#target = context.target;
+    this.#deps = context.deps;
+    this.#signal = context.signal;
+    this.#what = `Cannot read the positions topic ${context.target.topic}`;
   }
 
   async offsetOf(edge: "start" | "end"): Promise<number> {

@@ -56,24 +56,24 @@ export class PositionsTopic {
   }
 
   /** Creates the topic if it is missing. Rejects with a DeliveryError whose message includes the fix. */
-  static async open(parts: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
-    const { cluster, topic, deps } = parts;
+  static async open(context: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
+    const { cluster, topic, deps } = context;
     let metadata: TopicMetadata;
     try {
       metadata = await cluster.metadata(topic);
     } catch (error) {
       if (errorCode(error) === "TOPIC_AUTHORIZATION_FAILED") throw missingRights(topic);
       if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
-      await create(parts);
+      await create(context);
       metadata = await new Patience(deps, NEW_TOPIC_MS).insist(() => cluster.metadata(topic), signal);
     }
-    const settings = await settingsOf(parts);
-    refuseUnfit(parts, settings);
+    const settings = await settingsOf(context);
+    refuseUnfit(context, settings);
     const batchBytesMax = Number(settings.get("max.message.bytes")) || BATCH_BYTES_MAX;
     return new PositionsTopic(
-      parts,
+      context,
       Math.min(batchBytesMax, BATCH_BYTES_MAX),
-      tooFewReplicas(parts, metadata, settings),
+      tooFewReplicas(context, metadata, settings),
     );
   }
 
@@ -101,10 +101,10 @@ export function missingRights(topic: string): DeliveryError {
   );
 }
 
-async function create(parts: PositionsTopicParts): Promise<void> {
-  const { cluster, topic, deps } = parts;
+async function create(context: PositionsTopicParts): Promise<void> {
+  const { cluster, topic, deps } = context;
   try {
-    await createBestAllowed(parts);
+    await createBestAllowed(context);
   } catch (cause) {
     if (!(cause instanceof DeliveryError) || cause.remedy !== "wait") throw cause;
     const why =
@@ -112,7 +112,7 @@ async function create(parts: PositionsTopicParts): Promise<void> {
     const configs = Object.entries(WANTED).map(([key, value]) => `--config=${key}=${value}`);
     const cure = command(
       "topics",
-      parts,
+      context,
       `--create --partitions=1 --replication-factor=${Math.min(REPLICAS_WANTED, cluster.brokerCount)} ${configs.join(" ")}`,
     );
     throw new DeliveryError(
@@ -159,12 +159,12 @@ async function settingsOf({ cluster, topic }: PositionsTopicParts): Promise<Read
   return found.get(topic) ?? new Map();
 }
 
-function refuseUnfit(parts: PositionsTopicParts, settings: ReadonlyMap<string, string>): void {
+function refuseUnfit(context: PositionsTopicParts, settings: ReadonlyMap<string, string>): void {
   const refusal = (why: string) =>
-    new DeliveryError("EPOSITIONSTOPIC", `Cannot use the positions topic ${parts.topic}: ${why}`, {
+    new DeliveryError("EPOSITIONSTOPIC", `Cannot use the positions topic ${context.topic}: ${why}`, {
       remedy: "wait",
     });
-  const change = (setting: string) => command("configs", parts, `--alter --add-config=${setting}`);
+  const change = (setting: string) => command("configs", context, `--alter --add-config=${setting}`);
   const policy = settings.get("cleanup.policy");
   if (policy === undefined)
     throw refusal("its cleanup.policy can't be read. Grant this agent DescribeConfigs on it");
@@ -181,16 +181,16 @@ function refuseUnfit(parts: PositionsTopicParts, settings: ReadonlyMap<string, s
 
 /** Since Kafka 3.7, brokers cap min.insync.replicas at the replication factor (KAFKA-15583). Older ones refuse every write. */
 function tooFewReplicas(
-  parts: PositionsTopicParts,
+  context: PositionsTopicParts,
   { replicas }: TopicMetadata,
   settings: ReadonlyMap<string, string>,
 ): DeliveryError | undefined {
   const required = Number(settings.get("min.insync.replicas") ?? 1);
   if (replicas >= required) return undefined;
-  const fix = command("configs", parts, `--alter --add-config=min.insync.replicas=${replicas}`);
+  const fix = command("configs", context, `--alter --add-config=min.insync.replicas=${replicas}`);
   return new DeliveryError(
     "EPOSITIONSTOPIC",
-    `Cannot write to the positions topic ${parts.topic}: its replication factor is ${replicas}, but min.insync.replicas is ${required}. Add replicas with kafka-reassign-partitions.sh, or run: ${fix}`,
+    `Cannot write to the positions topic ${context.topic}: its replication factor is ${replicas}, but min.insync.replicas is ${required}. Add replicas with kafka-reassign-partitions.sh, or run: ${fix}`,
     { remedy: "wait" },
   );
 }

@@ -1,4 +1,4 @@
-// AssemblyScript. Finds lines, writes them as Kafka records, and shortens the work of their checksum. It keeps nothing from one call to the next.
+// AssemblyScript. Finds lines, encodes them as Kafka records, and folds bytes for CRC-32C. No state survives a call.
 
 export const INPUT_BYTES: u32 = 256 * 1024;
 export const OUTPUT_BYTES: u32 = 448 * 1024;
@@ -7,7 +7,7 @@ export const LINES_MAX: u32 = 4096;
 export const SLOT_BYTES: u32 = 1024 * 1024;
 export const SLOTS: u32 = 10;
 
-// The memory. Loads and stores go by whole blocks, so each area has room to spare behind it.
+// The memory layout. Loads and stores use whole blocks, so regions are followed by padding.
 const SPARE: u32 = 64;
 export const STARTS: u32 = 1024;
 export const ENDS: u32 = STARTS + 4 * LINES_MAX;
@@ -15,16 +15,16 @@ export const POSITIONS: u32 = ENDS + 4 * LINES_MAX;
 export const TEMPLATE: u32 = POSITIONS + 4 * LINES_MAX;
 export const INPUT: u32 = TEMPLATE + TEMPLATE_BYTES + SPARE;
 export const OUTPUT: u32 = INPUT + INPUT_BYTES + SPARE;
-/** The slots are lent as chunks and batches. INPUT and OUTPUT are windows for bytes that stand elsewhere. */
+/** The slots are lent as chunks and batches. INPUT and OUTPUT are windows for copies of other buffers. */
 export const FIRST_SLOT: u32 = OUTPUT + OUTPUT_BYTES + SPARE;
 export const SLOT_STEP: u32 = SLOT_BYTES + SPARE;
 
-/** The second result of the last call: how many bytes `scan` has taken, or `encode` has written. */
+/** The second result of the last call: the bytes that `scan` consumed or `encode` wrote. */
 export let bytesDone: u32 = 0;
 
 /**
- * Puts the lines at `input` into STARTS and ENDS, without `\n` or `\r\n`, and returns their number. They have `length` bytes, and
- * stand at `origin` in the caller's chunk. It stops before a line that is too long.
+ * Finds the lines in the `length` bytes at `input`, stores them in STARTS and ENDS without `\n` or `\r\n`, and returns
+ * their count. `origin` is the index of `input` in the caller's chunk. It stops before a line that is too long.
  */
 export function scan(input: u32, origin: u32, length: u32, linesMax: u32, lineBytesMax: u32): u32 {
   let count: u32 = 0;
@@ -44,12 +44,12 @@ export function scan(input: u32, origin: u32, length: u32, linesMax: u32, lineBy
 }
 
 /**
- * Writes a record to `output` for each of `lines`, and returns how many there are. It stops before a line that is not whole at
- * `input`, that does not fit into `room`, or whose position has another number of digits.
+ * Encodes up to `lines` records into `output`, and returns their count. It stops before a line that is not entirely
+ * in `input`, that does not fit into `room`, or whose position needs more digits.
  *
  *     length · front · offset delta · key · value length · value · headers · digits of `base` + position
  *
- * TEMPLATE holds front, key and headers, one behind the other.
+ * TEMPLATE holds the concatenation of front, key and headers.
  */
 export function encode(
   input: u32, origin: u32, inputBytes: u32, lines: u32, output: u32, room: u32, firstOffsetDelta: u32,
@@ -82,25 +82,25 @@ export function encode(
   return done(line, out - output);
 }
 
-// The polynomial of CRC-32C divides x^5321 + x^3574 + x^2491 + 1, and so it divides that polynomial in x^8. So a byte counts for the
-// checksum like three copies of it that stand so many bytes later.
+// The CRC-32C polynomial divides x^5321 + x^3574 + x^2491 + 1, and so also that polynomial in x^8. Removing a byte and
+// XORing it into the bytes at these three distances ahead therefore leaves the checksum unchanged.
 const NEAR: u32 = 5321 - 3574;
 const MIDDLE: u32 = 5321 - 2491;
 const FAR: u32 = 5321;
-/** Bytes that have taken up the copies of those before them. Zeros stand before them. A fold needs no window, so it works in these. */
+/** Scratch space for the folded bytes, preceded by zeros. It overlays OUTPUT, which a fold does not use. */
 const FOLDED: u32 = OUTPUT + FAR + 7;
 
 /**
- * Writes some 5 KB to INPUT that have the same CRC-32C as the `length` bytes at `input`, and returns their number. Their CRC begins
- * with an empty register, and that of the input with `register`. `length` is above 8 KiB, and at most INPUT_BYTES.
+ * Writes about 5 KB to INPUT and returns their length. Their CRC-32C from a zero register equals that of the `length`
+ * bytes at `input` from `register`. `length` is above 8 KiB, and at most INPUT_BYTES.
  */
 export function fold(input: u32, length: u32, register: u32): u32 {
   const restAt = (length - FAR) & ~15;
   memory.fill(OUTPUT, 0, FOLDED - OUTPUT);
-  // The register counts like the first four bytes.
+  // The initial register is equivalent to XORing it into the first four bytes.
   store<u32>(FOLDED - FAR, register);
   for (let at: u32 = 0; at < restAt; at += 16) v128.store(FOLDED + at, withCopies(input, at));
-  // The rest stays where it is, so it passes no copies on.
+  // The remaining bytes are the result, so they are not folded any further.
   memory.fill(FOLDED + restAt, 0, length - restAt);
   for (let at = restAt; at < length; at += 16) v128.store(INPUT + at - restAt, withCopies(input, at));
   return length - restAt;
@@ -125,7 +125,7 @@ export function fold(input: u32, length: u32, register: u32): u32 {
   return <u64>i8x16.bitmask(i8x16.eq(v128.load(at), i8x16.splat(10)));
 }
 
-/** Of a zigzag varint: seven bits a byte, and one bit for the sign. */
+/** The size of a zigzag varint: seven bits per byte, one of them for the sign. */
 @inline function varintBytes(value: u32): u32 {
   return value < 1 << 6 ? 1 : value < 1 << 13 ? 2 : value < 1 << 20 ? 3 : value < 1 << 27 ? 4 : 5;
 }
@@ -164,7 +164,7 @@ export function fold(input: u32, length: u32, register: u32): u32 {
 }
 
 /**
- * As text with leading zeros, the first digit in the lowest byte. The number is cut into two lanes, then four, then eight.
+ * Eight ASCII digits with leading zeros, the first in the lowest byte. The number is split into two lanes, then four, then eight.
  * A multiplication and a shift divide all lanes at once: by 100, then by 10.
  */
 @inline function eightDigits(value: u64): u64 {

@@ -20,15 +20,15 @@ export const DOTNET: TraceGrammar = {
     // Details that database clients print after the last frame.
     server: "(ClientConnectionId( before routing)?|Error Number|Routing Destination):",
     data: "  Exception data:$",
-    loggedThrown: `(${LOGGED.trouble}|${LOGGED.logged}).*[ |]${CLASS}Exception: `,
+    loggedThrown: `(${LOGGED.severe}|${LOGGED.logged}).*[ |]${CLASS}Exception: `,
     ...LOGGED,
     thrown: `${CLASS}Exception(:|$| \\()`,
     indented: "\\s",
   },
   states: {
-    start: { "thrown loggedThrown uncaught": "thrown", trouble: "trouble", head: "head", blank: "blank" },
+    start: { "thrown loggedThrown uncaught": "thrown", severe: "severe", head: "head", blank: "blank" },
     line: { ...FRAMES, thrown: "thrown" },
-    trouble: { ...FRAMES, thrown: "thrown", "text indented padded": "preamble?" },
+    severe: { ...FRAMES, thrown: "thrown", "text indented padded": "preamble?" },
     "preamble?": { [TEXT]: "preamble?", thrown: "message?" },
     thrown: { ...FRAMES, [TEXT]: "message?", thrown: "thrown" },
     "message?": { ...FRAMES, [TEXT]: "message?" },

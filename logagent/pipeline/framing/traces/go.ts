@@ -30,7 +30,7 @@ export const GO: TraceGrammar = {
       goroutine: "functions",
       rule: "race rule?",
       // An error message need not contain an error keyword: "open /etc/shop: no such file or directory".
-      "trouble logged": "logged",
+      "severe logged": "logged",
       // The rest of a trace that was split at the line limit.
       file: "functions",
       function: "function?",

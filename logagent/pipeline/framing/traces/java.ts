@@ -16,7 +16,7 @@ function below(log: "" | "log ", behind: Readonly<Record<string, string>>): Trac
   return {
     [`${log}line`]: line,
     // An exception may follow a message of several lines.
-    [`${log}trouble`]: { ...line, "text indented": preamble },
+    [`${log}severe`]: { ...line, "text indented": preamble },
     [preamble]: { "text indented blank": preamble, "thrown named": named },
     [named]: { [`${text} thrown`]: named, "frame more": trace },
     // The exception's own message may have several lines too.
@@ -51,7 +51,7 @@ export const JAVA: TraceGrammar = {
   },
   states: {
     start: {
-      trouble: "log trouble",
+      severe: "log severe",
       logged: "log line",
       "thrown named uncaught": "thrown",
       julHead: "jul head",
@@ -59,7 +59,7 @@ export const JAVA: TraceGrammar = {
       "dump thread": "dump",
     },
     ...below("", {}),
-    "jul head": { "trouble logged thrown named text": "log trouble" },
+    "jul head": { "severe logged thrown named text": "log severe" },
     ...below("log ", { blank: "closed" }),
     "dump time?": { dump: "dump" },
     dump: {

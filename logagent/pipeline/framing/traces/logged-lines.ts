@@ -21,7 +21,7 @@ const TROUBLE = "(?i:\\b(warn(ing)?|err(or)?|severe|crit(ical)?|fatal|panic|exce
  * have a warning or error keyword, and the text after them may continue their message if a trace follows.
  */
 export const LOGGED = {
-  trouble: `(${GRAVE})|(${TIME}|${MILD}).*${TROUBLE}`,
+  severe: `(${GRAVE})|(${TIME}|${MILD}).*${TROUBLE}`,
   logged: `${TIME}|${REQUEST}|${MILD}|(time|ts|level|lvl|msg)=`,
   object: '\\{"',
 };

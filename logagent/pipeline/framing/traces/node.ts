@@ -16,7 +16,7 @@ export const NODE: TraceGrammar = {
     version: "Node\\.js v\\d",
     loggedSource: `(${LOGGED.logged}).*\\S:\\d+$`,
     loggedOpen: `(${LOGGED.logged}).*[{\\[(]$`,
-    loggedThrown: `(${LOGGED.trouble}).*\\b[A-Z]\\w*(Error|Exception)( \\[\\w+\\])?:( |$)`,
+    loggedThrown: `(${LOGGED.severe}).*\\b[A-Z]\\w*(Error|Exception)( \\[\\w+\\])?:( |$)`,
     ...LOGGED,
     // An uncaught error starts with its source location: "/srv/app.js:7"
     source: "\\S.*:\\d+$",
@@ -31,12 +31,12 @@ export const NODE: TraceGrammar = {
     start: {
       "source loggedSource": "source?",
       "named thrown loggedThrown": "thrown",
-      trouble: "trouble",
+      severe: "severe",
       "open loggedOpen": "object?",
     },
     line: { ...FRAMES, hint: "closed" },
     // Loggers write the message and then the stack, which starts with the error's name and repeats the message.
-    trouble: { ...FRAMES, hint: "closed", "text indented blank named": "preamble?", innerOpen: "object?" },
+    severe: { ...FRAMES, hint: "closed", "text indented blank named": "preamble?", innerOpen: "object?" },
     "preamble?": { ...FRAMES, "text indented blank named": "preamble?", innerOpen: "object?" },
     thrown: { ...FRAMES, hint: "closed", [TEXT]: "message?" },
     "message?": { ...FRAMES, [TEXT]: "message?" },
@@ -53,13 +53,13 @@ export const NODE: TraceGrammar = {
     "source?": {
       ...FRAMES,
       [TEXT]: "code?",
-      "named thrown source logged trouble loggedThrown": "quoted?",
+      "named thrown source logged severe loggedThrown": "quoted?",
     },
     "quoted?": { caret: "caret" },
     "code?": { ...FRAMES, caret: "caret", [TEXT]: "message?" },
     caret: {
       blank: "caret",
-      "named thrown trouble loggedThrown": "thrown",
+      "named thrown severe loggedThrown": "thrown",
       "text innerOpen open source": "uncaught",
     },
     uncaught: { ...FRAMES, hint: "uncaught", blank: "uncaught?" },

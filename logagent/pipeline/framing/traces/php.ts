@@ -27,7 +27,7 @@ export const PHP: TraceGrammar = {
     indented: "\\s",
   },
   states: {
-    start: { "saidThrown thrown trouble": "thrown" },
+    start: { "saidThrown thrown severe": "thrown" },
     line: FRAMES,
     thrown: { ...FRAMES, [TEXT]: "message?", place: "closed" },
     "message?": { ...FRAMES, [TEXT]: "message?", place: "closed" },

@@ -20,11 +20,11 @@ function below(log: "" | "log ", notesEnd: Readonly<Record<string, string>>): Tr
   const text = "text error indented file branch warning";
   return {
     [`${log}line`]: line,
-    [`${log}trouble`]: { ...line, "text indented warning": preamble, error: raised },
+    [`${log}severe`]: { ...line, "text indented warning": preamble, error: raised },
     [preamble]: { ...begun, "text error indented blank warning": preamble },
     [frames]: {
       "file indented branch": frames,
-      "text error trouble warning loggedWarning": raised,
+      "text error severe warning loggedWarning": raised,
       blank: spaced,
     },
     // Loguru puts a blank line between frames and before the exception.
@@ -50,7 +50,7 @@ export const PYTHON: TraceGrammar = {
     // logging.error(traceback.format_exc())
     loggedTraceback: "\\S.*Traceback \\(most recent call last\\):$",
     // logging.captureWarnings(True). Without it, Python prints the same with no timestamp and no trailing blank line.
-    loggedWarning: `(${LOGGED.trouble}|${LOGGED.logged}).*${WARNING}`,
+    loggedWarning: `(${LOGGED.severe}|${LOGGED.logged}).*${WARNING}`,
     warning: `\\S.*${WARNING}`,
     group: "\\s*\\+ Exception Group Traceback \\(most recent call last\\):",
     branch: "\\s+(\\||\\+[-+])",
@@ -76,14 +76,14 @@ export const PYTHON: TraceGrammar = {
       group: "group",
       stack: "stack",
       fatal: "fatal",
-      asyncio: "trouble",
+      asyncio: "severe",
       loggedWarning: "log warning",
       warning: "warning",
-      trouble: "log trouble",
+      severe: "log severe",
       logged: "log line",
     },
     ...below("", {}),
-    ...below("log ", { "trouble logged object loggedWarning loggedTraceback loggedGroup end": "complete" }),
+    ...below("log ", { "severe logged object loggedWarning loggedTraceback loggedGroup end": "complete" }),
     warning: { indented: "closed" },
     // The message can have several lines. The source line follows if it is available, and then always a blank line.
     "log warning": { indented: "log warned", "text error": "log warning text?", blank: "closed" },

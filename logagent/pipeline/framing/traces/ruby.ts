@@ -19,9 +19,9 @@ export const RUBY: TraceGrammar = {
     indented: "\\s",
   },
   states: {
-    start: { thrown: "thrown", traceback: "above", thread: "thread", trouble: "trouble" },
+    start: { thrown: "thrown", traceback: "above", thread: "thread", severe: "severe" },
     line: { frame: "listed", from: "trace" },
-    trouble: { frame: "listed", [TEXT]: "preamble?" },
+    severe: { frame: "listed", [TEXT]: "preamble?" },
     "preamble?": { frame: "listed", [TEXT]: "preamble?", caret: "preamble?" },
     // Logger's format for an exception.
     listed: { frame: "listed" },

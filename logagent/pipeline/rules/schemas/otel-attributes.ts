@@ -4,7 +4,7 @@ import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 /** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
 
-type Values = Readonly<Record<string, unknown>>;
+export type Values = Readonly<Record<string, unknown>>;
 
 /** A message's resource attributes, named by the semantic conventions. */
 export function resourceOf(attributes: Attributes): Values {

@@ -1,6 +1,6 @@
 import { valueAt } from "../json-line.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
-import { recordAttributesOf, resourceOf, severityMembers } from "./otel-attributes.ts";
+import { recordAttributesOf, resourceOf, severityMembers, type Values } from "./otel-attributes.ts";
 import type { Schema } from "./schema.ts";
 import { eventTime, objectBesideText } from "./schema.ts";
 
@@ -33,8 +33,6 @@ export const otelSchema: Schema = ({ ip, host, path, readAt, fields }) => {
     return `${head}${times}${severity},"body":${stringValue(text)},"attributes":[${attributes.join()}]}]}]}]}`;
   };
 };
-
-type Values = Readonly<Record<string, unknown>>;
 
 function keyValues(values: Values): string[] {
   return Object.entries(values).map(([key, value]) => keyValue(key, anyValue(value, value)));

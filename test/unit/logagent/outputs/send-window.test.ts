@@ -58,7 +58,7 @@ describe("SendWindow", () => {
   it("next() asks for an identity first", () => {
     const window = new SendWindow<string>({ isNumbered: true });
     window.add("a", 1);
-    assert.deepEqual(window.next({ nowMs: 0, partition: 0 }), { kind: "identify", isFresh: false });
+    assert.deepEqual(window.next({ nowMs: 0, partition: 0 }), { kind: "init-producer", isFresh: false });
   });
 
   it("next() sends the first alone, and up to five once it is taken", () => {
@@ -116,7 +116,7 @@ describe("SendWindow", () => {
     assert.deepEqual([second.batch, second.stamp], ["b1", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
     answer(second.attempt, fail("new-producer"));
     pass();
-    assert.deepEqual(next(), { kind: "identify", isFresh: true });
+    assert.deepEqual(next(), { kind: "init-producer", isFresh: true });
     window.identified({ producerId: 9n, epoch: 0 });
     assert.deepEqual(send().stamp, { producerId: 9n, epoch: 0, baseSequence: 0 });
   });
@@ -128,7 +128,7 @@ describe("SendWindow", () => {
     const step = window.next({ nowMs: 0, partition: 0 });
     assert.ok(step.kind === "send");
     window.answered(step.attempt, fail("next-epoch"), { nowMs: 0, random });
-    assert.deepEqual(window.next({ nowMs: 60_000, partition: 0 }), { kind: "identify", isFresh: true });
+    assert.deepEqual(window.next({ nowMs: 60_000, partition: 0 }), { kind: "init-producer", isFresh: true });
   });
 
   it("replace() keeps the numbers, and begins a new epoch if lines are missing", () => {
@@ -137,7 +137,7 @@ describe("SendWindow", () => {
     const [large, behind] = [send(), send()];
     answer(large.attempt, fail("too-large"));
     answer(behind.attempt, fail("next-epoch"));
-    assert.deepEqual([next().kind, window.size], ["mend", 2]);
+    assert.deepEqual([next().kind, window.size], ["fix", 2]);
     window.replace("b1", [
       { batch: "left", lines: 4 },
       { batch: "right", lines: 6 },
@@ -150,7 +150,7 @@ describe("SendWindow", () => {
     assert.deepEqual(again.stamp, behind.stamp);
     answer(right.attempt, fail("too-large"));
     answer(again.attempt, fail("next-epoch"));
-    assert.equal(next().kind, "mend");
+    assert.equal(next().kind, "fix");
     window.replace("right", []);
     pass();
     const next1 = send();
@@ -160,7 +160,7 @@ describe("SendWindow", () => {
   it("next() takes another producer where the partition becomes another", () => {
     const { next, send, answer } = newWindow(2);
     answer(send(5).attempt);
-    assert.deepEqual(next(1), { kind: "identify", isFresh: true });
+    assert.deepEqual(next(1), { kind: "init-producer", isFresh: true });
   });
 
   it("numbers begin again behind 2^31 - 1", () => {

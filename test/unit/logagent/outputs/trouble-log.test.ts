@@ -43,7 +43,7 @@ suite("TroubleLog", () => {
     assert.deepEqual([lines[4]?.failedAttempts, lines[4]?.heldUpMs], [150, 150_000]);
   });
 
-  test("tells at once that a line was refused for good, and of more once a minute with their number", () => {
+  test("logs a permanently rejected line at once, and further ones once a minute with their count", () => {
     const { troubleLog, clock, lines } = newLog();
     const error = new DeliveryError("MESSAGE_TOO_LARGE", "Cannot deliver: too large", {
       remedy: "too-large",

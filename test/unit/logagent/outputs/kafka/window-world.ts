@@ -144,11 +144,11 @@ export class WindowWorld {
       case "send":
         this.#send(step);
         return true;
-      case "identify":
+      case "init-producer":
         if (this.#random.next() < 0.2) this.window.held(protocolError(7, "no id"), this.#now);
         else this.window.identified({ producerId: this.#newId(step.isFresh), epoch: 0 });
         return true;
-      case "mend":
+      case "fix":
         this.#cut(step.batch);
         return true;
       case "wait":

@@ -153,8 +153,8 @@ describe("TransactionSink", () => {
 
   it("holds no more than its memory while a commit hangs, and gives all back when it is closed", async () => {
     const fixture = new Fixture();
-    const bytes = new FairBytes(10_000);
-    const { sink } = await fixture.opened({ bytes });
+    const budget = new FairBytes(10_000);
+    const { sink } = await fixture.opened({ budget });
     const file = new PlacedFile("a");
     const commit = Promise.withResolvers<void>();
     fixture.broker.hooks.beforeCommit = () => commit.promise;
@@ -162,34 +162,34 @@ describe("TransactionSink", () => {
       for (;;) await sink.deliver(file.next("t", ["x".repeat(99)]), NEVER);
     })();
     await fixture.clock.advance(1_000);
-    assert.ok(bytes.heldBytes > 1_000 && bytes.heldBytes <= 2_100, `${bytes.heldBytes}`);
+    assert.ok(budget.heldBytes > 1_000 && budget.heldBytes <= 2_100, `${budget.heldBytes}`);
     const closing = sink.close();
     commit.resolve();
     await Promise.all([closing, assert.rejects(shipping, { code: "ESINKCLOSED" })]);
-    assert.deepEqual([bytes.heldBytes, file.settledBytes], [0, 0]);
+    assert.deepEqual([budget.heldBytes, file.settledBytes], [0, 0]);
   });
 });
 
 describe("A TransactionSink with compression", () => {
   it("charges lines that wait for their commit with their compressed size", async () => {
     const fixture = new Fixture();
-    const bytes = new FairBytes(64 * 1024 * 1024);
+    const budget = new FairBytes(64 * 1024 * 1024);
     const kafka = new KafkaDestination(sinkOptions({ compression: "gzip" }), fixture.deps);
     const log = { ...fixture.broker.connect(), newBatch: kafka.newBatch.bind(kafka) };
-    const { sink } = await fixture.opened({ bytes, log });
+    const { sink } = await fixture.opened({ budget, log });
     let heldBytes = 0;
     fixture.broker.hooks.beforeCommit = () => {
-      heldBytes = bytes.heldBytes;
+      heldBytes = budget.heldBytes;
     };
     await sink.deliver(new PlacedFile("a").next("t", Array(100).fill("x".repeat(500))), NEVER);
-    assert.ok(bytes.heldBytes > 50_000);
+    assert.ok(budget.heldBytes > 50_000);
     await sink.flush(NEVER);
     assert.ok(heldBytes > 1_024 && heldBytes < 5_000, `${heldBytes}`);
-    assert.deepEqual([bytes.heldBytes, fixture.broker.lines("t").length], [0, 100]);
+    assert.deepEqual([budget.heldBytes, fixture.broker.lines("t").length], [0, 100]);
   });
 });
 
-describe("BatchedSink.lodge()", () => {
+describe("BatchedSink.shareMemory()", () => {
   it("counts the lines of both sinks against one limit, and shares the spare memory", async () => {
     const fixture = new Fixture();
     const spares = { host: 0, lodger: 0 };
@@ -203,11 +203,11 @@ describe("BatchedSink.lodge()", () => {
     };
     const host = new BatchedSink({ destination, deps: fixture.deps });
     host.limitInFlight(8_000);
-    const { bytes, leave } = host.lodge({
+    const { budget, leave } = host.lodge({
       inFlightBytes: () => sink.inFlightBytes,
       limitSpares: limit("lodger"),
     });
-    const { sink } = await fixture.opened({ bytes, onClose: leave });
+    const { sink } = await fixture.opened({ budget, onClose: leave });
     await sink.deliver(new PlacedFile("a").next("t", ["a1"]), NEVER);
     assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 1_000, lodger: 1_000 }]);
     await sink.close();
