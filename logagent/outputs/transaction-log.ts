@@ -4,7 +4,7 @@ import type { Batch, Destination, SendTarget } from "./destination.ts";
 import type { Position, PositionWrite } from "./transactional-port.ts";
 
 /** A destination that writes lines and positions atomically. It manages producer ids, epochs and sequences itself. */
-export interface TransactionLog extends Omit<Destination, "initProducer" | "send"> {
+export interface TransactionalDestination extends Omit<Destination, "initProducer" | "send"> {
   /**
    * Ensures that the positions topic exists, fences earlier producers with this transactional id, and ends their open
    * transaction. After a DeliveryError, retry with backoff.
@@ -19,7 +19,7 @@ export interface TransactionLog extends Omit<Destination, "initProducer" | "send
   retire(options: Abortable): Promise<void>;
 }
 
-export interface TransactionLogOptions {
+export interface TransactionOptions {
   /** The transactional id. */
   readonly id: string;
   readonly positionsTopic: string;

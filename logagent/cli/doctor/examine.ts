@@ -5,7 +5,7 @@ import { errorMessage } from "../../../base/errors.ts";
 import { hostPortText } from "../../../base/net/address.ts";
 import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
-import { logOptionsOf } from "../../outputs/transactions/names.ts";
+import { transactionOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { checkBrokers } from "./checks/brokers.ts";
 import { checkConfig } from "./checks/config.ts";
@@ -97,7 +97,8 @@ async function examineTopics(
     const reached = { ...cluster, connection: cluster.connection };
     const topics = await describeTopics(sources.topics, reached, deadline(ctx.timeoutMs));
     const context = { sink, principal: principalOf(ctx) };
-    const names = ctx.transactor === undefined ? undefined : logOptionsOf(sink.transactions, ctx.transactor);
+    const names =
+      ctx.transactor === undefined ? undefined : transactionOptionsOf(sink.transactions, ctx.transactor);
     const transactions = names && (await collectTransactionFacts(names, reached, deadline(ctx.timeoutMs)));
     return orOk(
       [

@@ -1,18 +1,18 @@
 import type { ShippedFile } from "../port.ts";
 import { sharesOf } from "../shares.ts";
 import type { StagedChanges } from "../transactional-port.ts";
-import type { Admitted } from "./parcel.ts";
-import type { SessionParts } from "./parts.ts";
-import type { Situation } from "./schedule.ts";
-import type { TopicParcel } from "./topic-parcels.ts";
-import { TopicParcels } from "./topic-parcels.ts";
+import type { AdmittedDelivery } from "./parcel.ts";
+import type { SessionContext } from "./parts.ts";
+import type { BacklogState } from "./schedule.ts";
+import type { TopicTxnBatch } from "./topic-parcels.ts";
+import { TopicBacklog } from "./topic-parcels.ts";
 
 /** Memory charged for a delivery without lines, so that their number is bounded too. */
-const BLANK_BYTES = 1024;
+const EMPTY_DELIVERY_BYTES = 1024;
 /** A topic gets a fifth of the budget. A transaction takes at most half of that, so the next can fill meanwhile. */
 const SHARE_OF_MEMORY = 1 / 10;
 /** A transaction that timed out may have been too large for the link. It can then shrink to a single TxnBatch. */
-const PARCELS_PER_TRANSACTION = 4;
+const BATCHES_PER_TRANSACTION = 4;
 
 interface Flush {
   /** Transaction batches and staged changes that are not settled yet. */
@@ -22,9 +22,9 @@ interface Flush {
 
 /** Everything that a session has accepted but not committed: lines by topic, and staged position changes. */
 export class Backlog {
-  readonly #context: SessionParts;
+  readonly #context: SessionContext;
   readonly #onChange: () => void;
-  readonly #topics = new Map<string, TopicParcels>();
+  readonly #topics = new Map<string, TopicBacklog>();
   readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #flushes = new Set<Flush>();
   /** Maps to the time of staging, oldest first. */
@@ -34,49 +34,52 @@ export class Backlog {
   #hasUnwanted = false;
 
   /** `onChange` is called when the next transaction may have become due earlier. */
-  constructor(context: SessionParts, onChange: () => void) {
+  constructor(context: SessionContext, onChange: () => void) {
     this.#context = context;
     this.#onChange = onChange;
   }
 
   get inFlightBytes(): number {
-    return this.#parcels().reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#txnBatches().reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   get hasUnwanted(): boolean {
     return this.#hasUnwanted;
   }
 
-  topic(name: string): TopicParcels | undefined {
+  topic(name: string): TopicBacklog | undefined {
     return this.#topics.get(name);
   }
 
-  situation(): Situation<TopicParcel> {
-    const { deps, limits, budget, setbacks } = this.#context;
+  state(): BacklogState<TopicTxnBatch> {
+    const { deps, limits, budget, history } = this.#context;
     return {
       nowMs: deps.clock.monotonicMs(),
       topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
       stagedSinceMs: this.#staged.values().next().value,
       lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
-      chargedBytesMax: limits.bytes * setbacks.sizeShare,
+      chargedBytesMax: limits.bytes * history.sizeFactor,
       heldBytesMax: budget.limitBytes * SHARE_OF_MEMORY,
     };
   }
 
   /** Waits until the topic accepts lines and has memory. If the session ends or the file is abandoned, waits for `signal`. */
-  async accept(delivery: Admitted["delivery"], { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    const { log, budget, signal: ended } = this.#context;
+  async accept(
+    delivery: AdmittedDelivery["delivery"],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { destination, budget, signal: ended } = this.#context;
     const topic = this.#topicOf(delivery.topic);
-    const shares = delivery.spans.count === 0 ? [] : sharesOf(delivery, log);
+    const shares = delivery.spans.count === 0 ? [] : sharesOf(delivery, destination);
     const chargedBytes =
-      shares.length === 0 ? BLANK_BYTES : shares.reduce((sum, share) => sum + share.chargedBytes, 0);
-    const isPaused = () => ended.aborted || !topic.takesLines || this.#unwanted.has(delivery.file);
+      shares.length === 0 ? EMPTY_DELIVERY_BYTES : shares.reduce((sum, share) => sum + share.chargedBytes, 0);
+    const isPaused = () => ended.aborted || !topic.acceptsLines || this.#unwanted.has(delivery.file);
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
       await topic.admit(chargedBytes, { signal, isPaused });
       if (!isPaused()) break;
       budget.give(topic.account, chargedBytes);
     }
-    if (topic.append({ delivery, shares, chargedBytes }, this.#parcelBytes)) this.#onChange();
+    if (topic.append({ delivery, shares, chargedBytes }, this.#txnBatchBytes)) this.#onChange();
   }
 
   stage(changes: StagedChanges): void {
@@ -91,13 +94,13 @@ export class Backlog {
     return [...this.#taken.keys()];
   }
 
-  committed(parcels: readonly TopicParcel[]): void {
+  committed(txnBatches: readonly TopicTxnBatch[]): void {
     const taken = [...this.#taken.keys()];
     // A flush keeps waiting for changes that were staged again in the meantime.
-    this.#settled([...parcels, ...taken.filter((changes) => !this.#staged.has(changes))]);
+    this.#settled([...txnBatches, ...taken.filter((changes) => !this.#staged.has(changes))]);
     this.#taken.clear();
     for (const changes of taken) changes.committed();
-    for (const parcel of parcels) parcel.topic.committed(parcel);
+    for (const txnBatch of txnBatches) txnBatch.topic.committed(txnBatch);
   }
 
   aborted(): void {
@@ -108,7 +111,7 @@ export class Backlog {
 
   /** Resolves when the current contents are committed or dropped. */
   flush(): Promise<void> {
-    const left = new Set<object>([...this.#parcels(), ...this.#staged.keys(), ...this.#taken.keys()]);
+    const left = new Set<object>([...this.#txnBatches(), ...this.#staged.keys(), ...this.#taken.keys()]);
     if (left.size === 0) return Promise.resolve();
     this.#onChange();
     return new Promise((resolve) => this.#flushes.add({ left, resolve }));
@@ -125,7 +128,7 @@ export class Backlog {
   async dropUnwanted(): Promise<void> {
     this.#hasUnwanted = false;
     for (const topic of this.#topics.values()) {
-      const before = [...topic.parcels];
+      const before = [...topic.txnBatches];
       await topic.drop((file) => this.#unwanted.has(file));
       this.#settled(before.filter(({ chargedBytes }) => chargedBytes === 0));
     }
@@ -137,16 +140,16 @@ export class Backlog {
     for (const { resolve } of this.#flushes) resolve();
   }
 
-  get #parcelBytes(): number {
-    const { limits, budget, setbacks } = this.#context;
+  get #txnBatchBytes(): number {
+    const { limits, budget, history } = this.#context;
     return Math.min(
-      (limits.bytes * setbacks.sizeShare) / PARCELS_PER_TRANSACTION,
+      (limits.bytes * history.sizeFactor) / BATCHES_PER_TRANSACTION,
       budget.limitBytes * SHARE_OF_MEMORY,
     );
   }
 
-  #parcels(): IteratorObject<TopicParcel> {
-    return this.#topics.values().flatMap(({ parcels }) => parcels);
+  #txnBatches(): IteratorObject<TopicTxnBatch> {
+    return this.#topics.values().flatMap(({ txnBatches }) => txnBatches);
   }
 
   #settled(settled: readonly object[]): void {
@@ -158,8 +161,8 @@ export class Backlog {
     }
   }
 
-  #topicOf(name: string): TopicParcels {
-    const topic = this.#topics.get(name) ?? new TopicParcels(name, this.#context, this.#onChange);
+  #topicOf(name: string): TopicBacklog {
+    const topic = this.#topics.get(name) ?? new TopicBacklog(name, this.#context, this.#onChange);
     this.#topics.set(name, topic);
     return topic;
   }

@@ -6,10 +6,10 @@ import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
 import type { SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { Backlog } from "./backlog.ts";
-import type { SessionParts, SinkParts } from "./parts.ts";
+import type { SessionContext, SinkContext } from "./parts.ts";
 import { Schedule } from "./schedule.ts";
-import { type Opening, SessionProducers } from "./session-producers.ts";
-import type { TopicParcel } from "./topic-parcels.ts";
+import { type OpenResult, SessionProducers } from "./session-producers.ts";
+import type { TopicTxnBatch } from "./topic-parcels.ts";
 import { Transaction } from "./transaction.ts";
 
 const TOO_LARGE: SessionLoss = {
@@ -25,7 +25,7 @@ const LEFT_IN_DOUBT: SessionLoss = {
 /** The commit loop of one session: it turns the backlog into transactions until the session ends or is lost. */
 export class Committer {
   readonly backlog: Backlog;
-  readonly #context: SessionParts;
+  readonly #context: SessionContext;
   readonly #onLoss: (loss: SessionLoss) => void;
   readonly #ending = new AbortController();
   readonly #producers: SessionProducers;
@@ -34,14 +34,14 @@ export class Committer {
   #running: Promise<unknown> = Promise.resolve();
   #transaction: Transaction | undefined;
   /** False if every transaction batch of this session was closed at the minimum size. */
-  #mayHaveLargeParcels: boolean;
+  #mayHaveLargeBatches: boolean;
 
-  constructor(context: SinkParts, onLoss: (loss: SessionLoss) => void) {
+  constructor(context: SinkContext, onLoss: (loss: SessionLoss) => void) {
     this.#context = { ...context, signal: this.#ending.signal };
     // Every waiting topic adds a listener.
     setMaxListeners(0, this.#ending.signal);
     this.#onLoss = onLoss;
-    this.#mayHaveLargeParcels = !context.setbacks.isAtSmallestSize;
+    this.#mayHaveLargeBatches = !context.history.isAtSmallestSize;
     this.#pause = new Wakeable(context.deps.clock);
     this.#producers = new SessionProducers(this.#context);
     this.backlog = new Backlog(this.#context, () => this.#pause.wake());
@@ -52,7 +52,7 @@ export class Committer {
   }
 
   /** Starts once the previous session (`before`) has stopped. Rejects if this session is ended first. */
-  async open(before: Promise<void> | undefined): Promise<Opening> {
+  async open(before: Promise<void> | undefined): Promise<OpenResult> {
     const opening = Promise.resolve(before).then(() => this.#producers.open());
     // `#run` rejects only on a bug, which should crash the process.
     this.#running = opening.then(
@@ -66,8 +66,8 @@ export class Committer {
     const unwanted = new Set(files);
     this.backlog.letGo(files);
     if (this.#transaction?.holds((file) => unwanted.has(file)) !== true) return;
-    if (this.#transaction.isCommitAsked) this.#lose(LEFT_IN_DOUBT);
-    else this.#transaction.callOff();
+    if (this.#transaction.isCommitRequested) this.#lose(LEFT_IN_DOUBT);
+    else this.#transaction.cancel();
   }
 
   /** Stops acknowledging immediately. Resolves when nothing is in flight and all memory is released. */
@@ -95,26 +95,26 @@ export class Committer {
 
   async #step(): Promise<void> {
     if (this.backlog.hasUnwanted) return await this.backlog.dropUnwanted();
-    const situation = this.backlog.situation();
-    const plan = this.#schedule.next(situation);
+    const state = this.backlog.state();
+    const plan = this.#schedule.next(state);
     if (plan.kind === "wait") {
-      const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - situation.nowMs);
+      const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - state.nowMs);
       return await this.#pause.pause(waitMs, this.#context.signal);
     }
-    await this.#transact(plan.parcels, { isTrial: plan.kind === "trial", isFull: plan.isFull });
+    await this.#transact(plan.txnBatches, { isTrial: plan.kind === "trial", isFull: plan.isFull });
     this.#transaction = undefined;
   }
 
   async #transact(
-    parcels: readonly TopicParcel[],
+    txnBatches: readonly TopicTxnBatch[],
     { isTrial, isFull }: { readonly isTrial: boolean; readonly isFull: boolean },
   ): Promise<void> {
-    const { deps, counts, setbacks, signal } = this.#context;
-    const transaction = new Transaction(parcels);
+    const { deps, counts, history, signal } = this.#context;
+    const transaction = new Transaction(txnBatches);
     this.#transaction = transaction;
     const staged = this.backlog.takeStaged();
     const positions = [...staged.flatMap((changes) => changes.writes()), ...transaction.positions()];
-    if (parcels.length + positions.length === 0) return this.backlog.committed([]);
+    if (txnBatches.length + positions.length === 0) return this.backlog.committed([]);
     const beganAtMs = deps.clock.monotonicMs();
     const outcome = await transaction.run(
       this.#producers.producer,
@@ -132,37 +132,44 @@ export class Committer {
     if (!isCommitted) return await this.#aborted(transaction, isTrial ? beganAtMs : undefined);
     counts.committed += 1;
     counts.commitSeconds += (deps.clock.monotonicMs() - beganAtMs) / 1000;
-    setbacks.committed({ wasFull: isFull });
-    this.#mayHaveLargeParcels ||= !setbacks.isAtSmallestSize;
+    history.committed({ wasFull: isFull });
+    this.#mayHaveLargeBatches ||= !history.isAtSmallestSize;
     this.#producers.committed();
-    this.backlog.committed(parcels);
+    this.backlog.committed(txnBatches);
   }
 
   /** Handles a lost producer. Resolves to whether the transaction was committed. */
-  async #recover(lost: ProducerLost, { isCommitAsked }: Transaction, beganAtMs: number): Promise<boolean> {
-    const { deps, setbacks, signal } = this.#context;
+  async #recover(
+    lost: ProducerLost,
+    { isCommitRequested }: Transaction,
+    beganAtMs: number,
+  ): Promise<boolean> {
+    const { deps, history, signal } = this.#context;
     signal.throwIfAborted();
-    const trouble = setbacks.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
-    const verdict = await this.#producers.recover(trouble, { wasAsked: isCommitAsked });
-    if (verdict.kind === "superseded" || verdict.kind === "in-doubt") this.#lose(verdict);
+    const trouble = history.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
+    const resolution = await this.#producers.recover(trouble, { wasCommitRequested: isCommitRequested });
+    if (resolution.kind === "superseded" || resolution.kind === "in-doubt") this.#lose(resolution);
     // A TxnBatch can't be split, because only the input knows the positions inside it.
-    else if (verdict.kind === "aborted" && setbacks.keepsTimingOut && this.#mayHaveLargeParcels)
+    else if (resolution.kind === "aborted" && history.keepsTimingOut && this.#mayHaveLargeBatches)
       this.#lose(TOO_LARGE);
-    return verdict.kind === "committed";
+    return resolution.kind === "committed";
   }
 
-  async #aborted({ failures, ownFailure }: Transaction, trialBeganAtMs: number | undefined): Promise<void> {
+  async #aborted(
+    { failures, positionsFailure }: Transaction,
+    trialBeganAtMs: number | undefined,
+  ): Promise<void> {
     const { deps, counts } = this.#context;
     counts.aborted += 1;
     this.backlog.aborted();
     // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
-    const blamed = failures.filter(({ error }) => ownFailure === undefined || error.remedy !== "again");
+    const blamed = failures.filter(({ error }) => positionsFailure === undefined || error.remedy !== "again");
     const heldUp = new Set<object>();
-    for (const { parcel, piece, error } of blamed)
-      if (!heldUp.has(parcel.topic) && (await parcel.topic.failed(parcel, piece, error)) === "blocked")
-        heldUp.add(parcel.topic);
+    for (const { txnBatch, piece, error } of blamed)
+      if (!heldUp.has(txnBatch.topic) && (await txnBatch.topic.failed(txnBatch, piece, error)) === "blocked")
+        heldUp.add(txnBatch.topic);
     if (trialBeganAtMs !== undefined && heldUp.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });
-    if (ownFailure !== undefined) await this.#producers.backOff(ownFailure);
+    if (positionsFailure !== undefined) await this.#producers.backOff(positionsFailure);
   }
 }

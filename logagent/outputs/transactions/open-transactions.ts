@@ -1,8 +1,8 @@
 import type { BatchedSink } from "../batched-sink.ts";
-import { KafkaTransactionLog } from "../kafka/transactions/kafka-transaction-log.ts";
+import { KafkaTransactionalDestination } from "../kafka/transactions/kafka-transaction-log.ts";
 import type { SinkOptions } from "../options.ts";
 import type { TransactionalSink } from "../transactional-port.ts";
-import { logOptionsOf } from "./names.ts";
+import { transactionOptionsOf } from "./names.ts";
 import { TransactionSink } from "./transaction-sink.ts";
 
 /**
@@ -14,14 +14,18 @@ export function openTransactions(
   { host, identity }: { readonly host: BatchedSink; readonly identity: string },
 ): TransactionalSink {
   const { transactions } = options;
-  const log = new KafkaTransactionLog(options, logOptionsOf(transactions, identity), host.deps);
+  const destination = new KafkaTransactionalDestination(
+    options,
+    transactionOptionsOf(transactions, identity),
+    host.deps,
+  );
   const { budget, leave } = host.lodge({
     inFlightBytes: () => sink.inFlightBytes,
-    limitSpares: (spareBytes) => log.limitSpares(spareBytes),
+    limitSpares: (spareBytes) => destination.limitSpares(spareBytes),
   });
   const sink: TransactionSink = new TransactionSink({
     identity,
-    log,
+    destination,
     limits: transactions,
     deps: host.deps,
     budget,

@@ -10,35 +10,35 @@ import type { PositionedFile } from "../transactional-port.ts";
 const BUFFER_BYTES_MIN = 1024;
 
 /** What a transaction batch needs from its topic. */
-export interface ParcelHost {
+export interface TxnBatchHost {
   readonly name: string;
   readonly partitions: number;
   newBatch(compression: Delivery["compression"]): Batch;
   prepare(batch: Batch): Promise<void>;
   /** Returns memory to the budget. */
-  giveBack(bytes: number): void;
+  releaseBytes(bytes: number): void;
 }
 
-export interface Piece {
+export interface PartitionBatch {
   readonly partition: number;
   readonly batch: Batch;
   readonly prepared: Promise<void>;
 }
 
 /** A delivery that is split by partition and has acquired its memory. */
-export interface Admitted {
+export interface AdmittedDelivery {
   readonly delivery: Delivery & { readonly file: PositionedFile };
   readonly shares: readonly Share[];
   readonly chargedBytes: number;
 }
 
 /** The part of one file that a transaction batch covers. */
-interface Stretch {
+interface FileRange {
   to: number;
   bytes: number;
   chargedBytes: number;
   /** Deliveries without lines. */
-  readonly blanks: { readonly from: number; readonly to: number }[];
+  readonly emptyRanges: { readonly from: number; readonly to: number }[];
 }
 
 interface SetAside {
@@ -50,16 +50,16 @@ interface SetAside {
  * A transaction batch: whole deliveries of one topic, encoded as record batches for its partitions. A transaction takes
  * all of it or none, so a committed file position is always the end of a delivery.
  */
-export class Parcel<H extends ParcelHost = ParcelHost> {
+export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   readonly topic: H;
   /** Arrival of the first delivery, in monotonic milliseconds. */
   readonly sinceMs: number;
-  readonly #stretches = new Map<PositionedFile, Stretch>();
+  readonly #ranges = new Map<PositionedFile, FileRange>();
   readonly #open = new Map<
     number,
     { readonly batch: Batch; readonly compression: Delivery["compression"] }
   >();
-  #pieces: Piece[] = [];
+  #pieces: PartitionBatch[] = [];
   #setAside: SetAside[] = [];
   #bytes = 0;
   #chargedBytes = 0;
@@ -91,30 +91,30 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   }
 
   /** Complete after `close()`. The batches of each partition are in order. */
-  get pieces(): readonly Piece[] {
+  get pieces(): readonly PartitionBatch[] {
     return this.#pieces;
   }
 
   /** Each file with the end offset of its last delivery. */
   *ends(): Generator<readonly [PositionedFile, number]> {
-    for (const [file, { to }] of this.#stretches) yield [file, to];
+    for (const [file, { to }] of this.#ranges) yield [file, to];
   }
 
-  holds(isMeant: (file: ShippedFile) => boolean): boolean {
-    return this.#stretches.keys().some(isMeant);
+  holds(matches: (file: ShippedFile) => boolean): boolean {
+    return this.#ranges.keys().some(matches);
   }
 
-  append({ delivery: { file, spans }, shares, chargedBytes }: Admitted): void {
+  append({ delivery: { file, spans }, shares, chargedBytes }: AdmittedDelivery): void {
     const { from, to } = spans;
-    const stretch = this.#stretches.get(file) ?? { to, bytes: 0, chargedBytes: 0, blanks: [] };
-    this.#stretches.set(file, stretch);
-    stretch.to = to;
-    stretch.bytes += to - from;
-    stretch.chargedBytes += chargedBytes;
+    const range = this.#ranges.get(file) ?? { to, bytes: 0, chargedBytes: 0, emptyRanges: [] };
+    this.#ranges.set(file, range);
+    range.to = to;
+    range.bytes += to - from;
+    range.chargedBytes += chargedBytes;
     this.#bytes += to - from;
     this.#chargedBytes += chargedBytes;
     this.#heldBytes += chargedBytes;
-    if (spans.count === 0) stretch.blanks.push({ from, to });
+    if (spans.count === 0) range.emptyRanges.push({ from, to });
     for (const share of shares) this.#encode(share);
   }
 
@@ -125,14 +125,14 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
   }
 
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
-  replace(piece: Piece, { parts, setAside }: Mended, error: DeliveryError): void {
+  replace(piece: PartitionBatch, { parts, setAside }: Mended, error: DeliveryError): void {
     this.#replace(piece, parts);
     if (setAside !== undefined) this.#setAside.push({ lines: setAside, error });
   }
 
   /** Removes the lines of the matching files. */
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
-    const dropped = new Set<ShippedFile>(this.#stretches.keys().filter(isUnwanted));
+    const dropped = new Set<ShippedFile>(this.#ranges.keys().filter(isUnwanted));
     const wantedOf = (ledger: BatchLedger) => ledger.linesWhere((_, file) => !dropped.has(file));
     this.close();
     for (const piece of [...this.#pieces]) {
@@ -145,27 +145,27 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
       lines: lines.select(wantedOf(lines)),
       error,
     }));
-    for (const [file, { bytes, chargedBytes }] of this.#stretches) {
+    for (const [file, { bytes, chargedBytes }] of this.#ranges) {
       if (!dropped.has(file)) continue;
-      this.#stretches.delete(file);
+      this.#ranges.delete(file);
       this.#bytes -= bytes;
       this.#chargedBytes -= chargedBytes;
     }
-    this.#giveBack(this.#heldBytes - this.#chargedBytes);
+    this.#releaseBytes(this.#heldBytes - this.#chargedBytes);
   }
 
   /** Called after the commit. */
   acknowledge(): void {
     for (const { lines, error } of this.#setAside) lines.rejected(error);
     for (const { batch } of this.#pieces) batch.ledger.acked();
-    for (const [file, { blanks }] of this.#stretches)
-      for (const { from, to } of blanks) file.acked(from, to, 0);
+    for (const [file, { emptyRanges }] of this.#ranges)
+      for (const { from, to } of emptyRanges) file.acked(from, to, 0);
   }
 
   /** Releases all memory. No record batch may be in flight. */
   release(): void {
     for (const { batch } of [...this.#pieces, ...this.#open.values()]) batch.release();
-    this.#giveBack(this.#heldBytes);
+    this.#releaseBytes(this.#heldBytes);
   }
 
   #encode({ delivery, hash, lineOverheadBytes }: Share): void {
@@ -195,16 +195,16 @@ export class Parcel<H extends ParcelHost = ParcelHost> {
     await this.topic.prepare(batch);
     if (this.#heldBytes === 0) return;
     const { ledger, recordsBytes = ledger.chargedBytes } = batch;
-    this.#giveBack(ledger.chargedBytes - Math.max(BUFFER_BYTES_MIN, 2 * recordsBytes) - ledger.ownBytes);
+    this.#releaseBytes(ledger.chargedBytes - Math.max(BUFFER_BYTES_MIN, 2 * recordsBytes) - ledger.ownBytes);
   }
 
-  #giveBack(bytes: number): void {
+  #releaseBytes(bytes: number): void {
     if (bytes <= 0) return;
     this.#heldBytes -= bytes;
-    this.topic.giveBack(bytes);
+    this.topic.releaseBytes(bytes);
   }
 
-  #replace(old: Piece, parts: readonly Batch[]): void {
+  #replace(old: PartitionBatch, parts: readonly Batch[]): void {
     this.#pieces = this.#pieces.flatMap((piece) =>
       piece === old ? parts.map((batch) => ({ ...old, batch })) : piece,
     );

@@ -1,9 +1,9 @@
 import type { FairBytes } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
-import type { TransactionLog } from "../transaction-log.ts";
+import type { TransactionalDestination } from "../transaction-log.ts";
 import type { TransactionCounts } from "../transactional-port.ts";
 import type { TroubleLog } from "../trouble-log.ts";
-import type { Setbacks } from "./setbacks.ts";
+import type { FailureHistory } from "./setbacks.ts";
 
 export interface TransactionLimits {
   /** How long a line waits for more lines before its transaction begins. */
@@ -15,21 +15,21 @@ export interface TransactionLimits {
 }
 
 /** State shared by all sessions of a sink. */
-export interface SinkParts {
+export interface SinkContext {
   readonly identity: string;
-  readonly log: TransactionLog;
+  readonly destination: TransactionalDestination;
   readonly limits: TransactionLimits;
   /** Shared with the agent's other sinks. */
   readonly budget: FairBytes;
   readonly deps: QueueDeps;
   readonly troubleLog: TroubleLog;
-  readonly setbacks: Setbacks;
+  readonly history: FailureHistory;
   /** This sink's runs that may have written the latest mark. Empty before the first session and after being superseded. */
   readonly ownRuns: Set<string>;
   readonly counts: { -readonly [K in keyof TransactionCounts]: number };
 }
 
-export interface SessionParts extends SinkParts {
+export interface SessionContext extends SinkContext {
   /** Aborted when the session ends. */
   readonly signal: AbortSignal;
 }

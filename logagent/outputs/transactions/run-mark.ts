@@ -12,15 +12,15 @@ export interface RunMark {
 }
 
 /** What a run knows about its own transactions when its producer is lost. */
-export interface OwnHistory {
+export interface RunState {
   readonly run: string;
   readonly committed: number;
   /** The transaction whose commit was requested but not confirmed. */
-  readonly doubted: number | undefined;
+  readonly inDoubt: number | undefined;
 }
 
 /** `committed` and `aborted` are the outcome of the open transaction. In both cases the run can continue. */
-export type Verdict = { readonly kind: "committed" | "aborted" } | SessionLoss;
+export type Resolution = { readonly kind: "committed" | "aborted" } | SessionLoss;
 
 const POSITIONS_GONE: SessionLoss = {
   kind: "in-doubt",
@@ -47,12 +47,12 @@ export function isForeign(stored: Uint8Array | undefined, runs: ReadonlySet<stri
 }
 
 /** Derives the open transaction's outcome from the stored mark. Final only if the mark was read after fencing. */
-export function judge(stored: Uint8Array | undefined, own: OwnHistory): Verdict {
+export function resolveOutcome(stored: Uint8Array | undefined, own: RunState): Resolution {
   if (stored === undefined) return POSITIONS_GONE;
   const mark = decodeMark(stored);
   if (mark?.run !== own.run) return SUPERSEDED;
   if (mark.transaction === own.committed) return { kind: "aborted" };
-  return own.doubted !== undefined && mark.transaction === own.doubted
+  return own.inDoubt !== undefined && mark.transaction === own.inDoubt
     ? { kind: "committed" }
     : POSITIONS_GONE;
 }

@@ -1,9 +1,9 @@
 /** After a failed trial, the next one waits this multiple of the trial's duration, so healthy topics get the producer. */
-const REST_PER_TRIAL = 4;
-const REST_MS_MAX = 30_000;
+const COOLDOWN_FACTOR = 4;
+const COOLDOWN_MS_MAX = 30_000;
 
 /** The schedule's view of a transaction batch. */
-export interface Waiting {
+export interface PendingBatch {
   /** Before compression. */
   readonly chargedBytes: number;
   readonly heldBytes: number;
@@ -14,12 +14,12 @@ export interface Waiting {
 /** A topic with pending lines and valid metadata. */
 export interface Candidate<P> {
   /** Oldest first. */
-  readonly parcels: readonly P[];
+  readonly txnBatches: readonly P[];
   /** Set after a failure: the earliest time to retry the topic in a transaction of its own. */
   readonly trialAtMs: number | undefined;
 }
 
-export interface Situation<P> {
+export interface BacklogState<P> {
   readonly nowMs: number;
   readonly topics: readonly Candidate<P>[];
   /** When the oldest pending position change was staged. */
@@ -32,7 +32,7 @@ export interface Situation<P> {
 
 export type Plan<P> =
   /** Takes the oldest batches of each topic. A trial contains a single topic. */
-  | { readonly kind: "transaction" | "trial"; readonly parcels: readonly P[]; readonly isFull: boolean }
+  | { readonly kind: "transaction" | "trial"; readonly txnBatches: readonly P[]; readonly isFull: boolean }
   /** Wait for a state change, or until `untilMs`. */
   | { readonly kind: "wait"; readonly untilMs: number | undefined };
 
@@ -44,26 +44,28 @@ export type Plan<P> =
  * - Trials alternate with normal transactions. Failing trials get at most a fifth of the time.
  */
 export class Schedule {
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #cooldownUntilMs = Number.NEGATIVE_INFINITY;
   #wasTrial = true;
 
-  next<P extends Waiting>(situation: Situation<P>): Plan<P> {
-    const { nowMs, topics, stagedSinceMs = Number.POSITIVE_INFINITY, lingerMs } = situation;
-    const sound = topics.flatMap(({ parcels, trialAtMs }) => (trialAtMs === undefined ? parcels : []));
+  next<P extends PendingBatch>(state: BacklogState<P>): Plan<P> {
+    const { nowMs, topics, stagedSinceMs = Number.POSITIVE_INFINITY, lingerMs } = state;
+    const healthy = topics.flatMap(({ txnBatches, trialAtMs }) =>
+      trialAtMs === undefined ? txnBatches : [],
+    );
     // The sort is stable, so the batches of a topic keep their order.
-    sound.sort((a, b) => a.sinceMs - b.sinceMs);
-    const full = firstFull(sound, situation);
+    healthy.sort((a, b) => a.sinceMs - b.sinceMs);
+    const full = firstFull(healthy, state);
     const dueMs =
-      full !== undefined ? nowMs : Math.min(stagedSinceMs, sound[0]?.sinceMs ?? stagedSinceMs) + lingerMs;
-    const suspect = firstSuspect(topics);
-    const trialMs = Math.max(suspect?.trialAtMs ?? Number.POSITIVE_INFINITY, this.#restsUntilMs);
-    if (suspect !== undefined && trialMs <= nowMs && !(this.#wasTrial && dueMs <= nowMs)) {
+      full !== undefined ? nowMs : Math.min(stagedSinceMs, healthy[0]?.sinceMs ?? stagedSinceMs) + lingerMs;
+    const failed = firstFailed(topics);
+    const trialMs = Math.max(failed?.trialAtMs ?? Number.POSITIVE_INFINITY, this.#cooldownUntilMs);
+    if (failed !== undefined && trialMs <= nowMs && !(this.#wasTrial && dueMs <= nowMs)) {
       this.#wasTrial = true;
-      return { kind: "trial", parcels: suspect.parcels.slice(0, 1), isFull: false };
+      return { kind: "trial", txnBatches: failed.txnBatches.slice(0, 1), isFull: false };
     }
     if (dueMs <= nowMs) {
       this.#wasTrial = false;
-      return { kind: "transaction", parcels: full ?? sound, isFull: full !== undefined };
+      return { kind: "transaction", txnBatches: full ?? healthy, isFull: full !== undefined };
     }
     const untilMs = Math.min(dueMs, trialMs);
     return { kind: "wait", untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
@@ -71,11 +73,11 @@ export class Schedule {
 
   /** Starts the cooldown after a trial whose error can't be fixed by changing the batch. */
   trialFailed({ beganAtMs, nowMs }: { readonly beganAtMs: number; readonly nowMs: number }): void {
-    this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, (nowMs - beganAtMs) * REST_PER_TRIAL);
+    this.#cooldownUntilMs = nowMs + Math.min(COOLDOWN_MS_MAX, (nowMs - beganAtMs) * COOLDOWN_FACTOR);
   }
 }
 
-function firstSuspect<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefined {
+function firstFailed<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefined {
   let first: Candidate<P> | undefined;
   for (const topic of topics)
     if (topic.trialAtMs !== undefined && topic.trialAtMs < (first?.trialAtMs ?? Number.POSITIVE_INFINITY))
@@ -84,12 +86,15 @@ function firstSuspect<P>(topics: readonly Candidate<P>[]): Candidate<P> | undefi
 }
 
 /** The shortest prefix that reaches a size limit, or undefined if there is none. */
-function firstFull<P extends Waiting>(parcels: readonly P[], limits: Situation<P>): readonly P[] | undefined {
+function firstFull<P extends PendingBatch>(
+  txnBatches: readonly P[],
+  limits: BacklogState<P>,
+): readonly P[] | undefined {
   let [charged, held] = [0, 0];
-  const last = parcels.findIndex(({ chargedBytes, heldBytes }) => {
+  const last = txnBatches.findIndex(({ chargedBytes, heldBytes }) => {
     charged += chargedBytes;
     held += heldBytes;
     return charged >= limits.chargedBytesMax || held >= limits.heldBytesMax;
   });
-  return last < 0 ? undefined : parcels.slice(0, last + 1);
+  return last < 0 ? undefined : txnBatches.slice(0, last + 1);
 }

@@ -7,16 +7,16 @@ import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
 import type { Position, PositionWrite, SessionLoss, SessionTrouble } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
-import type { SessionParts } from "./parts.ts";
-import type { Verdict } from "./run-mark.ts";
-import { encodeMark, isForeign, judge, markKeyOf, SUPERSEDED } from "./run-mark.ts";
+import type { SessionContext } from "./parts.ts";
+import type { Resolution } from "./run-mark.ts";
+import { encodeMark, isForeign, markKeyOf, resolveOutcome, SUPERSEDED } from "./run-mark.ts";
 
 /** A successor writes its mark right after fencing us. Wait this long for it before reading the mark. */
 export const SUCCESSOR_GRACE_MS = 1_000;
 /** The topic label of the error metric for errors that block all transactions. */
 const NO_TOPIC = "";
 
-export interface Opening {
+export interface OpenResult {
   readonly positions: readonly Position[];
   /** Set if the session was lost before it began. */
   readonly loss: SessionLoss | undefined;
@@ -24,18 +24,18 @@ export interface Opening {
 
 /** Manages a session's successive producers: fencing, recovery after a loss, and errors that block all transactions. */
 export class SessionProducers {
-  readonly #context: SessionParts;
+  readonly #context: SessionContext;
   readonly #run: string;
   readonly #markKey: Buffer;
   /** Error codes logged since the last commit. */
-  readonly #toldCodes = new Set<string>();
+  readonly #loggedCodes = new Set<string>();
   #producer: Producer | undefined;
   #attempts = 0;
   #lastCommitted = 0;
-  #failures = 0;
+  #failureCount = 0;
   #trouble: SessionTrouble | undefined;
 
-  constructor(context: SessionParts) {
+  constructor(context: SessionContext) {
     this.#context = context;
     this.#run = context.deps.random.uint64().toString(16).padStart(16, "0");
     this.#markKey = markKeyOf(context.identity);
@@ -54,15 +54,17 @@ export class SessionProducers {
    * Fences all earlier runs and reads their committed positions. A sink that had an earlier session does not fence its
    * successor. Retries until it succeeds, and rejects when the session ends.
    */
-  async open(): Promise<Opening> {
-    const { log, identity, ownRuns, signal } = this.#context;
-    const isSuperseded = await this.#persist(async () => {
+  async open(): Promise<OpenResult> {
+    const { destination, identity, ownRuns, signal } = this.#context;
+    const isSuperseded = await this.#retryForever(async () => {
       if (await this.#hasSuccessor()) return true;
-      this.#producer = await log.fence({ signal });
+      this.#producer = await destination.fence({ signal });
       await this.#commitMark(this.#producer);
       return false;
     });
-    const stored = await this.#persist(() => log.read(Buffer.from(keyPrefixOf(identity)), { signal }));
+    const stored = await this.#retryForever(() =>
+      destination.read(Buffer.from(keyPrefixOf(identity)), { signal }),
+    );
     signal.throwIfAborted();
     const positions = stored.filter(({ key }) => !this.#markKey.equals(key));
     if (isSuperseded) return { positions, loss: SUPERSEDED };
@@ -83,9 +85,9 @@ export class SessionProducers {
     if (this.#trouble !== undefined)
       logger.info({ heldUpMs: clock.wallMs() - this.#trouble.sinceMs }, "Transactions go on");
     this.#lastCommitted = this.#attempts;
-    this.#failures = 0;
+    this.#failureCount = 0;
     this.#trouble = undefined;
-    this.#toldCodes.clear();
+    this.#loggedCodes.clear();
   }
 
   /**
@@ -94,24 +96,25 @@ export class SessionProducers {
    */
   async recover(
     lost: ProducerLost | DeliveryError,
-    { wasAsked }: { readonly wasAsked: boolean },
-  ): Promise<Verdict> {
-    const { log, deps, counts, signal } = this.#context;
+    { wasCommitRequested }: { readonly wasCommitRequested: boolean },
+  ): Promise<Resolution> {
+    const { destination, deps, counts, signal } = this.#context;
     const own = {
       run: this.#run,
       committed: this.#lastCommitted,
-      doubted: wasAsked ? this.#attempts : undefined,
+      doubted: wasCommitRequested ? this.#attempts : undefined,
     };
-    const look = async () => judge(this.#markIn(await log.read(this.#markKey, { signal })), own);
+    const readOutcome = async () =>
+      resolveOutcome(this.#markIn(await destination.read(this.#markKey, { signal })), own);
     counts.fenced += 1;
     this.#report(lost);
     await deps.clock.sleep(SUCCESSOR_GRACE_MS, { signal });
-    return await this.#persist(async () => {
-      const first = await look();
+    return await this.#retryForever(async () => {
+      const first = await readOutcome();
       if (first.kind === "superseded") return first;
-      this.#producer = await log.fence({ signal });
+      this.#producer = await destination.fence({ signal });
       // Read again: until the fencing, our commit or a successor's could still complete.
-      return await look();
+      return await readOutcome();
     });
   }
 
@@ -120,18 +123,18 @@ export class SessionProducers {
     const { deps, signal } = this.#context;
     const nowMs = deps.clock.monotonicMs();
     this.#report(error);
-    await deps.clock.sleep(retryAtMs(error, this.#failures++, { nowMs, random: deps.random }) - nowMs, {
+    await deps.clock.sleep(retryAtMs(error, this.#failureCount++, { nowMs, random: deps.random }) - nowMs, {
       signal,
     });
   }
 
   async #hasSuccessor(): Promise<boolean> {
-    const { log, ownRuns, signal } = this.#context;
+    const { destination, ownRuns, signal } = this.#context;
     if (ownRuns.size === 0) return false;
     ownRuns.add(this.#run);
     // Otherwise the read would block on a transaction that the previous session left open.
-    await log.retire({ signal });
-    return isForeign(this.#markIn(await log.read(this.#markKey, { signal })), ownRuns);
+    await destination.retire({ signal });
+    return isForeign(this.#markIn(await destination.read(this.#markKey, { signal })), ownRuns);
   }
 
   /** The mark is committed before the positions are read, so an earlier run quickly sees that it has a successor. */
@@ -151,7 +154,7 @@ export class SessionProducers {
     return stored.find(({ key }) => this.#markKey.equals(key))?.value;
   }
 
-  async #persist<T>(attempt: () => Promise<T>): Promise<T> {
+  async #retryForever<T>(attempt: () => Promise<T>): Promise<T> {
     for (;;) {
       this.#context.signal.throwIfAborted();
       try {
@@ -169,8 +172,8 @@ export class SessionProducers {
     const { code, message: reason } = error;
     observer?.onError({ topic: NO_TOPIC, code });
     this.#trouble = { problem: sinkProblem(error), sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };
-    if (this.#toldCodes.has(code)) return;
-    this.#toldCodes.add(code);
+    if (this.#loggedCodes.has(code)) return;
+    this.#loggedCodes.add(code);
     if (error instanceof DeliveryError && error.remedy === "wait")
       logger.error({ code, reason }, "Transactions cannot be made and wait");
     else logger.warn({ code, reason }, "Transactions are held up, trying again");

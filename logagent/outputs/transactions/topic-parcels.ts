@@ -9,35 +9,35 @@ import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
 import { retryAtMs } from "../send-window.ts";
 import { sinkProblem } from "../sink-problem.ts";
 import { TopicInfoCache } from "../topic-info-cache.ts";
-import type { Admitted, ParcelHost, Piece } from "./parcel.ts";
-import { Parcel } from "./parcel.ts";
-import type { SessionParts } from "./parts.ts";
+import type { AdmittedDelivery, PartitionBatch, TxnBatchHost } from "./parcel.ts";
+import { TxnBatch } from "./parcel.ts";
+import type { SessionContext } from "./parts.ts";
 
-export type TopicParcel = Parcel<TopicParcels>;
+export type TopicTxnBatch = TxnBatch<TopicBacklog>;
 
 /** One topic's metadata and uncommitted lines within a session. */
-export class TopicParcels implements ParcelHost {
+export class TopicBacklog implements TxnBatchHost {
   readonly name: string;
   readonly account: ByteAccount;
   /** Oldest first. Only the last one can be open. */
-  readonly parcels: TopicParcel[] = [];
-  readonly #context: SessionParts;
-  readonly #onDescribed: () => void;
+  readonly txnBatches: TopicTxnBatch[] = [];
+  readonly #context: SessionContext;
+  readonly #onChange: () => void;
   readonly #metadata: TopicInfoCache;
   #trouble: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
   #trialAtMs: number | undefined;
-  #failures = 0;
+  #failureCount = 0;
   #unpreparedBytes = 0;
   #waitingDeliveries = 0;
 
-  constructor(name: string, context: SessionParts, onDescribed: () => void) {
+  constructor(name: string, context: SessionContext, onChange: () => void) {
     this.name = name;
     this.#context = context;
-    this.#onDescribed = onDescribed;
+    this.#onChange = onChange;
     this.account = context.budget.newAccount();
     this.#metadata = new TopicInfoCache(name, {
       ...context,
-      destination: context.log,
+      destination: context.destination,
       isUnused: () => this.#isUnused,
       onUpdate: (info, previous) => this.#onMetadata(info, previous),
       onError: (error) => {
@@ -62,10 +62,10 @@ export class TopicParcels implements ParcelHost {
 
   /** Whether it has lines that are ready for a transaction. */
   get isCandidate(): boolean {
-    return this.parcels.length > 0 && !this.#metadata.isStale;
+    return this.txnBatches.length > 0 && !this.#metadata.isStale;
   }
 
-  get takesLines(): boolean {
+  get acceptsLines(): boolean {
     return (
       !this.#metadata.isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX
     );
@@ -91,17 +91,18 @@ export class TopicParcels implements ParcelHost {
   }
 
   /** Returns true if a transaction batch was started or closed. */
-  append(admitted: Admitted, parcelBytes: number): boolean {
-    const last = this.parcels.at(-1);
-    const parcel = last?.isClosed === false ? last : new Parcel(this, this.#context.deps.clock.monotonicMs());
-    if (parcel !== last) this.parcels.push(parcel);
-    parcel.append(admitted);
-    if (parcel.chargedBytes >= parcelBytes) parcel.close();
-    return parcel !== last || parcel.isClosed;
+  append(admitted: AdmittedDelivery, txnBatchBytes: number): boolean {
+    const last = this.txnBatches.at(-1);
+    const txnBatch =
+      last?.isClosed === false ? last : new TxnBatch(this, this.#context.deps.clock.monotonicMs());
+    if (txnBatch !== last) this.txnBatches.push(txnBatch);
+    txnBatch.append(admitted);
+    if (txnBatch.chargedBytes >= txnBatchBytes) txnBatch.close();
+    return txnBatch !== last || txnBatch.isClosed;
   }
 
   newBatch(compression: Delivery["compression"]): Batch {
-    return this.#context.log.newBatch(this.#metadata.info, compression);
+    return this.#context.destination.newBatch(this.#metadata.info, compression);
   }
 
   async prepare(batch: Batch): Promise<void> {
@@ -112,34 +113,38 @@ export class TopicParcels implements ParcelHost {
     this.#context.budget.wake();
   }
 
-  giveBack(bytes: number): void {
+  releaseBytes(bytes: number): void {
     this.#context.budget.give(this.account, bytes);
   }
 
-  committed(parcel: TopicParcel): void {
-    invariant(this.parcels[0] === parcel, "the parcels of a topic are committed in order");
+  committed(txnBatch: TopicTxnBatch): void {
+    invariant(this.txnBatches[0] === txnBatch, "the parcels of a topic are committed in order");
     this.#recovered();
-    this.#remove(parcel);
-    parcel.acknowledge();
+    this.#remove(txnBatch);
+    txnBatch.acknowledge();
   }
 
   /** Handles a failed record batch after its transaction was aborted. */
-  async failed(parcel: TopicParcel, piece: Piece, error: DeliveryError): Promise<"fixed" | "blocked"> {
-    const { log, deps, troubleLog } = this.#context;
+  async failed(
+    txnBatch: TopicTxnBatch,
+    piece: PartitionBatch,
+    error: DeliveryError,
+  ): Promise<"fixed" | "blocked"> {
+    const { destination, deps, troubleLog } = this.#context;
     if (!error.needsMending) {
-      this.#holdUp(error);
+      this.#block(error);
       return "blocked";
     }
     deps.observer?.onError({ topic: this.name, code: error.code });
     try {
-      const mended = await mend(piece.batch, error, { topic: this.name, destination: log, deps });
-      parcel.replace(piece, mended, error);
+      const mended = await mend(piece.batch, error, { topic: this.name, destination, deps });
+      txnBatch.replace(piece, mended, error);
       const { setAside } = mended;
       if (setAside !== undefined)
         troubleLog.refused(this.name, { error, lineBytes: setAside.bytes, lines: setAside.lines });
     } catch (thrown) {
       if (!(thrown instanceof DeliveryError)) throw thrown;
-      this.#holdUp(thrown);
+      this.#block(thrown);
       return "blocked";
     }
     this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
@@ -149,32 +154,32 @@ export class TopicParcels implements ParcelHost {
 
   /** Must not be called while a transaction is open. */
   async drop(isUnwanted: (file: ShippedFile) => boolean): Promise<void> {
-    for (const parcel of this.parcels.filter((one) => one.holds(isUnwanted))) {
-      await parcel.drop(isUnwanted);
-      if (parcel.chargedBytes === 0) this.#remove(parcel);
+    for (const txnBatch of this.txnBatches.filter((one) => one.holds(isUnwanted))) {
+      await txnBatch.drop(isUnwanted);
+      if (txnBatch.chargedBytes === 0) this.#remove(txnBatch);
     }
     // Without lines, no trial would ever clear the failure.
-    if (this.parcels.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#forgetTrouble();
+    if (this.txnBatches.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#forgetTrouble();
   }
 
   /** Call after the session has ended, with no batch in flight. */
   discard(): void {
-    for (const parcel of [...this.parcels]) this.#remove(parcel);
+    for (const txnBatch of [...this.txnBatches]) this.#remove(txnBatch);
     this.#forgetTrouble();
   }
 
   get #isUnused(): boolean {
-    return this.#context.signal.aborted || this.parcels.length + this.#waitingDeliveries === 0;
+    return this.#context.signal.aborted || this.txnBatches.length + this.#waitingDeliveries === 0;
   }
 
-  #remove(parcel: TopicParcel): void {
-    this.parcels.splice(this.parcels.indexOf(parcel), 1);
-    parcel.release();
+  #remove(txnBatch: TopicTxnBatch): void {
+    this.txnBatches.splice(this.txnBatches.indexOf(txnBatch), 1);
+    txnBatch.release();
   }
 
-  #holdUp(error: DeliveryError): void {
+  #block(error: DeliveryError): void {
     this.#report(error);
-    this.#trialAtMs = this.#retryAtMs(error, this.#failures++);
+    this.#trialAtMs = this.#retryAtMs(error, this.#failureCount++);
     if (error.isTopicStale) this.#metadata.invalidate();
   }
 
@@ -198,7 +203,7 @@ export class TopicParcels implements ParcelHost {
     this.#context.troubleLog.over(this.name);
     this.#trouble = undefined;
     this.#trialAtMs = undefined;
-    this.#failures = 0;
+    this.#failureCount = 0;
   }
 
   #retryAtMs(error: DeliveryError, failures: number): number {
@@ -213,9 +218,9 @@ export class TopicParcels implements ParcelHost {
         { topic: this.name, warning },
         "An acknowledged line of this topic can be lost with one broker",
       );
-    if (info.partitions !== previous?.partitions) this.parcels.at(-1)?.close();
-    if (this.#trialAtMs === undefined || this.parcels.length === 0) this.#recovered();
+    if (info.partitions !== previous?.partitions) this.txnBatches.at(-1)?.close();
+    if (this.#trialAtMs === undefined || this.txnBatches.length === 0) this.#recovered();
     budget.wake();
-    this.#onDescribed();
+    this.#onChange();
   }
 }

@@ -7,7 +7,7 @@ import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import { FairBytes } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
-import type { TransactionLog } from "../transaction-log.ts";
+import type { TransactionalDestination } from "../transaction-log.ts";
 import type {
   PositionedFile,
   Session,
@@ -19,8 +19,8 @@ import type {
 } from "../transactional-port.ts";
 import { TroubleLog } from "../trouble-log.ts";
 import { Committer } from "./committer.ts";
-import type { SinkParts, TransactionLimits } from "./parts.ts";
-import { Setbacks } from "./setbacks.ts";
+import type { SinkContext, TransactionLimits } from "./parts.ts";
+import { FailureHistory } from "./setbacks.ts";
 
 /** How long `close()` waits for the open transaction to abort. */
 export const LAST_ABORT_MS = 1_000;
@@ -28,7 +28,7 @@ export const LAST_ABORT_MS = 1_000;
 export interface TransactionSinkOptions {
   readonly identity: string;
   /** Closed by the sink. */
-  readonly log: TransactionLog;
+  readonly destination: TransactionalDestination;
   readonly limits: TransactionLimits;
   readonly deps: QueueDeps;
   /** Shared with other sinks. If absent, the sink gets its own budget of the default size. */
@@ -38,7 +38,7 @@ export interface TransactionSinkOptions {
 
 /** The exactly-once sink. It runs one session at a time, and ties each file to the session that first saw it. */
 export class TransactionSink implements TransactionalSink {
-  readonly #context: SinkParts;
+  readonly #context: SinkContext;
   readonly #onClose: (() => void) | undefined;
   readonly #closing = new AbortController();
   /** Ordinal of the current session. */
@@ -60,7 +60,7 @@ export class TransactionSink implements TransactionalSink {
       budget,
       counts,
       troubleLog: new TroubleLog(given.deps),
-      setbacks: new Setbacks(given.limits.timeoutMs),
+      history: new FailureHistory(given.limits.timeoutMs),
       ownRuns: new Set(),
     };
     this.#onClose = onClose;
@@ -166,15 +166,15 @@ export class TransactionSink implements TransactionalSink {
     this.#enter("closed");
     const ended = this.#committer?.end();
     await this.#abortLast();
-    await Promise.all([ended, this.#context.log.close()]);
+    await Promise.all([ended, this.#context.destination.close()]);
     this.#onClose?.();
   }
 
   /** An open transaction would block `read_committed` consumers of its partitions until it times out. */
   async #abortLast(): Promise<void> {
-    const { log, deps } = this.#context;
+    const { destination, deps } = this.#context;
     const over = new AbortController();
-    await Promise.race([log.retire(over), sleepUnlessAborted(deps.clock, LAST_ABORT_MS, over)]);
+    await Promise.race([destination.retire(over), sleepUnlessAborted(deps.clock, LAST_ABORT_MS, over)]);
     over.abort(new CodedError("ESINKCLOSED", "Cannot abort a transaction: the sink is closed"));
   }
 }

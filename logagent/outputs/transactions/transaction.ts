@@ -3,12 +3,12 @@ import type { ShippedFile } from "../port.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../transaction-log.ts";
 import type { PositionWrite } from "../transactional-port.ts";
-import type { Piece } from "./parcel.ts";
-import type { TopicParcel } from "./topic-parcels.ts";
+import type { PartitionBatch } from "./parcel.ts";
+import type { TopicTxnBatch } from "./topic-parcels.ts";
 
 export interface BatchFailure {
-  readonly parcel: TopicParcel;
-  readonly piece: Piece;
+  readonly txnBatch: TopicTxnBatch;
+  readonly piece: PartitionBatch;
   readonly error: DeliveryError;
 }
 
@@ -18,33 +18,33 @@ export type Outcome =
 
 /** One attempt to commit some transaction batches together with their positions. */
 export class Transaction {
-  readonly parcels: readonly TopicParcel[];
+  readonly txnBatches: readonly TopicTxnBatch[];
   /** The record batches that failed, not counting skipped ones. */
   readonly failures: BatchFailure[] = [];
-  ownFailure: DeliveryError | undefined;
+  positionsFailure: DeliveryError | undefined;
   /** Once true, only the destination knows whether the transaction is committed. */
-  isCommitAsked = false;
-  #isSpoiled = false;
+  isCommitRequested = false;
+  #mustAbort = false;
   /** An error that ends more than this transaction: a lost producer or a bug. */
   #thrown: unknown;
 
-  constructor(parcels: readonly TopicParcel[]) {
-    this.parcels = parcels;
-    for (const parcel of parcels) parcel.close();
+  constructor(txnBatches: readonly TopicTxnBatch[]) {
+    this.txnBatches = txnBatches;
+    for (const txnBatch of txnBatches) txnBatch.close();
   }
 
-  holds(isMeant: (file: ShippedFile) => boolean): boolean {
-    return this.parcels.some((parcel) => parcel.holds(isMeant));
+  holds(matches: (file: ShippedFile) => boolean): boolean {
+    return this.txnBatches.some((txnBatch) => txnBatch.holds(matches));
   }
 
   /** Marks the transaction for abort. Has no effect once the commit is requested. */
-  callOff(): void {
-    this.#isSpoiled = true;
+  cancel(): void {
+    this.#mustAbort = true;
   }
 
   /** The position of each file at the end of its last delivery. */
   positions(): readonly PositionWrite[] {
-    const ends = new Map(this.parcels.values().flatMap((parcel) => parcel.ends()));
+    const ends = new Map(this.txnBatches.values().flatMap((txnBatch) => txnBatch.ends()));
     return [...ends].flatMap(([file, to]) => file.positionAt(to));
   }
 
@@ -57,11 +57,11 @@ export class Transaction {
     try {
       await this.#write(producer, positions);
       signal.throwIfAborted();
-      if (this.#isSpoiled) {
+      if (this.#mustAbort) {
         await producer.abort({ signal });
         return { kind: "aborted" };
       }
-      this.isCommitAsked = true;
+      this.isCommitRequested = true;
       await producer.commit({ signal });
       return { kind: "committed" };
     } catch (error) {
@@ -72,22 +72,24 @@ export class Transaction {
 
   /** Sends the first batches while the last ones are still being compressed. */
   async #write(producer: Producer, positions: readonly PositionWrite[]): Promise<void> {
-    const pieces = this.parcels.flatMap((parcel) => parcel.pieces.map((piece) => ({ parcel, piece })));
+    const pieces = this.txnBatches.flatMap((txnBatch) =>
+      txnBatch.pieces.map((piece) => ({ parcel: txnBatch, piece })),
+    );
     // Waiting lets the positions share a Produce request with the first batch.
     await pieces[0]?.piece.prepared;
     const writes = [
       this.#watch(producer.put(positions), (error) => {
-        this.ownFailure = error;
+        this.positionsFailure = error;
       }),
     ];
-    for (const { parcel, piece } of pieces) {
+    for (const { parcel: txnBatch, piece } of pieces) {
       await piece.prepared;
-      if (this.#isSpoiled) break;
+      if (this.#mustAbort) break;
       // A recreated topic may have fewer partitions.
-      const target = { topic: parcel.topic.name, partition: piece.partition % parcel.topic.partitions };
+      const target = { topic: txnBatch.topic.name, partition: piece.partition % txnBatch.topic.partitions };
       writes.push(
         this.#watch(producer.send(target, piece.batch), (error) =>
-          this.failures.push({ parcel, piece, error }),
+          this.failures.push({ txnBatch, piece, error }),
         ),
       );
     }
@@ -96,13 +98,13 @@ export class Transaction {
   }
 
   /** Never rejects. */
-  async #watch(writing: Promise<void>, blame: (error: DeliveryError) => void): Promise<void> {
+  async #watch(writing: Promise<void>, onFailure: (error: DeliveryError) => void): Promise<void> {
     try {
       await writing;
     } catch (error) {
-      this.#isSpoiled = true;
+      this.#mustAbort = true;
       if (!(error instanceof DeliveryError)) this.#thrown ??= error;
-      else if (error.code !== SKIPPED) blame(error);
+      else if (error.code !== SKIPPED) onFailure(error);
     }
   }
 }

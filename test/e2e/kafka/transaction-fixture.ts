@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Batch } from "../../../logagent/outputs/destination.ts";
-import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
-import type { Producer, TransactionLogOptions } from "../../../logagent/outputs/transaction-log.ts";
+import type { Producer, TransactionOptions } from "../../../logagent/outputs/transaction-log.ts";
 import { consumeAll } from "../../support/consume.ts";
 import { createTopic, uniqueTopic } from "../../support/kafka.ts";
 import { eventually } from "../../support/process.ts";
@@ -16,14 +16,14 @@ const PATIENCE = { timeoutMs: 120_000 };
 /** A topic for lines, and a transactional id with its positions topic. */
 export class TransactionFixture implements AsyncDisposable {
   readonly topic = uniqueTopic("lines");
-  readonly options: TransactionLogOptions = {
+  readonly options: TransactionOptions = {
     id: uniqueTopic("id"),
     positionsTopic: uniqueTopic("positions"),
     timeoutMs: 120_000,
   };
   readonly brokers: readonly string[];
-  readonly log: KafkaTransactionLog;
-  readonly #logs: KafkaTransactionLog[] = [];
+  readonly log: KafkaTransactionalDestination;
+  readonly #logs: KafkaTransactionalDestination[] = [];
 
   private constructor(brokers: readonly string[]) {
     this.brokers = brokers;
@@ -37,9 +37,12 @@ export class TransactionFixture implements AsyncDisposable {
   }
 
   /** Another agent. It has the same id unless it is given one. */
-  newLog(more: Partial<TransactionLogOptions> = {}, sink: Partial<SinkOptions> = {}): KafkaTransactionLog {
+  newLog(
+    more: Partial<TransactionOptions> = {},
+    sink: Partial<SinkOptions> = {},
+  ): KafkaTransactionalDestination {
     const kafka = sinkOptions({ brokers: this.brokers, compression: "none", ...sink });
-    const log = new KafkaTransactionLog(kafka, { ...this.options, ...more }, testDeps());
+    const log = new KafkaTransactionalDestination(kafka, { ...this.options, ...more }, testDeps());
     this.#logs.push(log);
     return log;
   }

@@ -1,11 +1,11 @@
 import type { TestContext } from "node:test";
 import { FETCH, LIST_OFFSETS } from "../../../logagent/outputs/kafka/protocol/fetch.ts";
 import { KafkaProducer } from "../../../logagent/outputs/kafka/transactions/kafka-producer.ts";
-import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
 import { ProducerEpoch } from "../../../logagent/outputs/kafka/transactions/producer-epoch.ts";
 import { Committer } from "../../../logagent/outputs/transactions/committer.ts";
 import { SessionProducers } from "../../../logagent/outputs/transactions/session-producers.ts";
-import { TopicParcels } from "../../../logagent/outputs/transactions/topic-parcels.ts";
+import { TopicBacklog } from "../../../logagent/outputs/transactions/topic-parcels.ts";
 import { Transaction } from "../../../logagent/outputs/transactions/transaction.ts";
 
 type Mock = TestContext["mock"];
@@ -51,12 +51,12 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     seed: 13,
     switchOn(mock) {
       const { recover } = SessionProducers.prototype;
-      const { read } = KafkaTransactionLog.prototype;
-      let reader: KafkaTransactionLog | undefined;
+      const { read } = KafkaTransactionalDestination.prototype;
+      let reader: KafkaTransactionalDestination | undefined;
       mock.method(
-        KafkaTransactionLog.prototype,
+        KafkaTransactionalDestination.prototype,
         "read",
-        async function (this: KafkaTransactionLog, ...args: Parameters<typeof read>) {
+        async function (this: KafkaTransactionalDestination, ...args: Parameters<typeof read>) {
           const found = await read.apply(this, args);
           reader = this;
           return found;
@@ -128,9 +128,9 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a stuck topic that stays in every transaction": {
     seed: 4,
     switchOn(mock) {
-      mock.getter(TopicParcels.prototype, "trialAtMs", () => undefined);
-      mock.getter(TopicParcels.prototype, "isCandidate", function (this: TopicParcels) {
-        return this.parcels.length > 0;
+      mock.getter(TopicBacklog.prototype, "trialAtMs", () => undefined);
+      mock.getter(TopicBacklog.prototype, "isCandidate", function (this: TopicBacklog) {
+        return this.txnBatches.length > 0;
       });
     },
   },

@@ -2,7 +2,7 @@ import { pino } from "pino";
 import { seededRandom } from "../../../base/random.ts";
 import { FairBytes } from "../../../logagent/outputs/fair-bytes.ts";
 import type { KafkaOptions } from "../../../logagent/outputs/kafka/topic-facts.ts";
-import { KafkaTransactionLog } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
+import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
 import type { TransactionalSink } from "../../../logagent/outputs/transactional-port.ts";
 import { TransactionSink } from "../../../logagent/outputs/transactions/transaction-sink.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
@@ -36,7 +36,7 @@ export function openModelSink(
   };
   return new TransactionSink({
     identity,
-    log: new KafkaTransactionLog(kafka, options, deps),
+    destination: new KafkaTransactionalDestination(kafka, options, deps),
     limits: {
       lingerMs: dice.pick([0, 40, 200]),
       bytes: dice.pick([2_000, 8_000, 1_000_000]),

@@ -7,7 +7,7 @@ import type { KafkaConnection } from "../../../outputs/kafka/connection/connecti
 import { CODES } from "../../../outputs/kafka/outcomes.ts";
 import { FIND_COORDINATOR } from "../../../outputs/kafka/protocol/transactions.ts";
 import { coordinatorError } from "../../../outputs/kafka/transactions/transaction-errors.ts";
-import type { TransactionLogOptions } from "../../../outputs/transaction-log.ts";
+import type { TransactionOptions } from "../../../outputs/transaction-log.ts";
 import type { ErrorInfo } from "../checks/finding.ts";
 import type { TransactionFacts } from "../checks/transactions.ts";
 import { type Cluster, describeTopics } from "./kafka.ts";
@@ -18,7 +18,7 @@ const RETRY_MS = 250;
 
 /** Rejects if the connection closes or the signal is aborted. */
 export async function collectTransactionFacts(
-  names: TransactionLogOptions,
+  names: TransactionOptions,
   cluster: Cluster & { readonly connection: KafkaConnection },
   options: Abortable,
 ): Promise<TransactionFacts> {
@@ -35,7 +35,7 @@ export async function collectTransactionFacts(
 }
 
 async function probeCoordinator(
-  names: TransactionLogOptions,
+  names: TransactionOptions,
   connection: KafkaConnection,
   options: Abortable,
 ): Promise<ErrorInfo | undefined> {

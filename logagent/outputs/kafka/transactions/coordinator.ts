@@ -1,7 +1,7 @@
 import { hostPortText } from "../../../../base/net/address.ts";
 import type { ProducerIdentity } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
-import type { TransactionLogOptions } from "../../transaction-log.ts";
+import type { TransactionOptions } from "../../transaction-log.ts";
 import type { Question } from "../cluster/ask-any.ts";
 import type { Broker } from "../cluster/broker.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -21,12 +21,12 @@ import { coordinatorError } from "./transaction-errors.ts";
 /** A client of our transaction coordinator. Methods make one attempt, and reject with DeliveryError or ProducerLost. */
 export class Coordinator {
   readonly #cluster: Cluster;
-  readonly #options: TransactionLogOptions;
+  readonly #options: TransactionOptions;
   /** `host:port`, or undefined if FindCoordinator is needed first. */
   #address: string | undefined;
   #lastAsked: Broker | undefined;
 
-  constructor(cluster: Cluster, options: TransactionLogOptions) {
+  constructor(cluster: Cluster, options: TransactionOptions) {
     this.#cluster = cluster;
     this.#options = options;
   }

@@ -4,7 +4,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { Producer, TransactionLogOptions } from "../../transaction-log.ts";
+import type { Producer, TransactionOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import type { PositionWrite } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -25,7 +25,7 @@ export interface ProducerParts {
   readonly coordinator: Coordinator;
   readonly epochs: ProducerEpoch;
   readonly positions: PositionsTopic;
-  readonly options: TransactionLogOptions;
+  readonly options: TransactionOptions;
   readonly deps: SinkDeps;
 }
 

@@ -1,7 +1,7 @@
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import type { SinkDeps } from "../../options.ts";
-import type { Producer, TransactionLog, TransactionLogOptions } from "../../transaction-log.ts";
+import type { Producer, TransactionalDestination, TransactionOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import type { Position } from "../../transactional-port.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -21,15 +21,15 @@ const FENCE_PATIENCE_MS = 5_000;
 const PROBE = { key: Buffer.from("logagent-probe"), value: undefined };
 
 /** Kafka with transactions. It has its own connections, which are opened on first use. */
-export class KafkaTransactionLog extends KafkaDestination implements TransactionLog {
-  readonly #options: TransactionLogOptions;
+export class KafkaTransactionalDestination extends KafkaDestination implements TransactionalDestination {
+  readonly #options: TransactionOptions;
   readonly #brokers: readonly string[];
   readonly #deps: SinkDeps;
   #producer: KafkaProducer | undefined;
   /** The end offset of the positions topic after the last fencing. Kept until the positions are read. */
   #fencedAt: { readonly positions: PositionsTopic; readonly end: number } | undefined;
 
-  constructor(kafka: KafkaOptions, options: TransactionLogOptions, deps: SinkDeps) {
+  constructor(kafka: KafkaOptions, options: TransactionOptions, deps: SinkDeps) {
     super(kafka, deps);
     this.#options = options;
     this.#brokers = kafka.brokers;

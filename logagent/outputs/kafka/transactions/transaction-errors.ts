@@ -1,5 +1,5 @@
 import { DeliveryError } from "../../destination.ts";
-import type { TransactionLogOptions } from "../../transaction-log.ts";
+import type { TransactionOptions } from "../../transaction-log.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import { protocolError } from "../kafka-errors.ts";
 import type { ErrorName } from "../outcomes.ts";
@@ -8,7 +8,7 @@ import { outcomeOf } from "../outcomes.ts";
 interface Meaning {
   /** `lost` ends the producer. */
   readonly remedy: "again" | "wait" | "lost";
-  readonly why: (options: TransactionLogOptions) => string;
+  readonly why: (options: TransactionOptions) => string;
 }
 
 /** The code does not distinguish a timeout from a successor. The session finds out afterwards and reports a successor. */
@@ -53,7 +53,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
 export function coordinatorError(
   code: number,
   what: string,
-  options: TransactionLogOptions,
+  options: TransactionOptions,
 ): DeliveryError | ProducerLost {
   return explained(outcomeOf(code).name, what, options) ?? protocolError(code, what);
 }
@@ -62,7 +62,7 @@ export function coordinatorError(
 export function explained(
   name: string,
   what: string,
-  options: TransactionLogOptions,
+  options: TransactionOptions,
 ): DeliveryError | ProducerLost | undefined {
   const meaning = MEANINGS[name];
   if (meaning === undefined) return undefined;

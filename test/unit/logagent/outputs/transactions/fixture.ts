@@ -41,7 +41,7 @@ export class Fixture {
     const limits = { lingerMs: LINGER_MS, bytes: 1024 * 1024 };
     return new TransactionSink({
       identity: "host",
-      log: this.broker.connect(),
+      destination: this.broker.connect(),
       limits,
       deps: this.deps,
       ...more,

@@ -1,7 +1,7 @@
 import type { Batch, SendTarget, TopicInfo } from "../../../../../logagent/outputs/destination.ts";
 import { DeliveryError } from "../../../../../logagent/outputs/destination.ts";
 import { lineTopic, newLineBatch, newlineBytes } from "../../../../../logagent/outputs/line-batch.ts";
-import type { Producer, TransactionLog } from "../../../../../logagent/outputs/transaction-log.ts";
+import type { Producer, TransactionalDestination } from "../../../../../logagent/outputs/transaction-log.ts";
 import { ProducerLost, SKIPPED } from "../../../../../logagent/outputs/transaction-log.ts";
 import type { PositionWrite } from "../../../../../logagent/outputs/transactional-port.ts";
 
@@ -39,7 +39,7 @@ export class MemoryBroker {
     this.#epoch += 1;
   }
 
-  connect(): TransactionLog {
+  connect(): TransactionalDestination {
     return {
       describe: async (topic): Promise<TopicInfo> => {
         await this.hooks.describe?.(topic);

@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { transactionsSection } from "../../../../../conf/agent/transactions.ts";
-import { logOptionsOf } from "../../../../../logagent/outputs/transactions/names.ts";
+import { transactionOptionsOf } from "../../../../../logagent/outputs/transactions/names.ts";
 
 describe("logOptionsOf()", () => {
-  const topicOf = (identity: string) => logOptionsOf(transactionsSection.parse({}), identity).positionsTopic;
+  const topicOf = (identity: string) =>
+    transactionOptionsOf(transactionsSection.parse({}), identity).positionsTopic;
 
   it("names id and topic after the identity, unless they are set", () => {
-    assert.partialDeepStrictEqual(logOptionsOf(transactionsSection.parse({}), "10.0.0.7"), {
+    assert.partialDeepStrictEqual(transactionOptionsOf(transactionsSection.parse({}), "10.0.0.7"), {
       id: "logagent-10.0.0.7",
       positionsTopic: "logagent-positions-10.0.0.7",
     });
     const given = { id: "mine", positionsTopic: "ours", timeoutMs: 5_000 };
-    assert.deepEqual(logOptionsOf(transactionsSection.parse(given), "10.0.0.7"), given);
+    assert.deepEqual(transactionOptionsOf(transactionsSection.parse(given), "10.0.0.7"), given);
   });
 
   it("gives each identity a valid topic that collides with no other", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { TopicStatus } from "../../../../../logagent/outputs/port.ts";
 import { ProducerLost } from "../../../../../logagent/outputs/transaction-log.ts";
-import { SETBACKS_IN_A_ROW } from "../../../../../logagent/outputs/transactions/setbacks.ts";
+import { CONSECUTIVE_FAILURES_MAX } from "../../../../../logagent/outputs/transactions/setbacks.ts";
 import { LAST_ABORT_MS } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { Fixture, failing, LINGER_MS, NEVER, once, PlacedFile, refusal } from "./fixture.ts";
 
@@ -155,11 +155,14 @@ describe("A TransactionSink with one setback after another", () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened({ limits });
     const file = new PlacedFile("a");
-    for (let fences = 1; fences <= SETBACKS_IN_A_ROW; fences++) {
+    for (let fences = 1; fences <= CONSECUTIVE_FAILURES_MAX; fences++) {
       await fixture.opened({ identity: "other" });
       await sink.deliver(file.next("t", ["1"]), NEVER);
       await fixture.clock.advance(LINGER_MS);
-      assert.equal(reasonOf(sink.topic("t")).includes("sink.transactions.id"), fences === SETBACKS_IN_A_ROW);
+      assert.equal(
+        reasonOf(sink.topic("t")).includes("sink.transactions.id"),
+        fences === CONSECUTIVE_FAILURES_MAX,
+      );
       await fixture.clock.advance(5_000);
       file.assertComplete();
     }
@@ -171,7 +174,7 @@ describe("TransactionSink.close()", () => {
     const fixture = new Fixture();
     const calls: string[] = [];
     const close = async () => void calls.push("close");
-    const { sink } = await fixture.opened({ log: { ...fixture.broker.connect(), close } });
+    const { sink } = await fixture.opened({ destination: { ...fixture.broker.connect(), close } });
     fixture.broker.hooks.retire = () => new Promise(() => calls.push("retire"));
     const closing = sink.close();
     await fixture.clock.advance(LAST_ABORT_MS - 1);

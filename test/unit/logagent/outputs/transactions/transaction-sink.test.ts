@@ -176,7 +176,7 @@ describe("A TransactionSink with compression", () => {
     const budget = new FairBytes(64 * 1024 * 1024);
     const kafka = new KafkaDestination(sinkOptions({ compression: "gzip" }), fixture.deps);
     const log = { ...fixture.broker.connect(), newBatch: kafka.newBatch.bind(kafka) };
-    const { sink } = await fixture.opened({ budget, log });
+    const { sink } = await fixture.opened({ budget, destination: log });
     let heldBytes = 0;
     fixture.broker.hooks.beforeCommit = () => {
       heldBytes = budget.heldBytes;

@@ -112,7 +112,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
       claims,
       isAlone: () => world.isAlone,
       loadSink: async () => (identity) =>
-        new TransactionSink({ identity, log: this.broker.connect(), limits, deps }),
+        new TransactionSink({ identity, destination: this.broker.connect(), limits, deps }),
     });
     const own = WrittenFiles.open(config, { isAgent: true });
     const parts = { exactlyOnce, taps, claims, checkpoints, scans, own, log: logger };
