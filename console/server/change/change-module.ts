@@ -82,10 +82,10 @@ async function matches(
   context: RequestContext,
   { questions }: z.output<typeof matchesSchema>,
 ): Promise<FileMatches> {
-  const subjects = questions.map((query): QueriedEntry => ({ ...query, group: undefined, hosts: 0 }));
-  const hosts = new Set(subjects.flatMap(({ asked }) => asked));
-  const byHost = new Map([...hosts].map((ip) => [ip, subjects.filter(({ asked }) => asked.includes(ip))]));
-  const found = await queryHosts({ entries: subjects, byHost }, { ...context, timeoutMs: QUERY_TIMEOUT_MS });
+  const queried = questions.map((query): QueriedEntry => ({ ...query, group: undefined, hosts: 0 }));
+  const hosts = new Set(queried.flatMap(({ asked }) => asked));
+  const byHost = new Map([...hosts].map((ip) => [ip, queried.filter(({ asked }) => asked.includes(ip))]));
+  const found = await queryHosts({ entries: queried, byHost }, { ...context, timeoutMs: QUERY_TIMEOUT_MS });
   const entries = found.entries.map(({ entry, responses: answers }) => ({ path: entry.path, answers }));
   return { entries, silent: found.silent, failure: found.failure ?? null };
 }

@@ -115,7 +115,7 @@ export class RolloutWatcher {
   }
 
   #rolloutOf(
-    { state, driver: steerer }: RolloutSnapshot,
+    { state, driver }: RolloutSnapshot,
     { running, fleet }: { readonly running: Running; readonly fleet: FleetKeys },
   ): Rollout | undefined {
     if (state === undefined) return undefined;
@@ -134,9 +134,9 @@ export class RolloutWatcher {
       steps: pace?.steps ?? [],
       begun: (reaches.at(-1)?.step ?? -1) + 1,
       stepAt: phase === "stepping" ? (reaches.at(-1)?.at ?? null) : null,
-      note: noteOf(state, steerer?.note ?? ""),
+      note: noteOf(state, driver?.note ?? ""),
       pausedBy: paused?.user ?? null,
-      steerer: steerer?.user ?? null,
+      steerer: driver?.user ?? null,
       isOpen: phase === "staging" || phase === "stepping",
       failures: observed?.failures.map(({ why }) => reformatDurations(why)) ?? [],
       hosts:

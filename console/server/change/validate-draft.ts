@@ -31,13 +31,13 @@ export function checkDraft(draft: Draft, fleet: FleetKeys): { checked: CheckResu
 /** The per-host checks. */
 export function reviewDraft({ request, change }: ValidDraft, fleet: FleetKeys): Review {
   const { total, affected, ...sentences } = evaluateSetting(request, change, fleet);
-  const { entries: subjects } = chooseQueries(affected, DEFAULT_SAMPLE);
+  const { entries } = chooseQueries(affected, DEFAULT_SAMPLE);
   return {
     ...findingsOf(sentences, request),
     alive: summarizeHosts(total.alive),
     away: summarizeHosts(total.away),
     tooOld: summarizeHosts(total.tooOld),
-    questions: subjects.flatMap(({ entry, asked }) => (asked.length === 0 ? [] : { entry, asked })),
+    questions: entries.flatMap(({ entry, asked }) => (asked.length === 0 ? [] : { entry, asked })),
   };
 }
 

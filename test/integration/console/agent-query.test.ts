@@ -84,7 +84,7 @@ test("AgentQueryClient.send() asks for no stats while half of the store's quota 
   const hasRoom = (expected: boolean) =>
     eventually(() => {
       clock.advance(MEASURE_EVERY_MS);
-      assert.equal(checkQuota(context, "figures") === undefined, expected);
+      assert.equal(checkQuota(context, "stats") === undefined, expected);
     }, PATIENT);
   const firstAnswer = async (question: string) => {
     await using queries = new AgentQueryClient(context, "b");
