@@ -3,29 +3,29 @@ import { untilAborted } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../conf/agent/config.ts";
 import type { Destination } from "./destination.ts";
-import { FairBytes } from "./fair-bytes.ts";
+import { MemoryBudget } from "./fair-bytes.ts";
 import type { QueueDeps } from "./options.ts";
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "./port.ts";
-import { sharesOf } from "./shares.ts";
+import { splitByPartition } from "./shares.ts";
 import { TopicQueues } from "./topic-queues.ts";
-import { TroubleLog } from "./trouble-log.ts";
+import { FailureLog } from "./trouble-log.ts";
 
 /** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
 const SPARE_SHARE = 1 / 4;
 /** Like `linger.ms`. While earlier batches of its partition are unacknowledged, a partial batch waits for those too. */
 const LINGER_MS = 10;
 /** After this much idle time, more lines are unlikely. The batch then lingers only for reads in progress. */
-const SILENCE_MS = 2_000;
-const LINGER_AFTER_SILENCE_MS = 1;
+const IDLE_MS = 2_000;
+const LINGER_AFTER_IDLE_MS = 1;
 
 /** Another sink that shares this sink's memory budget. */
-export interface Lodger {
+export interface SiblingSink {
   readonly inFlightBytes: () => number;
   readonly limitSpares: (bytes: number) => void;
 }
 
-export interface Lodging {
-  readonly budget: FairBytes;
+export interface MemoryShare {
+  readonly budget: MemoryBudget;
   readonly leave: () => void;
 }
 
@@ -37,10 +37,10 @@ export class BatchedSink implements Sink {
   /** Shared with sibling sinks, so the dead-letter files have a single writer. */
   readonly deps: QueueDeps;
   readonly #destination: Destination;
-  readonly #budget: FairBytes;
-  readonly #troubleLog: TroubleLog;
+  readonly #budget: MemoryBudget;
+  readonly #failureLog: FailureLog;
   readonly #topics = new Map<string, TopicQueues>();
-  readonly #lodgers = new Set<Lodger>();
+  readonly #siblings = new Set<SiblingSink>();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
   #lingeredAtMs = Number.NEGATIVE_INFINITY;
@@ -57,12 +57,14 @@ export class BatchedSink implements Sink {
     this.deps = options.deps;
     // Every waiting topic adds a listener.
     setMaxListeners(0, this.#closing.signal);
-    this.#troubleLog = new TroubleLog(options.deps);
-    this.#budget = new FairBytes(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
+    this.#failureLog = new FailureLog(options.deps);
+    this.#budget = new MemoryBudget(options.maxInFlightBytes ?? MAX_IN_FLIGHT_BYTES_DEFAULT);
   }
 
   get inFlightBytes(): number {
-    return this.#lodgers.values().reduce((sum, lodger) => sum + lodger.inFlightBytes(), this.#inFlightBytes);
+    return this.#siblings
+      .values()
+      .reduce((sum, sibling) => sum + sibling.inFlightBytes(), this.#inFlightBytes);
   }
 
   /** Memory charged against the limit, including record framing. */
@@ -83,11 +85,11 @@ export class BatchedSink implements Sink {
   }
 
   /** Shares the memory budget with another sink. This sink's byte counts then cover both. */
-  lodge(lodger: Lodger): Lodging {
-    this.#lodgers.add(lodger);
+  shareMemory(sibling: SiblingSink): MemoryShare {
+    this.#siblings.add(sibling);
     this.#shareSpares();
     const leave = () => {
-      this.#lodgers.delete(lodger);
+      this.#siblings.delete(sibling);
       this.#shareSpares();
     };
     return { budget: this.#budget, leave };
@@ -102,7 +104,7 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    await this.#queuesOf(delivery.topic).accept(sharesOf(delivery, this.#destination), options);
+    await this.#queuesOf(delivery.topic).accept(splitByPartition(delivery, this.#destination), options);
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -118,7 +120,7 @@ export class BatchedSink implements Sink {
   }
 
   flows(topic: string, file: ShippedFile, key: Uint8Array | undefined): boolean {
-    return this.#topics.get(topic)?.takes(file, key) ?? false;
+    return this.#topics.get(topic)?.canAccept(file, key) ?? false;
   }
 
   letGo({
@@ -150,8 +152,8 @@ export class BatchedSink implements Sink {
 
   #shareSpares(): void {
     if (this.#spareBytes === undefined) return;
-    const bytes = Math.floor(this.#spareBytes / (1 + this.#lodgers.size));
-    for (const keeper of [this.#destination, ...this.#lodgers]) keeper.limitSpares?.(bytes);
+    const bytes = Math.floor(this.#spareBytes / (1 + this.#siblings.size));
+    for (const pool of [this.#destination, ...this.#siblings]) pool.limitSpares?.(bytes);
   }
 
   #queuesOf(name: string): TopicQueues {
@@ -163,7 +165,7 @@ export class BatchedSink implements Sink {
         deps: this.deps,
         signal: this.#closing.signal,
         linger: () => this.#linger(),
-        troubleLog: this.#troubleLog,
+        failureLog: this.#failureLog,
         onFreed: ({ bytes }) => {
           this.#inFlightBytes -= bytes;
         },
@@ -176,8 +178,8 @@ export class BatchedSink implements Sink {
   /** All partitions share one linger timer, so their batches share a request. */
   #linger(): Promise<void> {
     const { clock } = this.deps;
-    const wasSilent = clock.monotonicMs() - this.#lingeredAtMs >= SILENCE_MS;
-    this.#lingering ??= clock.sleep(wasSilent ? LINGER_AFTER_SILENCE_MS : LINGER_MS).then(() => {
+    const wasIdle = clock.monotonicMs() - this.#lingeredAtMs >= IDLE_MS;
+    this.#lingering ??= clock.sleep(wasIdle ? LINGER_AFTER_IDLE_MS : LINGER_MS).then(() => {
       this.#lingeredAtMs = clock.monotonicMs();
       this.#lingering = undefined;
     });

@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
 import type { SinkProblemCode } from "../../conf/diagnostics/problems.ts";
-import type { ProducerIdentity, ProducerStamp } from "../pipeline/encode/producer-stamp.ts";
+import type { ProducerIdAndEpoch, ProducerState } from "../pipeline/encode/producer-stamp.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Delivery, TopicWarning } from "./port.ts";
 
@@ -20,18 +20,18 @@ export interface Destination {
    * Gets a producer id. Present only for an idempotent producer (KIP-98), which allows several in-flight batches per
    * partition, each sent in order with its sequence. `isFresh` asks for an id that no other partition shares.
    */
-  readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
+  readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdAndEpoch>;
   /**
    * Resolves once the batch is durable. Rejects with DeliveryError if it failed or the outcome is unknown. Without
    * `initProducer`, each partition has one call in flight, and a durable batch is never sent again.
    */
-  send(target: SendTarget, batch: Batch, stamp?: ProducerStamp): Promise<void>;
+  send(target: SendTarget, batch: Batch, producer?: ProducerState): Promise<void>;
   /** For the remedy `rewrite`: returns a prepared copy that the topic may accept, or undefined if no option is left. */
   rewrite?(topic: string, batch: Batch, error: DeliveryError): Promise<Batch | undefined>;
   close(): Promise<void>;
 }
 
-export type { ProducerIdentity, ProducerStamp };
+export type { ProducerIdAndEpoch as ProducerIdentity, ProducerState as ProducerStamp };
 
 export interface SendTarget {
   readonly topic: string;
@@ -123,7 +123,7 @@ export class DeliveryError extends CodedError {
   }
 
   /** Retrying the batch unchanged can't succeed. */
-  get needsMending(): boolean {
+  get needsFix(): boolean {
     return this.remedy === "too-large" || this.remedy === "rewrite" || this.remedy === "dead-letter";
   }
 }

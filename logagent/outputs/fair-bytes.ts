@@ -29,7 +29,7 @@ const SHARE_OF_FREE = 1 / 4;
  * A weighted semaphore that bounds the in-flight bytes of all topics, so that a stalled topic can't starve the others.
  * Waiters within their share are served in FIFO order. A request larger than the whole limit is admitted alone.
  */
-export class FairBytes {
+export class MemoryBudget {
   #limitBytes: number;
   #heldBytes = 0;
   readonly #waiters = new Set<Waiter>();
@@ -63,7 +63,7 @@ export class FairBytes {
   }
 
   /** Acquires `bytes` without waiting, or returns false. Never overtakes a waiter. */
-  tryTake(account: ByteAccount, bytes: number, isPaused: () => boolean): boolean {
+  tryAcquire(account: ByteAccount, bytes: number, isPaused: () => boolean): boolean {
     if (this.#waiters.size > 0 || isPaused() || !this.#isWithinShare(account, bytes)) return false;
     if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#limitBytes) return false;
     (account as Account).heldBytes += bytes;
@@ -75,7 +75,7 @@ export class FairBytes {
    * Resolves once `bytes` are acquired. If the signal aborts, it rejects and acquires nothing. It keeps waiting while
    * `isPaused()` is true; call {@link wake} when that changes.
    */
-  take(
+  acquire(
     account: ByteAccount,
     bytes: number,
     options: { readonly signal: AbortSignal; readonly isPaused: () => boolean },
@@ -103,7 +103,7 @@ export class FairBytes {
     });
   }
 
-  give(account: ByteAccount, bytes: number): void {
+  release(account: ByteAccount, bytes: number): void {
     (account as Account).heldBytes -= bytes;
     this.#heldBytes -= bytes;
     invariant(account.heldBytes >= 0 && this.#heldBytes >= 0, `gave back ${bytes} bytes more than were held`);

@@ -71,7 +71,7 @@ export class FileDestination implements Destination {
         await truncateTornLine(open.file, open.syncedBytes).catch(() => undefined);
       // After a failed fsync the page cache can't be trusted. Reopen the file, and let the retry rewrite the batch at
       // the same offset.
-      await this.#letGo(target.topic, open);
+      await this.#closeFile(target.topic, open);
       throw this.#failure("write", target.topic, error);
     }
   }
@@ -93,12 +93,12 @@ export class FileDestination implements Destination {
     } catch (error) {
       throw this.#failure("look at", topic, error);
     }
-    await this.#letGo(topic, open);
+    await this.#closeFile(topic, open);
     return await this.#file(topic);
   }
 
   /** The next use opens whatever file is at the path by then. */
-  async #letGo(topic: string, open: OpenFile): Promise<void> {
+  async #closeFile(topic: string, open: OpenFile): Promise<void> {
     const isHere = await open.file.isAtItsPath().catch(() => true);
     // The synced length does not apply to a different file.
     if (isHere) this.#syncedBytes.set(topic, open.syncedBytes);

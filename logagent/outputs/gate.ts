@@ -4,7 +4,7 @@ interface Waiter {
 }
 
 /** A manual-reset event: any number of callers can wait until it is open. Starts closed. */
-export class Gate {
+export class Latch {
   #isOpen = false;
   readonly #waiters = new Set<Waiter>();
 
@@ -18,7 +18,7 @@ export class Gate {
     this.#waiters.clear();
   }
 
-  shut(): void {
+  close(): void {
     this.#isOpen = false;
   }
 

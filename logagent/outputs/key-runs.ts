@@ -21,7 +21,10 @@ export function keyRuns(spans: LineSpans): readonly KeyRun[] {
     while (end < count && isSame(keys[end], key)) end += 1;
     const firstMarked = marked;
     while (marked < parts.length && parts[marked]!.record < end) marked += 1;
-    runs.push({ spans: cut(spans, { first, end, key, parts: parts.slice(firstMarked, marked) }), key });
+    runs.push({
+      spans: sliceSpans(spans, { first, end, key, parts: parts.slice(firstMarked, marked) }),
+      key,
+    });
     first = end;
   }
   return runs;
@@ -39,7 +42,7 @@ interface Run {
   readonly parts: readonly PartMark[];
 }
 
-function cut(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
+function sliceSpans(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
   const { bytes, base, count, starts, ends, positions, stamps } = spans;
   const lineStarts = positions ?? starts;
   const marks = parts.map((mark) => ({ ...mark, record: mark.record - first }));

@@ -9,7 +9,7 @@ export const LEDGER_RUN_BYTES = 96;
  * Average memory per line, beyond its file bytes, that every driver needs: the ledger entry, the key, and any growth of
  * the value through rules. Rounded up.
  */
-export function keptBytesPerLine(spans: LineSpans): number {
+export function bookkeepingBytesPerLine(spans: LineSpans): number {
   const { keys, positions, starts, ends, count, from, to } = spans;
   if (count === 0) return LEDGER_BYTES;
   const runBytes = keys === undefined ? 0 : LEDGER_RUN_BYTES;

@@ -6,14 +6,14 @@ import { DeliveryError } from "./destination.ts";
 import type { QueueDeps } from "./options.ts";
 
 /** The replacement for a rejected batch. */
-export interface Mended {
+export interface FixedBatch {
   /** Prepared batches, to be sent in order. */
   readonly parts: readonly Batch[];
   /** Lines that were written to the dead-letter file. */
-  readonly setAside?: BatchLedger;
+  readonly deadLettered?: BatchLedger;
 }
 
-interface MendParts {
+interface FixContext {
   readonly topic: string;
   readonly destination: Pick<Destination, "rewrite">;
   readonly deps: QueueDeps;
@@ -23,7 +23,11 @@ interface MendParts {
 const rejectedOnce = new WeakSet<Batch>();
 
 /** Splits, rewrites or dead-letters a rejected batch. The caller releases the original. Rejects with DeliveryError. */
-export async function mend(batch: Batch, error: DeliveryError, context: MendParts): Promise<Mended> {
+export async function fixRejectedBatch(
+  batch: Batch,
+  error: DeliveryError,
+  context: FixContext,
+): Promise<FixedBatch> {
   const { ledger } = batch;
   if (error.remedy === "rewrite") {
     const rewritten = await context.destination.rewrite?.(context.topic, batch, error);
@@ -33,7 +37,7 @@ export async function mend(batch: Batch, error: DeliveryError, context: MendPart
   }
   const named = ledger.linesWhere((line) => error.refusedLines.has(line));
   if (named.length > 0) return await deadLetter(batch, named, { error, ...context });
-  if (ledger.lines > 1) return { parts: await halvesOf(batch) };
+  if (ledger.lines > 1) return { parts: await splitInHalf(batch) };
   if (error.remedy === "too-large" || rejectedOnce.has(batch))
     return await deadLetter(batch, [0], { error, ...context });
   // The record may have been corrupted in transit, so retry it once.
@@ -43,7 +47,7 @@ export async function mend(batch: Batch, error: DeliveryError, context: MendPart
 }
 
 /** Requires at least two lines. */
-export function halvesOf(batch: Batch): Promise<readonly [Batch, Batch]> {
+export function splitInHalf(batch: Batch): Promise<readonly [Batch, Batch]> {
   const lines = Array.from({ length: batch.ledger.lines }, (_, line) => line);
   const half = lines.length >>> 1;
   return Promise.all([batch.select(lines.slice(0, half)), batch.select(lines.slice(half))]);
@@ -53,8 +57,8 @@ export function halvesOf(batch: Batch): Promise<readonly [Batch, Batch]> {
 async function deadLetter(
   batch: Batch,
   refused: readonly number[],
-  { error, topic, deps }: MendParts & { readonly error: DeliveryError },
-): Promise<Mended> {
+  { error, topic, deps }: FixContext & { readonly error: DeliveryError },
+): Promise<FixedBatch> {
   const { ledger } = batch;
   const values = await batch.lines();
   const runs = [...ledger.eachLine()];
@@ -75,6 +79,6 @@ async function deadLetter(
   const rest = ledger.linesWhere((line) => !written.has(line));
   return {
     parts: rest.length === 0 ? [] : [await batch.select(rest)],
-    setAside: ledger.select([...written]),
+    deadLettered: ledger.select([...written]),
   };
 }

@@ -2,19 +2,19 @@ import { invariant } from "../../base/invariant.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { Batch } from "./destination.ts";
 import { DeliveryError } from "./destination.ts";
-import { Gate } from "./gate.ts";
-import { mend } from "./mend.ts";
+import { Latch } from "./gate.ts";
+import { fixRejectedBatch } from "./mend.ts";
 import type { Delivery, ShippedFile } from "./port.ts";
-import type { QueueHost, QueueParts } from "./queue-host.ts";
+import type { QueueContext, QueueHost } from "./queue-host.ts";
 import type { Now, Step } from "./send-window.ts";
-import { SendWindow } from "./send-window.ts";
+import { RetryWindow } from "./send-window.ts";
 
 /** Enough to keep five batches in flight. Queueing more would waste memory, since the lines are still in the file. */
 const QUEUED_BYTES_MAX = 6 * 1024 * 1024;
 /** Limit on queued bytes that await compression. Only these use all the memory that they are charged for. */
 export const UNPREPARED_BYTES_MAX = 2 * 1024 * 1024;
 
-interface Closed {
+interface ClosedBatch {
   readonly batch: Batch;
   readonly prepared: Promise<void>;
   /** Ordinal within the queue. Batches that result from a split inherit it. */
@@ -25,10 +25,10 @@ interface Closed {
 export class PartitionQueue {
   readonly index: number;
   readonly #host: QueueHost;
-  readonly #context: QueueParts;
-  readonly #window: SendWindow<Closed>;
+  readonly #context: QueueContext;
+  readonly #window: RetryWindow<ClosedBatch>;
   /** Opened by any event that may change the next step. */
-  readonly #changed = new Gate();
+  readonly #changed = new Latch();
   readonly #drainWaiters: { readonly number: number; readonly resolve: () => void }[] = [];
   #open: Batch | undefined;
   #openCompression: Delivery["compression"];
@@ -39,13 +39,13 @@ export class PartitionQueue {
   #isStuck = false;
   #hasUnwanted = false;
   /** The metadata version that an error showed to be stale. Nothing is sent until the topic has a newer one. */
-  #staleDescription = -1;
+  #staleMetadataVersion = -1;
 
-  constructor(host: QueueHost, index: number, context: QueueParts) {
+  constructor(host: QueueHost, index: number, context: QueueContext) {
     this.#host = host;
     this.index = index;
     this.#context = context;
-    this.#window = new SendWindow({ isNumbered: context.destination.identify !== undefined });
+    this.#window = new RetryWindow({ isIdempotent: context.destination.initProducer !== undefined });
   }
 
   /** True if the last attempt failed. The partition then accepts no more lines. */
@@ -128,8 +128,8 @@ export class PartitionQueue {
     this.#isRunning = true;
     try {
       while (this.#open !== undefined || this.#window.size > 0) {
-        this.#changed.shut();
-        if (this.#window.size > 0) await this.#step().catch((error) => this.#hold(error));
+        this.#changed.close();
+        if (this.#window.size > 0) await this.#step().catch((error) => this.#stepFailed(error));
         else await this.#linger();
       }
     } catch (error) {
@@ -148,8 +148,8 @@ export class PartitionQueue {
 
   async #step(): Promise<void> {
     const { nowMs } = this.#now();
-    if (this.#hasUnwanted) return await (this.#window.isQuiet ? this.#dropUnwanted() : this.#wait(undefined));
-    if (this.#staleDescription === this.#host.descriptions) {
+    if (this.#hasUnwanted) return await (this.#window.isIdle ? this.#dropUnwanted() : this.#wait(undefined));
+    if (this.#staleMetadataVersion === this.#host.metadataVersion) {
       // Back off before the refresh, so the brokers' metadata has time to converge.
       if (nowMs < this.#window.notBeforeMs) return await this.#wait(this.#window.notBeforeMs);
       this.#host.refresh();
@@ -163,12 +163,12 @@ export class PartitionQueue {
         this.#context.signal.throwIfAborted();
         return void this.#send(step);
       case "init-producer": {
-        const identity = await this.#context.destination.identify?.(step);
+        const identity = await this.#context.destination.initProducer?.(step);
         invariant(identity !== undefined, "a destination that numbers batches has identities");
-        return this.#window.identified(identity);
+        return this.#window.setProducer(identity);
       }
       case "fix":
-        return await this.#mend(step.batch, step.error);
+        return await this.#fix(step.batch, step.error);
       case "wait":
         return await this.#wait(step.untilMs);
       default:
@@ -190,20 +190,25 @@ export class PartitionQueue {
   }
 
   /** Rejects only on a bug, which should crash the process. */
-  async #send({ batch, partition, attempt, stamp }: Extract<Step<Closed>, { kind: "send" }>): Promise<void> {
+  async #send({
+    batch,
+    partition,
+    attempt,
+    producer,
+  }: Extract<Step<ClosedBatch>, { kind: "send" }>): Promise<void> {
     const { destination, signal } = this.#context;
     let error: DeliveryError | undefined;
     try {
-      await destination.send({ topic: this.#host.name, partition }, batch.batch, stamp);
+      await destination.send({ topic: this.#host.name, partition }, batch.batch, producer);
     } catch (thrown) {
       if (thrown instanceof DeliveryError) error = thrown;
       else if (!signal.aborted) throw thrown;
     }
     if (signal.aborted) return;
-    const { settled, failure } = this.#window.answered(attempt, error, this.#now());
+    const { settled, failure } = this.#window.completed(attempt, error, this.#now());
     for (const { batch } of settled) {
       batch.release();
-      this.#setTrouble(undefined);
+      this.#setFailure(undefined);
       batch.ledger.acked();
       this.#free(batch.ledger);
     }
@@ -211,20 +216,23 @@ export class PartitionQueue {
     this.wake();
   }
 
-  async #mend(closed: Closed, error: DeliveryError): Promise<void> {
-    const { parts, setAside } = await mend(closed.batch, error, { ...this.#context, topic: this.#host.name });
+  async #fix(closed: ClosedBatch, error: DeliveryError): Promise<void> {
+    const { parts, deadLettered } = await fixRejectedBatch(closed.batch, error, {
+      ...this.#context,
+      topic: this.#host.name,
+    });
     this.#replace(closed, parts);
-    if (setAside === undefined) return;
-    this.#setTrouble(undefined);
-    this.#host.refused(setAside, error);
-    setAside.rejected(error);
-    this.#free(setAside);
+    if (deadLettered === undefined) return;
+    this.#setFailure(undefined);
+    this.#host.rejected(deadLettered, error);
+    deadLettered.rejected(error);
+    this.#free(deadLettered);
   }
 
   async #dropUnwanted(): Promise<void> {
     this.#hasUnwanted = false;
     const isWanted = ({ file }: { readonly file: ShippedFile }) => this.#host.isWanted(file);
-    for (const closed of this.#window.changeable(({ batch }) => batch.ledger.ranges().some(isWanted))) {
+    for (const closed of this.#window.replaceable(({ batch }) => batch.ledger.ranges().some(isWanted))) {
       const { ledger } = closed.batch;
       if (ledger.ranges().every(isWanted)) continue;
       await closed.prepared;
@@ -233,10 +241,10 @@ export class PartitionQueue {
       this.#replace(closed, wanted.length === 0 ? [] : [await closed.batch.select(wanted)]);
       this.#free(dropped);
     }
-    if (this.#window.size === 0) this.#setTrouble(undefined);
+    if (this.#window.size === 0) this.#setFailure(undefined);
   }
 
-  #replace(old: Closed, parts: readonly Batch[]): void {
+  #replace(old: ClosedBatch, parts: readonly Batch[]): void {
     this.#context.signal.throwIfAborted();
     this.#window.replace(
       old,
@@ -246,23 +254,23 @@ export class PartitionQueue {
   }
 
   /** Handles the failure of an "init-producer" or "fix" step. */
-  #hold(error: unknown): void {
+  #stepFailed(error: unknown): void {
     this.#context.signal.throwIfAborted();
     if (!(error instanceof DeliveryError)) throw error;
-    this.#window.held(error, this.#now());
+    this.#window.stepFailed(error, this.#now());
     this.#failed(error);
   }
 
   #failed(error: DeliveryError): void {
     this.#context.deps.observer?.onError({ topic: this.#host.name, code: error.code });
-    if (error.isTopicStale) this.#staleDescription = this.#host.descriptions;
-    if (!error.needsMending) this.#setTrouble(error);
+    if (error.isTopicStale) this.#staleMetadataVersion = this.#host.metadataVersion;
+    if (!error.needsFix) this.#setFailure(error);
   }
 
-  #setTrouble(error: DeliveryError | undefined): void {
+  #setFailure(error: DeliveryError | undefined): void {
     if (error === undefined && !this.#isStuck) return;
     this.#isStuck = error !== undefined;
-    this.#host.trouble(this.index, error);
+    this.#host.setFailure(this.index, error);
   }
 
   #free(lines: BatchLedger): void {

@@ -8,21 +8,21 @@ export interface QueueHost {
   readonly name: string;
   readonly info: TopicInfo;
   /** Incremented by each metadata refresh. */
-  readonly descriptions: number;
+  readonly metadataVersion: number;
   /** Requests a metadata refresh. The host calls `wake()` when it is done. */
   refresh(): void;
   /** The queue is no longer full, because compression has caught up. */
   hasRoomAgain(): void;
   isWanted(file: ShippedFile): boolean;
   /** Sets the partition's current error. Undefined clears it. */
-  trouble(partition: number, error: DeliveryError | undefined): void;
+  setFailure(partition: number, error: DeliveryError | undefined): void;
   /** These lines were rejected permanently and dead-lettered. */
-  refused(lines: BatchLedger, error: DeliveryError): void;
+  rejected(lines: BatchLedger, error: DeliveryError): void;
   /** These lines have left the queue, so their memory can be released. */
   freed(lines: BatchLedger): void;
 }
 
-export interface QueueParts {
+export interface QueueContext {
   readonly destination: Destination;
   readonly deps: QueueDeps;
   /** Resolves when the linger time is over. */

@@ -9,13 +9,13 @@ import { DeliveryError } from "./destination.ts";
  * Like `max.in.flight.requests.per.connection`, but per partition. A broker remembers a producer's last five batches,
  * so it can deduplicate a retry only if at most five are unacknowledged.
  */
-export const SENT_MAX = 5;
+export const IN_FLIGHT_MAX = 5;
 
-const AGAIN_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
+const RETRY_BACKOFF: BackoffLimits = { baseMs: 100, maxMs: 5_000 };
 const WAIT_BACKOFF: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 const EPOCH_MAX = 0x7fff;
 /** Sequence numbers wrap to 0 after the largest int32. */
-export const SEQUENCES = 2 ** 31;
+export const SEQUENCE_MODULUS = 2 ** 31;
 
 export type Step<B> =
   /** Send this batch, and report the result to {@link RetryWindow.completed}. */
@@ -24,7 +24,7 @@ export type Step<B> =
       readonly batch: B;
       readonly attempt: number;
       readonly partition: number;
-      readonly stamp: ProducerStamp | undefined;
+      readonly producer: ProducerStamp | undefined;
     }
   /** Get a producer id: the shared one, or with `isFresh` an unused one. */
   | { readonly kind: "init-producer"; readonly isFresh: boolean }
@@ -63,29 +63,29 @@ interface Slot<B> {
  * - An out-of-order sequence, or a gap left by a dropped line, bumps the epoch. Sequences restart at 0, and the broker
  *   rejects late requests from the old epoch.
  */
-export class SendWindow<B> {
-  readonly #sentMax: number;
+export class RetryWindow<B> {
+  readonly #inFlightMax: number;
   readonly #slots: Slot<B>[] = [];
   /** Number of leading slots that were sent in this round. */
   #sent = 0;
-  #onTheirWay = 0;
+  #inFlight = 0;
   /** The first batch of this round succeeded, so the rest can be pipelined. */
-  #isProven = false;
-  #isBroken = false;
-  #refusal: DeliveryError | undefined;
+  #isPipelining = false;
+  #hasRoundFailed = false;
+  #rejection: DeliveryError | undefined;
   #failures = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #nextAttempt = 0;
   #partition: number | undefined;
-  readonly #isNumbered: boolean;
+  readonly #isIdempotent: boolean;
   #identity: ProducerIdentity | undefined;
   #needsFresh = false;
   #nextSequence = 0;
 
   /** Without idempotence only one batch is in flight, and a retry after an unknown outcome may duplicate it. */
-  constructor(options: { readonly isNumbered: boolean }) {
-    this.#isNumbered = options.isNumbered;
-    this.#sentMax = options.isNumbered ? SENT_MAX : 1;
+  constructor(options: { readonly isIdempotent: boolean }) {
+    this.#isIdempotent = options.isIdempotent;
+    this.#inFlightMax = options.isIdempotent ? IN_FLIGHT_MAX : 1;
   }
 
   /** Number of unsettled batches. */
@@ -94,8 +94,8 @@ export class SendWindow<B> {
   }
 
   /** No batch is in flight. Batches can be replaced only in this state. */
-  get isQuiet(): boolean {
-    return this.#onTheirWay === 0;
+  get isIdle(): boolean {
+    return this.#inFlight === 0;
   }
 
   /** End of the current backoff. */
@@ -109,12 +109,12 @@ export class SendWindow<B> {
   }
 
   /** Batches that can be replaced safely. If a wanted batch may be written, a new sequence would duplicate it. */
-  changeable(isWanted: (batch: B) => boolean): readonly B[] {
-    const mustKeepNumbers = this.#slots.some(
+  replaceable(isWanted: (batch: B) => boolean): readonly B[] {
+    const mustKeepSequences = this.#slots.some(
       ({ batch, mayBeWritten }) => mayBeWritten === true && isWanted(batch),
     );
     return this.#slots
-      .filter(({ sequence }) => !mustKeepNumbers || sequence === undefined)
+      .filter(({ sequence }) => !mustKeepSequences || sequence === undefined)
       .map(({ batch }) => batch);
   }
 
@@ -125,31 +125,37 @@ export class SendWindow<B> {
   /** `partition` is the target according to current metadata. A change takes effect only between rounds. */
   next(now: { readonly nowMs: number; readonly partition: number }): Step<B> {
     const slot = this.#slots[this.#sent];
-    const limit = this.#isProven ? this.#sentMax : 1;
-    if (slot === undefined || this.#isBroken || this.#sent >= limit) return FOREVER;
+    const limit = this.#isPipelining ? this.#inFlightMax : 1;
+    if (slot === undefined || this.#hasRoundFailed || this.#sent >= limit) return FOREVER;
     if (now.nowMs < this.#notBeforeMs) return { kind: "wait", untilMs: this.#notBeforeMs };
-    if (this.#refusal !== undefined) return { kind: "fix", batch: slot.batch, error: this.#refusal };
-    const partition = this.#aim(now.partition);
-    if (this.#isNumbered && this.#identity === undefined) {
+    if (this.#rejection !== undefined) return { kind: "fix", batch: slot.batch, error: this.#rejection };
+    const partition = this.#choosePartition(now.partition);
+    if (this.#isIdempotent && this.#identity === undefined) {
       return { kind: "init-producer", isFresh: this.#needsFresh };
     }
     slot.attempt = this.#nextAttempt++;
     slot.outcome = undefined;
     this.#sent += 1;
-    this.#onTheirWay += 1;
-    return { kind: "send", batch: slot.batch, attempt: slot.attempt, partition, stamp: this.#stamp(slot) };
+    this.#inFlight += 1;
+    return {
+      kind: "send",
+      batch: slot.batch,
+      attempt: slot.attempt,
+      partition,
+      producer: this.#assignSequence(slot),
+    };
   }
 
   /** Completes an "init-producer" step. */
-  identified(identity: ProducerIdentity): void {
+  setProducer(identity: ProducerIdentity): void {
     invariant(this.#identity === undefined, "an identity is taken when there is none");
     this.#identity = identity;
     this.#needsFresh = false;
   }
 
   /** An "init-producer" or "fix" step failed. After a backoff the batch is retried unchanged, since it may pass by then. */
-  held(error: DeliveryError, now: Now): void {
-    this.#refusal = undefined;
+  stepFailed(error: DeliveryError, now: Now): void {
+    this.#rejection = undefined;
     this.#backOff(error, now);
   }
 
@@ -157,7 +163,7 @@ export class SendWindow<B> {
    * Records the result of an attempt; no `error` means durable. Returns the batches that it settles, in order. If it
    * ends a failed round, also returns that round's error.
    */
-  answered(
+  completed(
     attempt: number,
     error: DeliveryError | undefined,
     now: Now,
@@ -167,16 +173,16 @@ export class SendWindow<B> {
     slot.attempt = undefined;
     slot.outcome = error ?? "durable";
     slot.mayBeWritten ||= error?.mayBeWritten ?? true;
-    this.#onTheirWay -= 1;
-    if (error !== undefined) this.#isBroken = true;
+    this.#inFlight -= 1;
+    if (error !== undefined) this.#hasRoundFailed = true;
     const settled: B[] = [];
     while (this.#slots[0]?.outcome === "durable") settled.push((this.#slots.shift() as Slot<B>).batch);
     this.#sent -= settled.length;
     if (settled.length > 0) {
       this.#failures = 0;
-      this.#isProven = this.#slots.length > 0;
+      this.#isPipelining = this.#slots.length > 0;
     }
-    const failure = this.#isBroken && this.#onTheirWay === 0 ? this.#endRound(now) : undefined;
+    const failure = this.#hasRoundFailed && this.#inFlight === 0 ? this.#endRound(now) : undefined;
     return { settled, failure };
   }
 
@@ -184,19 +190,19 @@ export class SendWindow<B> {
   replace(old: B, parts: readonly { readonly batch: B; readonly lines: number }[]): void {
     const at = this.#slots.findIndex(({ batch }) => batch === old);
     const before = this.#slots[at];
-    invariant(this.isQuiet && before !== undefined, "a batch is replaced while none is on its way");
+    invariant(this.isIdle && before !== undefined, "a batch is replaced while none is on its way");
     let { sequence } = before;
     const slots = parts.map((part): Slot<B> => {
       const slot = { ...before, ...part, sequence };
-      if (sequence !== undefined) sequence = (sequence + part.lines) % SEQUENCES;
+      if (sequence !== undefined) sequence = (sequence + part.lines) % SEQUENCE_MODULUS;
       return slot;
     });
     this.#slots.splice(at, 1, ...slots);
     if (sequence !== undefined && parts.reduce((sum, { lines }) => sum + lines, 0) < before.lines)
-      this.#nextEpoch();
+      this.#bumpEpoch();
     if (at > 0) return;
-    this.#refusal = undefined;
-    this.#isProven = false;
+    this.#rejection = undefined;
+    this.#isPipelining = false;
     this.#failures = 0;
     this.#notBeforeMs = Number.NEGATIVE_INFINITY;
   }
@@ -205,19 +211,19 @@ export class SendWindow<B> {
     this.#slots.length = 0;
   }
 
-  #aim(partition: number): number {
+  #choosePartition(partition: number): number {
     if (this.#sent > 0 && this.#partition !== undefined) return this.#partition;
     // Another queue may produce to the new partition with the shared producer id, and their sequences would collide.
-    if (this.#partition !== undefined && this.#partition !== partition) this.#newProducer();
+    if (this.#partition !== undefined && this.#partition !== partition) this.#resetProducer();
     this.#partition = partition;
     return partition;
   }
 
-  #stamp(slot: Slot<B>): ProducerStamp | undefined {
+  #assignSequence(slot: Slot<B>): ProducerStamp | undefined {
     if (this.#identity === undefined) return undefined;
     if (slot.sequence === undefined) {
       slot.sequence = this.#nextSequence;
-      this.#nextSequence = (this.#nextSequence + slot.lines) % SEQUENCES;
+      this.#nextSequence = (this.#nextSequence + slot.lines) % SEQUENCE_MODULUS;
     }
     return { ...this.#identity, baseSequence: slot.sequence };
   }
@@ -226,14 +232,14 @@ export class SendWindow<B> {
   #endRound(now: Now): DeliveryError {
     const error = this.#slots[0]?.outcome;
     invariant(error !== undefined && error !== "durable", "the first batch of a failed round has failed");
-    this.#isBroken = false;
-    this.#isProven = false;
+    this.#hasRoundFailed = false;
+    this.#isPipelining = false;
     this.#sent = 0;
     for (const slot of this.#slots) slot.outcome = undefined;
-    if (error.needsMending) this.#refusal = error;
+    if (error.needsFix) this.#rejection = error;
     else this.#backOff(error, now);
-    if (error.remedy === "next-epoch") this.#nextEpoch();
-    if (error.remedy === "new-producer") this.#newProducer();
+    if (error.remedy === "next-epoch") this.#bumpEpoch();
+    if (error.remedy === "new-producer") this.#resetProducer();
     return error;
   }
 
@@ -241,22 +247,22 @@ export class SendWindow<B> {
     this.#notBeforeMs = retryAtMs(error, this.#failures++, now);
   }
 
-  #nextEpoch(): void {
+  #bumpEpoch(): void {
     if (this.#identity === undefined) return;
     const epoch = this.#identity.epoch + 1;
-    if (epoch > EPOCH_MAX) this.#newProducer();
+    if (epoch > EPOCH_MAX) this.#resetProducer();
     else this.#identity = { ...this.#identity, epoch };
     this.#restartSequence();
   }
 
-  #newProducer(): void {
+  #resetProducer(): void {
     this.#identity = undefined;
     this.#needsFresh = true;
     this.#restartSequence();
   }
 
   #restartSequence(): void {
-    invariant(this.#onTheirWay === 0, "numbers change while nothing is on its way");
+    invariant(this.#inFlight === 0, "numbers change while nothing is on its way");
     this.#nextSequence = 0;
     for (const slot of this.#slots) slot.sequence = undefined;
   }
@@ -265,7 +271,7 @@ export class SendWindow<B> {
 /** The time of the next attempt, after `failures` earlier ones. Errors that need an operator back off longer. */
 export function retryAtMs(error: CodedError, failures: number, { nowMs, random }: Now): number {
   const needsOperator = error instanceof DeliveryError && error.remedy === "wait";
-  return nowMs + backoffMs(failures, needsOperator ? WAIT_BACKOFF : AGAIN_BACKOFF, random);
+  return nowMs + backoffMs(failures, needsOperator ? WAIT_BACKOFF : RETRY_BACKOFF, random);
 }
 
 const FOREVER = { kind: "wait", untilMs: undefined } as const;

@@ -1,20 +1,20 @@
 import type { Destination } from "./destination.ts";
 import { keyRuns } from "./key-runs.ts";
-import { keptBytesPerLine } from "./line-overhead.ts";
+import { bookkeepingBytesPerLine } from "./line-overhead.ts";
 import { partitionHash } from "./partition-for.ts";
 import type { Delivery } from "./port.ts";
-import type { Share } from "./topic-queues.ts";
+import type { PartitionSlice } from "./topic-queues.ts";
 
 /** Splits a delivery by key, and computes each slice's partition hash and memory charge. */
-export function sharesOf(
+export function splitByPartition(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,
-): readonly Share[] {
+): readonly PartitionSlice[] {
   return keyRuns(delivery.spans).map(({ spans, key }) => {
-    const share = spans === delivery.spans ? delivery : { ...delivery, spans };
-    const lineOverheadBytes = destination.lineOverheadBytes(share) + keptBytesPerLine(spans);
+    const slice = spans === delivery.spans ? delivery : { ...delivery, spans };
+    const lineOverheadBytes = destination.lineOverheadBytes(slice) + bookkeepingBytesPerLine(spans);
     return {
-      delivery: share,
+      delivery: slice,
       key,
       hash: partitionHash(delivery.file, key),
       lineOverheadBytes,

@@ -11,7 +11,7 @@ const READ_WRITE = 0o2;
  * is write-only and is accepted as intentional. Without /proc nothing is detected.
  */
 export function refuseClosedStandardOutput(): void {
-  if (!isNowhere()) return;
+  if (!isClosed()) return;
   throw new CodedError(
     "ENOSTDOUT",
     "Cannot use sink stdout: standard output is closed or leads to /dev/null, expected somebody who reads it " +
@@ -19,7 +19,7 @@ export function refuseClosedStandardOutput(): void {
   );
 }
 
-function isNowhere(): boolean {
+function isClosed(): boolean {
   let flags: string | undefined;
   try {
     if (readlinkSync("/proc/self/fd/1") !== "/dev/null") return false;

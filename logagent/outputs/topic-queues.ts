@@ -1,16 +1,16 @@
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { DeliveryError, TopicInfo } from "./destination.ts";
-import type { ByteAccount, FairBytes } from "./fair-bytes.ts";
-import { Gate } from "./gate.ts";
+import type { ByteAccount, MemoryBudget } from "./fair-bytes.ts";
+import { Latch } from "./gate.ts";
 import { partitionFor, partitionOf } from "./partition-for.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "./port.ts";
-import type { QueueHost, QueueParts } from "./queue-host.ts";
+import type { QueueContext, QueueHost } from "./queue-host.ts";
 import { sinkProblem } from "./sink-problem.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
-import type { TroubleLog } from "./trouble-log.ts";
+import type { FailureLog } from "./trouble-log.ts";
 
-interface Trouble {
+interface Failure {
   readonly error: DeliveryError;
   readonly sinceMs: number;
 }
@@ -23,32 +23,32 @@ interface Leftover {
   readonly paths: ReadonlySet<string>;
 }
 
-interface TopicParts extends QueueParts {
-  readonly budget: FairBytes;
-  readonly troubleLog: TroubleLog;
+interface TopicContext extends QueueContext {
+  readonly budget: MemoryBudget;
+  readonly failureLog: FailureLog;
   readonly onFreed: (lines: BatchLedger) => void;
 }
 
 /** One topic's metadata and partition queues. A failing partition does not block the others. */
 export class TopicQueues implements QueueHost {
   readonly name: string;
-  readonly #context: TopicParts;
+  readonly #context: TopicContext;
   readonly #account: ByteAccount;
   /** Queues are never removed, because a new one would reuse sequence numbers. */
   readonly #queues = new Map<number, PartitionQueue>();
   readonly #leftovers = new Set<Leftover>();
   readonly #unwanted = new WeakSet<ShippedFile>();
-  readonly #troubles = new Map<number | "topic", Trouble>();
+  readonly #failures = new Map<number | "topic", Failure>();
   readonly #warned = new Set<string>();
   /** Closed until the first metadata arrives, and while a required refresh keeps failing. */
-  readonly #admission = new Gate();
+  readonly #admission = new Latch();
   readonly #metadata: TopicInfoCache;
-  #descriptions = 0;
+  #metadataVersion = 0;
   #waitingDeliveries = 0;
   /** A task has abandoned the topic, and nothing has been delivered since. */
   #isLetGo = false;
 
-  constructor(name: string, context: TopicParts) {
+  constructor(name: string, context: TopicContext) {
     this.name = name;
     this.#context = context;
     this.#account = context.budget.newAccount(() => this.#stuckBytes());
@@ -61,8 +61,8 @@ export class TopicQueues implements QueueHost {
   }
 
   get status(): TopicStatus {
-    const troubles = [...this.#troubles.values()].sort((a, b) => a.sinceMs - b.sinceMs);
-    const worst = this.#troubles.get("topic") ?? troubles[0];
+    const failures = [...this.#failures.values()].sort((a, b) => a.sinceMs - b.sinceMs);
+    const worst = this.#failures.get("topic") ?? failures[0];
     if (worst !== undefined)
       return { kind: "waiting", problem: sinkProblem(worst.error, this.name), sinceMs: worst.sinceMs };
     return this.#admission.isOpen ? { kind: "ready", warnings: this.info.warnings } : { kind: "unknown" };
@@ -72,38 +72,41 @@ export class TopicQueues implements QueueHost {
     return this.#metadata.info;
   }
 
-  get descriptions(): number {
-    return this.#descriptions;
+  get metadataVersion(): number {
+    return this.#metadataVersion;
   }
 
   /** Waits until the target partitions accept lines and memory is available, then appends the lines. */
-  async accept(shares: readonly Share[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async accept(
+    slices: readonly PartitionSlice[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
     const { budget } = this.#context;
-    const chargedBytes = shares.reduce((sum, share) => sum + share.chargedBytes, 0);
-    const isPaused = () => !this.#hasRoomFor(shares);
+    const chargedBytes = slices.reduce((sum, slice) => sum + slice.chargedBytes, 0);
+    const isPaused = () => !this.#hasRoomFor(slices);
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
     if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
     try {
       if (!this.#admission.isOpen) await this.#admission.wait({ signal });
-      while (!budget.tryTake(this.#account, chargedBytes, isPaused)) {
-        await budget.take(this.#account, chargedBytes, { signal, isPaused });
+      while (!budget.tryAcquire(this.#account, chargedBytes, isPaused)) {
+        await budget.acquire(this.#account, chargedBytes, { signal, isPaused });
         // A partition may have filled up or failed since the memory was granted.
         if (!isPaused()) break;
-        budget.give(this.#account, chargedBytes);
+        budget.release(this.#account, chargedBytes);
       }
     } finally {
       this.#waitingDeliveries -= 1;
     }
     this.#context.signal.throwIfAborted();
-    for (const { delivery, hash, lineOverheadBytes } of shares)
+    for (const { delivery, hash, lineOverheadBytes } of slices)
       this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
 
   /** Whether the partition for this file and key accepts lines now. */
-  takes(file: ShippedFile, key: Uint8Array | undefined): boolean {
+  canAccept(file: ShippedFile, key: Uint8Array | undefined): boolean {
     if (!this.#admission.isOpen) return false;
-    if (this.#troubles.size + this.#leftovers.size === 0) return true;
+    if (this.#failures.size + this.#leftovers.size === 0) return true;
     const target = partitionFor(file, key, this.info.partitions);
     const isOvertaken = ({ index, partitions, paths }: Leftover) =>
       index !== target && paths.has(file.path) && partitionFor(file, key, partitions) === index;
@@ -119,7 +122,7 @@ export class TopicQueues implements QueueHost {
     this.#isLetGo = true;
     for (const file of files) this.#unwanted.add(file);
     if (files.length > 0) for (const queue of this.#queues.values()) queue.letGo();
-    this.#forgetTroubleIfUnused();
+    this.#clearFailuresIfUnused();
   }
 
   /** Rejects all waiters and discards the queues. Called when the sink closes. */
@@ -140,23 +143,23 @@ export class TopicQueues implements QueueHost {
     return !this.#unwanted.has(file);
   }
 
-  trouble(part: number | "topic", error: DeliveryError | undefined): void {
-    const { troubleLog, deps, budget } = this.#context;
+  setFailure(part: number | "topic", error: DeliveryError | undefined): void {
+    const { failureLog, deps, budget } = this.#context;
     if (error !== undefined) {
-      this.#troubles.set(part, { error, sinceMs: this.#troubles.get(part)?.sinceMs ?? deps.clock.wallMs() });
-      troubleLog.failed(this.name, error);
-    } else if (this.#troubles.delete(part) && this.#troubles.size === 0) troubleLog.over(this.name);
+      this.#failures.set(part, { error, sinceMs: this.#failures.get(part)?.sinceMs ?? deps.clock.wallMs() });
+      failureLog.failed(this.name, error);
+    } else if (this.#failures.delete(part) && this.#failures.size === 0) failureLog.recovered(this.name);
     budget.wake();
   }
 
-  refused({ lines, bytes }: BatchLedger, error: DeliveryError): void {
-    this.#context.troubleLog.refused(this.name, { error, lineBytes: bytes, lines });
+  rejected({ lines, bytes }: BatchLedger, error: DeliveryError): void {
+    this.#context.failureLog.rejected(this.name, { error, lineBytes: bytes, lines });
   }
 
   freed(lines: BatchLedger): void {
     this.#context.onFreed(lines);
-    this.#context.budget.give(this.#account, lines.chargedBytes);
-    this.#forgetTroubleIfUnused();
+    this.#context.budget.release(this.#account, lines.chargedBytes);
+    this.#clearFailuresIfUnused();
   }
 
   get #isUnused(): boolean {
@@ -166,26 +169,26 @@ export class TopicQueues implements QueueHost {
     );
   }
 
-  #forgetTroubleIfUnused(): void {
-    if (this.#troubles.size === 0 || !this.#isUnused) return;
-    this.#troubles.clear();
-    this.#context.troubleLog.letGo(this.name);
+  #clearFailuresIfUnused(): void {
+    if (this.#failures.size === 0 || !this.#isUnused) return;
+    this.#failures.clear();
+    this.#context.failureLog.forget(this.name);
   }
 
-  #hasRoomFor(shares: readonly Share[]): boolean {
+  #hasRoomFor(slices: readonly PartitionSlice[]): boolean {
     if (!this.#admission.isOpen) return false;
     // Fast path: no partition can be blocked or full, so skip the per-slice checks.
-    if (this.#troubles.size + this.#leftovers.size === 0 && this.#account.heldBytes < UNPREPARED_BYTES_MAX)
+    if (this.#failures.size + this.#leftovers.size === 0 && this.#account.heldBytes < UNPREPARED_BYTES_MAX)
       return true;
-    return shares.every(
+    return slices.every(
       ({ delivery, key, hash }) =>
-        this.takes(delivery.file, key) &&
+        this.canAccept(delivery.file, key) &&
         this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
     );
   }
 
   #stuckBytes(): number {
-    const ledgers = this.#troubles
+    const ledgers = this.#failures
       .keys()
       .flatMap((part) => (part === "topic" ? [] : this.#queue(part).ledgers));
     return ledgers.reduce((sum, { chargedBytes }) => sum + chargedBytes, 0);
@@ -202,20 +205,20 @@ export class TopicQueues implements QueueHost {
   #onMetadataError(error: DeliveryError): void {
     this.#context.deps.observer?.onError({ topic: this.name, code: error.code });
     if (!this.#metadata.isStale) return;
-    this.#admission.shut();
-    this.trouble("topic", error);
+    this.#admission.close();
+    this.setFailure("topic", error);
   }
 
   #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
     const { logger } = this.#context.deps;
     const { partitions } = previous ?? info;
     for (const queue of this.#queues.values()) {
-      if (info.partitions !== partitions) void this.#keepOrderBehind(queue, partitions);
+      if (info.partitions !== partitions) void this.#preserveOrder(queue, partitions);
       queue.wake();
     }
-    this.#descriptions += 1;
+    this.#metadataVersion += 1;
     this.#admission.open();
-    this.trouble("topic", undefined);
+    this.setFailure("topic", undefined);
     for (const warning of info.warnings.filter((one) => !this.#warned.has(one))) {
       this.#warned.add(warning);
       logger.warn(
@@ -225,7 +228,7 @@ export class TopicQueues implements QueueHost {
     }
   }
 
-  async #keepOrderBehind(queue: PartitionQueue, partitions: number): Promise<void> {
+  async #preserveOrder(queue: PartitionQueue, partitions: number): Promise<void> {
     const paths = new Set(
       queue.ledgers.values().flatMap((ledger) => ledger.ranges().map(({ file }) => file.path)),
     );
@@ -238,7 +241,7 @@ export class TopicQueues implements QueueHost {
 }
 
 /** Consecutive lines of a delivery that go to one partition. */
-export interface Share {
+export interface PartitionSlice {
   readonly delivery: Delivery;
   readonly key: Buffer | undefined;
   /** The partition is `hash % partitions`. */

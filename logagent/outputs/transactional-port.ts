@@ -80,10 +80,10 @@ export interface SessionLoss {
 export type SessionState =
   /** Before the first `open()`, and after a loss. */
   | { readonly kind: "closed"; readonly loss: SessionLoss | undefined }
-  | { readonly kind: "opening" | "open"; readonly trouble: SessionTrouble | undefined };
+  | { readonly kind: "opening" | "open"; readonly failure: SessionFailure | undefined };
 
 /** An error that blocks all transactions. `topic()` also reports it for every topic. */
-export interface SessionTrouble {
+export interface SessionFailure {
   readonly problem: Problem<SinkProblemCode>;
   /** Milliseconds since the Unix epoch. */
   readonly sinceMs: number;

@@ -34,7 +34,7 @@ const COMPRESSION_KEPT_MS = 3_600_000;
 
 /** The native Kafka producer. */
 export class KafkaDestination implements Destination {
-  readonly identify?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
+  readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdentity>;
   readonly #options: KafkaOptions;
   readonly #deps: SinkDeps;
   readonly #buffers = new RecordBuffers();
@@ -61,7 +61,7 @@ export class KafkaDestination implements Destination {
     };
     this.#cluster = new Cluster(options.brokers, context);
     if (options.idempotent)
-      this.identify = ({ isFresh }) =>
+      this.initProducer = ({ isFresh }) =>
         isFresh ? this.#cluster.producerIds.fresh() : this.#cluster.producerIds.shared();
   }
 
@@ -99,18 +99,18 @@ export class KafkaDestination implements Destination {
     return this.#templates.lineOverheadBytes(delivery);
   }
 
-  async send(target: SendTarget, batch: Batch, stamp: ProducerStamp = NO_PRODUCER): Promise<void> {
+  async send(target: SendTarget, batch: Batch, producer: ProducerStamp = NO_PRODUCER): Promise<void> {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
     const { topic, partition } = target;
     const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
-    if (this.#cluster.producerIds.isForeign(stamp))
+    if (this.#cluster.producerIds.isForeign(producer))
       throw new DeliveryError("CLUSTER_REPLACED", `${what}: the new cluster needs a new producer id`, {
         remedy: "new-producer",
         isTopicStale: true,
         mayBeWritten: false,
       });
     if (this.#timestamps.wouldRefuse(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
-    const result = await this.#cluster.produce(target, batch, stamp);
+    const result = await this.#cluster.produce(target, batch, producer);
     const { remedy } = outcomeOf(result.errorCode);
     if (remedy === "done") return;
     if (remedy === "too-large") this.#configs.delete(topic);

@@ -1,5 +1,5 @@
 import type { ShippedFile } from "../port.ts";
-import { sharesOf } from "../shares.ts";
+import { splitByPartition } from "../shares.ts";
 import type { StagedChanges } from "../transactional-port.ts";
 import type { AdmittedDelivery } from "./parcel.ts";
 import type { SessionContext } from "./parts.ts";
@@ -70,16 +70,16 @@ export class Backlog {
   ): Promise<void> {
     const { destination, budget, signal: ended } = this.#context;
     const topic = this.#topicOf(delivery.topic);
-    const shares = delivery.spans.count === 0 ? [] : sharesOf(delivery, destination);
+    const slices = delivery.spans.count === 0 ? [] : splitByPartition(delivery, destination);
     const chargedBytes =
-      shares.length === 0 ? EMPTY_DELIVERY_BYTES : shares.reduce((sum, share) => sum + share.chargedBytes, 0);
+      slices.length === 0 ? EMPTY_DELIVERY_BYTES : slices.reduce((sum, slice) => sum + slice.chargedBytes, 0);
     const isPaused = () => ended.aborted || !topic.acceptsLines || this.#unwanted.has(delivery.file);
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
       await topic.admit(chargedBytes, { signal, isPaused });
       if (!isPaused()) break;
-      budget.give(topic.account, chargedBytes);
+      budget.release(topic.account, chargedBytes);
     }
-    if (topic.append({ delivery, shares, chargedBytes }, this.#txnBatchBytes)) this.#onChange();
+    if (topic.append({ delivery, slices, chargedBytes }, this.#txnBatchBytes)) this.#onChange();
   }
 
   stage(changes: StagedChanges): void {

@@ -4,7 +4,7 @@ import { Wakeable } from "../../../base/async/wakeable.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { ShippedFile } from "../port.ts";
 import type { ProducerLost } from "../transaction-log.ts";
-import type { SessionLoss, SessionTrouble } from "../transactional-port.ts";
+import type { SessionFailure, SessionLoss } from "../transactional-port.ts";
 import { Backlog } from "./backlog.ts";
 import type { SessionContext, SinkContext } from "./parts.ts";
 import { Schedule } from "./schedule.ts";
@@ -47,8 +47,8 @@ export class Committer {
     this.backlog = new Backlog(this.#context, () => this.#pause.wake());
   }
 
-  get trouble(): SessionTrouble | undefined {
-    return this.#producers.trouble;
+  get failure(): SessionFailure | undefined {
+    return this.#producers.failure;
   }
 
   /** Starts once the previous session (`before`) has stopped. Rejects if this session is ended first. */
@@ -146,8 +146,8 @@ export class Committer {
   ): Promise<boolean> {
     const { deps, history, signal } = this.#context;
     signal.throwIfAborted();
-    const trouble = history.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
-    const resolution = await this.#producers.recover(trouble, { wasCommitRequested: isCommitRequested });
+    const failure = history.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
+    const resolution = await this.#producers.recover(failure, { wasCommitRequested: isCommitRequested });
     if (resolution.kind === "superseded" || resolution.kind === "in-doubt") this.#lose(resolution);
     // A TxnBatch can't be split, because only the input knows the positions inside it.
     else if (resolution.kind === "aborted" && history.keepsTimingOut && this.#mayHaveLargeBatches)
@@ -164,11 +164,11 @@ export class Committer {
     this.backlog.aborted();
     // If the positions write failed too, retriable errors are cluster-wide, so no topic is isolated for them.
     const blamed = failures.filter(({ error }) => positionsFailure === undefined || error.remedy !== "again");
-    const heldUp = new Set<object>();
+    const blocked = new Set<object>();
     for (const { txnBatch, piece, error } of blamed)
-      if (!heldUp.has(txnBatch.topic) && (await txnBatch.topic.failed(txnBatch, piece, error)) === "blocked")
-        heldUp.add(txnBatch.topic);
-    if (trialBeganAtMs !== undefined && heldUp.size > 0)
+      if (!blocked.has(txnBatch.topic) && (await txnBatch.topic.failed(txnBatch, piece, error)) === "blocked")
+        blocked.add(txnBatch.topic);
+    if (trialBeganAtMs !== undefined && blocked.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });
     if (positionsFailure !== undefined) await this.#producers.backOff(positionsFailure);
   }

@@ -19,7 +19,7 @@ export function openTransactions(
     transactionOptionsOf(transactions, identity),
     host.deps,
   );
-  const { budget, leave } = host.lodge({
+  const { budget, leave } = host.shareMemory({
     inFlightBytes: () => sink.inFlightBytes,
     limitSpares: (spareBytes) => destination.limitSpares(spareBytes),
   });

@@ -1,9 +1,9 @@
 import type { BatchLedger } from "../batch-ledger.ts";
 import type { Batch, DeliveryError } from "../destination.ts";
-import type { Mended } from "../mend.ts";
+import type { FixedBatch } from "../mend.ts";
 import { partitionOf } from "../partition-for.ts";
 import type { Delivery, ShippedFile } from "../port.ts";
-import type { Share } from "../topic-queues.ts";
+import type { PartitionSlice } from "../topic-queues.ts";
 import type { PositionedFile } from "../transactional-port.ts";
 
 /** The minimum buffer size of a record batch. */
@@ -28,7 +28,7 @@ export interface PartitionBatch {
 /** A delivery that is split by partition and has acquired its memory. */
 export interface AdmittedDelivery {
   readonly delivery: Delivery & { readonly file: PositionedFile };
-  readonly shares: readonly Share[];
+  readonly slices: readonly PartitionSlice[];
   readonly chargedBytes: number;
 }
 
@@ -41,7 +41,7 @@ interface FileRange {
   readonly emptyRanges: { readonly from: number; readonly to: number }[];
 }
 
-interface SetAside {
+interface DeadLettered {
   readonly lines: BatchLedger;
   readonly error: DeliveryError;
 }
@@ -60,7 +60,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     { readonly batch: Batch; readonly compression: Delivery["compression"] }
   >();
   #pieces: PartitionBatch[] = [];
-  #setAside: SetAside[] = [];
+  #deadLettered: DeadLettered[] = [];
   #bytes = 0;
   #chargedBytes = 0;
   #heldBytes = 0;
@@ -104,7 +104,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     return this.#ranges.keys().some(matches);
   }
 
-  append({ delivery: { file, spans }, shares, chargedBytes }: AdmittedDelivery): void {
+  append({ delivery: { file, spans }, slices, chargedBytes }: AdmittedDelivery): void {
     const { from, to } = spans;
     const range = this.#ranges.get(file) ?? { to, bytes: 0, chargedBytes: 0, emptyRanges: [] };
     this.#ranges.set(file, range);
@@ -115,7 +115,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     this.#chargedBytes += chargedBytes;
     this.#heldBytes += chargedBytes;
     if (spans.count === 0) range.emptyRanges.push({ from, to });
-    for (const share of shares) this.#encode(share);
+    for (const slice of slices) this.#encode(slice);
   }
 
   /** Stops accepting deliveries and compresses the open record batches. Idempotent. */
@@ -125,9 +125,9 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   }
 
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
-  replace(piece: PartitionBatch, { parts, setAside }: Mended, error: DeliveryError): void {
+  replace(piece: PartitionBatch, { parts, deadLettered }: FixedBatch, error: DeliveryError): void {
     this.#replace(piece, parts);
-    if (setAside !== undefined) this.#setAside.push({ lines: setAside, error });
+    if (deadLettered !== undefined) this.#deadLettered.push({ lines: deadLettered, error });
   }
 
   /** Removes the lines of the matching files. */
@@ -141,7 +141,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
       if (wanted.length === piece.batch.ledger.lines) continue;
       this.#replace(piece, wanted.length === 0 ? [] : [await piece.batch.select(wanted)]);
     }
-    this.#setAside = this.#setAside.map(({ lines, error }) => ({
+    this.#deadLettered = this.#deadLettered.map(({ lines, error }) => ({
       lines: lines.select(wantedOf(lines)),
       error,
     }));
@@ -156,7 +156,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
 
   /** Called after the commit. */
   acknowledge(): void {
-    for (const { lines, error } of this.#setAside) lines.rejected(error);
+    for (const { lines, error } of this.#deadLettered) lines.rejected(error);
     for (const { batch } of this.#pieces) batch.ledger.acked();
     for (const [file, { emptyRanges }] of this.#ranges)
       for (const { from, to } of emptyRanges) file.acked(from, to, 0);
@@ -168,7 +168,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     this.#releaseBytes(this.#heldBytes);
   }
 
-  #encode({ delivery, hash, lineOverheadBytes }: Share): void {
+  #encode({ delivery, hash, lineOverheadBytes }: PartitionSlice): void {
     const { compression, spans } = delivery;
     const partition = partitionOf(hash, this.topic.partitions);
     if (this.#open.get(partition)?.compression !== compression) this.#closeBatch(partition);

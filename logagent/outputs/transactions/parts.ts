@@ -1,8 +1,8 @@
-import type { FairBytes } from "../fair-bytes.ts";
+import type { MemoryBudget } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
 import type { TransactionalDestination } from "../transaction-log.ts";
 import type { TransactionCounts } from "../transactional-port.ts";
-import type { TroubleLog } from "../trouble-log.ts";
+import type { FailureLog } from "../trouble-log.ts";
 import type { FailureHistory } from "./setbacks.ts";
 
 export interface TransactionLimits {
@@ -20,9 +20,9 @@ export interface SinkContext {
   readonly destination: TransactionalDestination;
   readonly limits: TransactionLimits;
   /** Shared with the agent's other sinks. */
-  readonly budget: FairBytes;
+  readonly budget: MemoryBudget;
   readonly deps: QueueDeps;
-  readonly troubleLog: TroubleLog;
+  readonly failureLog: FailureLog;
   readonly history: FailureHistory;
   /** This sink's runs that may have written the latest mark. Empty before the first session and after being superseded. */
   readonly ownRuns: Set<string>;

@@ -5,7 +5,7 @@ import { retryAtMs } from "../send-window.ts";
 import { sinkProblem } from "../sink-problem.ts";
 import type { Producer } from "../transaction-log.ts";
 import { ProducerLost } from "../transaction-log.ts";
-import type { Position, PositionWrite, SessionLoss, SessionTrouble } from "../transactional-port.ts";
+import type { Position, PositionWrite, SessionFailure, SessionLoss } from "../transactional-port.ts";
 import { keyPrefixOf } from "../transactional-port.ts";
 import type { SessionContext } from "./parts.ts";
 import type { Resolution } from "./run-mark.ts";
@@ -33,7 +33,7 @@ export class SessionProducers {
   #attempts = 0;
   #lastCommitted = 0;
   #failureCount = 0;
-  #trouble: SessionTrouble | undefined;
+  #failure: SessionFailure | undefined;
 
   constructor(context: SessionContext) {
     this.#context = context;
@@ -41,8 +41,8 @@ export class SessionProducers {
     this.#markKey = markKeyOf(context.identity);
   }
 
-  get trouble(): SessionTrouble | undefined {
-    return this.#trouble;
+  get failure(): SessionFailure | undefined {
+    return this.#failure;
   }
 
   get producer(): Producer {
@@ -82,11 +82,11 @@ export class SessionProducers {
   /** Records that the transaction with the latest mark is committed. */
   committed(): void {
     const { clock, logger } = this.#context.deps;
-    if (this.#trouble !== undefined)
-      logger.info({ heldUpMs: clock.wallMs() - this.#trouble.sinceMs }, "Transactions go on");
+    if (this.#failure !== undefined)
+      logger.info({ heldUpMs: clock.wallMs() - this.#failure.sinceMs }, "Transactions go on");
     this.#lastCommitted = this.#attempts;
     this.#failureCount = 0;
-    this.#trouble = undefined;
+    this.#failure = undefined;
     this.#loggedCodes.clear();
   }
 
@@ -171,7 +171,7 @@ export class SessionProducers {
     const { clock, logger, observer } = this.#context.deps;
     const { code, message: reason } = error;
     observer?.onError({ topic: NO_TOPIC, code });
-    this.#trouble = { problem: sinkProblem(error), sinceMs: this.#trouble?.sinceMs ?? clock.wallMs() };
+    this.#failure = { problem: sinkProblem(error), sinceMs: this.#failure?.sinceMs ?? clock.wallMs() };
     if (this.#loggedCodes.has(code)) return;
     this.#loggedCodes.add(code);
     if (error instanceof DeliveryError && error.remedy === "wait")

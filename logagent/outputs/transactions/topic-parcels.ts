@@ -3,7 +3,7 @@ import type { Problem, SinkProblemCode } from "../../../conf/diagnostics/problem
 import type { Batch, TopicInfo } from "../destination.ts";
 import { DeliveryError } from "../destination.ts";
 import type { ByteAccount } from "../fair-bytes.ts";
-import { mend } from "../mend.ts";
+import { fixRejectedBatch } from "../mend.ts";
 import { UNPREPARED_BYTES_MAX } from "../partition-queue.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
 import { retryAtMs } from "../send-window.ts";
@@ -24,7 +24,7 @@ export class TopicBacklog implements TxnBatchHost {
   readonly #context: SessionContext;
   readonly #onChange: () => void;
   readonly #metadata: TopicInfoCache;
-  #trouble: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
+  #failure: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
   #trialAtMs: number | undefined;
   #failureCount = 0;
   #unpreparedBytes = 0;
@@ -47,7 +47,7 @@ export class TopicBacklog implements TxnBatchHost {
   }
 
   get status(): TopicStatus {
-    if (this.#trouble !== undefined) return { kind: "waiting", ...this.#trouble };
+    if (this.#failure !== undefined) return { kind: "waiting", ...this.#failure };
     if (!this.#metadata.isLoaded) return { kind: "unknown" };
     return { kind: "ready", warnings: this.#metadata.info.warnings };
   }
@@ -67,14 +67,14 @@ export class TopicBacklog implements TxnBatchHost {
 
   get acceptsLines(): boolean {
     return (
-      !this.#metadata.isStale && this.#trouble === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX
+      !this.#metadata.isStale && this.#failure === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX
     );
   }
 
   /** Acquires memory for a delivery without waiting, or returns false. */
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
     if (this.#metadata.isExpired && !this.#metadata.isStale) void this.#metadata.refresh();
-    return this.#context.budget.tryTake(this.account, chargedBytes, isPaused);
+    return this.#context.budget.tryAcquire(this.account, chargedBytes, isPaused);
   }
 
   async admit(
@@ -84,7 +84,7 @@ export class TopicBacklog implements TxnBatchHost {
     this.#waitingDeliveries += 1;
     if (this.#metadata.isStale) void this.#metadata.refresh();
     try {
-      await this.#context.budget.take(this.account, chargedBytes, options);
+      await this.#context.budget.acquire(this.account, chargedBytes, options);
     } finally {
       this.#waitingDeliveries -= 1;
     }
@@ -114,7 +114,7 @@ export class TopicBacklog implements TxnBatchHost {
   }
 
   releaseBytes(bytes: number): void {
-    this.#context.budget.give(this.account, bytes);
+    this.#context.budget.release(this.account, bytes);
   }
 
   committed(txnBatch: TopicTxnBatch): void {
@@ -130,18 +130,18 @@ export class TopicBacklog implements TxnBatchHost {
     piece: PartitionBatch,
     error: DeliveryError,
   ): Promise<"fixed" | "blocked"> {
-    const { destination, deps, troubleLog } = this.#context;
-    if (!error.needsMending) {
+    const { destination, deps, failureLog } = this.#context;
+    if (!error.needsFix) {
       this.#block(error);
       return "blocked";
     }
     deps.observer?.onError({ topic: this.name, code: error.code });
     try {
-      const mended = await mend(piece.batch, error, { topic: this.name, destination, deps });
-      txnBatch.replace(piece, mended, error);
-      const { setAside } = mended;
-      if (setAside !== undefined)
-        troubleLog.refused(this.name, { error, lineBytes: setAside.bytes, lines: setAside.lines });
+      const fixed = await fixRejectedBatch(piece.batch, error, { topic: this.name, destination, deps });
+      txnBatch.replace(piece, fixed, error);
+      const { deadLettered } = fixed;
+      if (deadLettered !== undefined)
+        failureLog.rejected(this.name, { error, lineBytes: deadLettered.bytes, lines: deadLettered.lines });
     } catch (thrown) {
       if (!(thrown instanceof DeliveryError)) throw thrown;
       this.#block(thrown);
@@ -159,13 +159,13 @@ export class TopicBacklog implements TxnBatchHost {
       if (txnBatch.chargedBytes === 0) this.#remove(txnBatch);
     }
     // Without lines, no trial would ever clear the failure.
-    if (this.txnBatches.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#forgetTrouble();
+    if (this.txnBatches.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#clearFailure();
   }
 
   /** Call after the session has ended, with no batch in flight. */
   discard(): void {
     for (const txnBatch of [...this.txnBatches]) this.#remove(txnBatch);
-    this.#forgetTrouble();
+    this.#clearFailure();
   }
 
   get #isUnused(): boolean {
@@ -184,24 +184,24 @@ export class TopicBacklog implements TxnBatchHost {
   }
 
   #report(error: DeliveryError): void {
-    const { deps, troubleLog } = this.#context;
+    const { deps, failureLog } = this.#context;
     deps.observer?.onError({ topic: this.name, code: error.code });
-    troubleLog.failed(this.name, error);
-    this.#trouble = {
+    failureLog.failed(this.name, error);
+    this.#failure = {
       problem: sinkProblem(error, this.name),
-      sinceMs: this.#trouble?.sinceMs ?? deps.clock.wallMs(),
+      sinceMs: this.#failure?.sinceMs ?? deps.clock.wallMs(),
     };
   }
 
-  #forgetTrouble(): void {
-    this.#context.troubleLog.letGo(this.name);
+  #clearFailure(): void {
+    this.#context.failureLog.forget(this.name);
     this.#recovered();
     this.#context.budget.wake();
   }
 
   #recovered(): void {
-    this.#context.troubleLog.over(this.name);
-    this.#trouble = undefined;
+    this.#context.failureLog.recovered(this.name);
+    this.#failure = undefined;
     this.#trialAtMs = undefined;
     this.#failureCount = 0;
   }

@@ -4,7 +4,7 @@ import { rejectWhenAborted, untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
-import { FairBytes } from "../fair-bytes.ts";
+import { MemoryBudget } from "../fair-bytes.ts";
 import type { QueueDeps } from "../options.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../port.ts";
 import type { TransactionalDestination } from "../transaction-log.ts";
@@ -17,7 +17,7 @@ import type {
   TransactionalSink,
   TransactionCounts,
 } from "../transactional-port.ts";
-import { TroubleLog } from "../trouble-log.ts";
+import { FailureLog } from "../trouble-log.ts";
 import { Committer } from "./committer.ts";
 import type { SinkContext, TransactionLimits } from "./parts.ts";
 import { FailureHistory } from "./setbacks.ts";
@@ -32,7 +32,7 @@ export interface TransactionSinkOptions {
   readonly limits: TransactionLimits;
   readonly deps: QueueDeps;
   /** Shared with other sinks. If absent, the sink gets its own budget of the default size. */
-  readonly budget?: FairBytes;
+  readonly budget?: MemoryBudget;
   readonly onClose?: () => void;
 }
 
@@ -50,7 +50,7 @@ export class TransactionSink implements TransactionalSink {
   #closed: Promise<void> | undefined;
 
   constructor({
-    budget = new FairBytes(MAX_IN_FLIGHT_BYTES_DEFAULT),
+    budget = new MemoryBudget(MAX_IN_FLIGHT_BYTES_DEFAULT),
     onClose,
     ...given
   }: TransactionSinkOptions) {
@@ -59,7 +59,7 @@ export class TransactionSink implements TransactionalSink {
       ...given,
       budget,
       counts,
-      troubleLog: new TroubleLog(given.deps),
+      failureLog: new FailureLog(given.deps),
       history: new FailureHistory(given.limits.timeoutMs),
       ownRuns: new Set(),
     };
@@ -70,7 +70,7 @@ export class TransactionSink implements TransactionalSink {
 
   get state(): SessionState {
     const kind = this.#phase;
-    return kind === "closed" ? { kind, loss: this.#loss } : { kind, trouble: this.#committer?.trouble };
+    return kind === "closed" ? { kind, loss: this.#loss } : { kind, failure: this.#committer?.failure };
   }
 
   get counts(): TransactionCounts {
@@ -134,8 +134,8 @@ export class TransactionSink implements TransactionalSink {
 
   topic(name: string): TopicStatus {
     if (this.#phase === "closed") return { kind: "unknown" };
-    const trouble = this.#committer?.trouble;
-    if (trouble !== undefined) return { kind: "waiting", ...trouble };
+    const failure = this.#committer?.failure;
+    if (failure !== undefined) return { kind: "waiting", ...failure };
     return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
   }
 

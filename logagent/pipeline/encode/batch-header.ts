@@ -1,5 +1,5 @@
 import { checksum } from "./checksum.ts";
-import type { ProducerStamp } from "./producer-stamp.ts";
+import type { ProducerState } from "./producer-stamp.ts";
 
 export const BATCH_HEADER_BYTES = 61;
 /** The CRC covers everything from the attributes on. */
@@ -15,7 +15,7 @@ export type Compression = keyof typeof COMPRESSION_CODES;
 export const TRANSACTIONAL_BIT = 0x10;
 
 /** For a producer without idempotence. */
-export const NO_PRODUCER: ProducerStamp = { producerId: -1n, epoch: -1, baseSequence: -1 };
+export const NO_PRODUCER: ProducerState = { producerId: -1n, epoch: -1, baseSequence: -1 };
 
 /**
  * Builds the header of a record batch (message format v2, KIP-98) for encoded and compressed records. It is built at
@@ -27,22 +27,22 @@ export function sealBatchHeader(batch: {
   readonly compression: Compression;
   readonly baseTimestampMs: number;
   readonly maxTimestampMs: number;
-  readonly stamp: ProducerStamp;
+  readonly producer: ProducerState;
 }): Buffer {
-  const { records, count, stamp } = batch;
+  const { records, count, producer } = batch;
   const header = Buffer.allocUnsafe(BATCH_HEADER_BYTES);
   header.writeBigInt64BE(0n, 0); // base offset: assigned by the broker
   header.writeInt32BE(BATCH_HEADER_BYTES - UNCOUNTED_BYTES + records.length, 8);
   header.writeInt32BE(-1, 12); // partition leader epoch: assigned by the broker
   header.writeInt8(2, 16); // magic
-  const kind = stamp.transaction === undefined ? 0 : TRANSACTIONAL_BIT;
+  const kind = producer.transaction === undefined ? 0 : TRANSACTIONAL_BIT;
   header.writeInt16BE(COMPRESSION_CODES[batch.compression] | kind, CHECKED_FROM);
   header.writeInt32BE(count - 1, 23); // last offset delta
   header.writeBigInt64BE(BigInt(batch.baseTimestampMs), 27);
   header.writeBigInt64BE(BigInt(batch.maxTimestampMs), 35);
-  header.writeBigInt64BE(stamp.producerId, 43);
-  header.writeInt16BE(stamp.epoch, 51);
-  header.writeInt32BE(stamp.baseSequence, 53);
+  header.writeBigInt64BE(producer.producerId, 43);
+  header.writeInt16BE(producer.epoch, 51);
+  header.writeInt32BE(producer.baseSequence, 53);
   header.writeInt32BE(count, 57);
   header.writeUInt32BE(checksum(records, checksum(header.subarray(CHECKED_FROM), 0)), 17);
   return header;

@@ -1,5 +1,5 @@
 /** A broker rejects batches whose epoch is lower than the last one it saw for the producer id (KIP-98, KIP-360). */
-export interface ProducerIdentity {
+export interface ProducerIdAndEpoch {
   readonly producerId: bigint;
   readonly epoch: number;
   /** Identifies the cluster that issued the id. */
@@ -7,13 +7,13 @@ export interface ProducerIdentity {
 }
 
 /** The producer fields of a record batch header. `baseSequence` wraps to 0 after 31 bits. */
-export interface ProducerStamp extends ProducerIdentity {
+export interface ProducerState extends ProducerIdAndEpoch {
   readonly baseSequence: number;
   /** Present if the batch is transactional. */
-  readonly transaction?: TransactionMark;
+  readonly transaction?: TransactionInfo;
 }
 
-export interface TransactionMark {
+export interface TransactionInfo {
   /** The transactional id. */
   readonly id: string;
   /** Transaction version 2 (KIP-890): Produce adds the partition implicitly, and each transaction bumps the epoch. */

@@ -103,7 +103,7 @@ export class Sessions {
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     const { sink } = this.#deps;
     const ended = this.#current?.ended;
-    if (ended !== undefined && sink.state.kind === "open" && sink.state.trouble === undefined) {
+    if (ended !== undefined && sink.state.kind === "open" && sink.state.failure === undefined) {
       const signal = AbortSignal.any([options.signal, ended]);
       // A failure is harmless: these changes carry no lines, and the checkpoints have them too.
       await sink.flush({ signal }).catch(() => undefined);
@@ -116,7 +116,7 @@ export class Sessions {
   #whyWaiting(): Problem | undefined {
     if (this.#current !== undefined) return undefined;
     const { state } = this.#deps.sink;
-    return this.#blocker ?? (state.kind === "closed" ? undefined : state.trouble?.problem);
+    return this.#blocker ?? (state.kind === "closed" ? undefined : state.failure?.problem);
   }
 
   async #run(signal: AbortSignal): Promise<void> {

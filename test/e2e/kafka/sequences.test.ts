@@ -64,7 +64,7 @@ describe("Kafka sink, numbered batches at a real broker", () => {
     const info = await destination.describe(topic);
     const file = new RecordedFile("stamps");
     // A broker that has just started gives no ids yet.
-    const newId = () => eventually(async () => await destination.identify?.({ isFresh: true }));
+    const newId = () => eventually(async () => await destination.initProducer?.({ isFresh: true }));
     const ids = [await newId(), await newId()];
     const next = new Map<number, ProducerStamp>();
     const sent: Attempt[] = [];

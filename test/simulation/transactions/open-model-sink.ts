@@ -1,6 +1,6 @@
 import { pino } from "pino";
 import { seededRandom } from "../../../base/random.ts";
-import { FairBytes } from "../../../logagent/outputs/fair-bytes.ts";
+import { MemoryBudget } from "../../../logagent/outputs/fair-bytes.ts";
 import type { KafkaOptions } from "../../../logagent/outputs/kafka/topic-facts.ts";
 import { KafkaTransactionalDestination } from "../../../logagent/outputs/kafka/transactions/kafka-transaction-log.ts";
 import type { TransactionalSink } from "../../../logagent/outputs/transactional-port.ts";
@@ -43,6 +43,6 @@ export function openModelSink(
       timeoutMs: options.timeoutMs,
     },
     deps,
-    budget: new FairBytes(dice.pick([64 * 1024, 64 * 1024 * 1024])),
+    budget: new MemoryBudget(dice.pick([64 * 1024, 64 * 1024 * 1024])),
   });
 }

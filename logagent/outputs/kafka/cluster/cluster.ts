@@ -85,7 +85,7 @@ export class Cluster {
   }
 
   /** Sends a batch to the partition leader. After a failure, the next metadata request prefers other brokers. */
-  async produce(target: SendTarget, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
+  async produce(target: SendTarget, batch: KafkaBatch, producer: ProducerStamp): Promise<PartitionResult> {
     const leader = this.#leaders.of(target);
     if (leader?.address === undefined) {
       this.#doubt(leader);
@@ -97,7 +97,7 @@ export class Cluster {
     }
     const { broker, requests } = this.#node(leader.address);
     try {
-      const result = await requests.send({ ...target, topicId: leader.topicId }, batch, stamp);
+      const result = await requests.send({ ...target, topicId: leader.topicId }, batch, producer);
       const { remedy } = outcomeOf(result.errorCode);
       if (remedy === "again" || remedy === "wait") this.#doubt(leader, broker);
       if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.renew();

@@ -28,7 +28,7 @@ const CUT_OFF = "REQUEST_CUT_OFF";
 interface Waiting extends PromiseWithResolvers<PartitionResult> {
   readonly address: PartitionAddress;
   readonly batch: KafkaBatch;
-  readonly stamp: ProducerStamp;
+  readonly producer: ProducerStamp;
   readonly bytes: number;
 }
 
@@ -68,7 +68,11 @@ export class ProduceRequests {
   }
 
   /** Resolves with the partition's result. Rejects with DeliveryError if there is no response. */
-  async send(address: PartitionAddress, batch: KafkaBatch, stamp: ProducerStamp): Promise<PartitionResult> {
+  async send(
+    address: PartitionAddress,
+    batch: KafkaBatch,
+    producer: ProducerStamp,
+  ): Promise<PartitionResult> {
     const bytes = batch.recordsBytes + address.topic.length + AROUND_BATCH_BYTES;
     // A single line is still attempted, because the real limit may be up to twice our estimate.
     if (
@@ -79,7 +83,7 @@ export class ProduceRequests {
         remedy: SILENCES["batch too large for any request"],
         mayBeWritten: false,
       });
-    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp, bytes };
+    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp: producer, bytes };
     this.#waiting.push(waiting);
     void this.#sendWaiting();
     return await waiting.promise;
@@ -169,8 +173,8 @@ export class ProduceRequests {
     return {
       timeoutMs: this.#replicaWaitMs,
       // A transactional producer has its own connections, so all batches here belong to the same transaction.
-      transaction: batches[0]?.stamp.transaction,
-      batches: batches.map(({ address, batch, stamp }) => ({ ...address, parts: batch.seal(stamp) })),
+      transaction: batches[0]?.producer.transaction,
+      batches: batches.map(({ address, batch, producer }) => ({ ...address, parts: batch.seal(producer) })),
     };
   }
 

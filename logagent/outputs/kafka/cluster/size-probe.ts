@@ -22,7 +22,7 @@ export async function isCutForSize(broker: Broker, { batches, timeoutMs }: Produ
     compression: "none",
     baseTimestampMs: -1,
     maxTimestampMs: -1,
-    stamp: NO_PRODUCER,
+    producer: NO_PRODUCER,
   });
   const tiny = harmless.slice(0, 1).map((batch) => ({ ...batch, parts: [header, EMPTY_RECORD] }));
   let hasTinyPassed = false;

@@ -1,4 +1,4 @@
-import type { TransactionMark } from "../../../pipeline/encode/producer-stamp.ts";
+import type { TransactionInfo } from "../../../pipeline/encode/producer-stamp.ts";
 import type { Api } from "./api.ts";
 import type { WireReader } from "./wire.ts";
 import { NO_UUID } from "./wire.ts";
@@ -20,7 +20,7 @@ export interface PartitionAddress {
 export interface ProduceRequest {
   /** How long the broker waits for its replicas. */
   readonly timeoutMs: number;
-  readonly transaction?: TransactionMark | undefined;
+  readonly transaction?: TransactionInfo | undefined;
   /** At most one per partition. `parts` are the batch header and the records. */
   readonly batches: readonly (PartitionAddress & { readonly parts: readonly Buffer[] })[];
 }
@@ -73,7 +73,7 @@ export const PRODUCE: Api<ProduceRequest, ProduceResponse> = {
  */
 export function produceApiFor(
   batches: readonly PartitionAddress[],
-  transaction?: TransactionMark,
+  transaction?: TransactionInfo,
 ): typeof PRODUCE {
   const { min, max } = PRODUCE.versions;
   if (transaction?.isVersion2 === false)

@@ -95,9 +95,9 @@ export class KafkaBatch implements TimedBatch {
   }
 
   /** The header and records for a Produce request. The batch still owns the memory. */
-  seal(stamp: ProducerStamp): readonly [header: Buffer, records: Buffer] {
+  seal(producer: ProducerStamp): readonly [header: Buffer, records: Buffer] {
     const { bytes, ...rest } = this.#records();
-    return [sealBatchHeader({ records: bytes, ...rest, stamp }), bytes];
+    return [sealBatchHeader({ records: bytes, ...rest, producer }), bytes];
   }
 
   select(lines: readonly number[]): Promise<Batch> {

@@ -71,7 +71,7 @@ export class KafkaProducer implements Producer {
     const loss = positions.lossAfter(failure);
     if (loss !== undefined) throw this.#lose(loss);
     if (failure === undefined) return;
-    throw failure instanceof DeliveryError && failure.needsMending ? withRemedy(failure, "wait") : failure;
+    throw failure instanceof DeliveryError && failure.needsFix ? withRemedy(failure, "wait") : failure;
   }
 
   async commit({ signal }: Abortable): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Batch, SendTarget } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
-import { SENT_MAX, SEQUENCES } from "../../send-window.ts";
+import { IN_FLIGHT_MAX, SEQUENCE_MODULUS } from "../../send-window.ts";
 import { SKIPPED } from "../../transaction-log.ts";
 import { isPassing, Patience } from "./patience.ts";
 
@@ -59,16 +59,16 @@ export class PartitionLane {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    let trouble: { readonly error: DeliveryError; readonly patience: Patience } | undefined;
+    let failure: { readonly error: DeliveryError; readonly patience: Patience } | undefined;
     while (this.#waiting.length > 0 && !this.#isStopped) {
       try {
-        await this.#host.enter(trouble?.error);
+        await this.#host.enter(failure?.error);
         await this.#sendRound();
-        trouble = undefined;
+        failure = undefined;
       } catch (error) {
         if (isPassing(error)) {
-          trouble = { error, patience: trouble?.patience ?? new Patience(this.#host.deps, PATIENCE_MS) };
-          if (await trouble.patience.mayRetry()) continue;
+          failure = { error, patience: failure?.patience ?? new Patience(this.#host.deps, PATIENCE_MS) };
+          if (await failure.patience.mayRetry()) continue;
         }
         this.#isStopped = true;
         this.#waiting.shift()?.reject(error);
@@ -81,19 +81,19 @@ export class PartitionLane {
   /** Rejects with the error of the first batch that fails. */
   async #sendRound(): Promise<void> {
     // A broker with no state for the producer accepts any sequence, so a second batch could overtake a rejected first.
-    const round = this.#waiting.slice(0, this.#hasConfirmed ? SENT_MAX : 1);
+    const round = this.#waiting.slice(0, this.#hasConfirmed ? IN_FLIGHT_MAX : 1);
     let next = this.sequence;
     const results = await Promise.allSettled(
       round.map(({ batch, records }) => {
         const base = next;
-        next = (next + records) % SEQUENCES;
+        next = (next + records) % SEQUENCE_MODULUS;
         return this.#host.produce(batch, base);
       }),
     );
     const failed = results.find((result) => result.status === "rejected");
     const confirmed = failed === undefined ? results.length : results.indexOf(failed);
     for (const { resolve, records } of this.#waiting.splice(0, confirmed)) {
-      this.sequence = (this.sequence + records) % SEQUENCES;
+      this.sequence = (this.sequence + records) % SEQUENCE_MODULUS;
       this.#hasConfirmed = true;
       resolve();
     }

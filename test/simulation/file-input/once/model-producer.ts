@@ -55,10 +55,10 @@ export class ModelProducer implements TransactionalSink {
   }
 
   async open({ signal }: Abortable): Promise<Session> {
-    this.#end({ kind: "opening", trouble: undefined });
+    this.#end({ kind: "opening", failure: undefined });
     const positions = await this.#log.fence(this, { signal });
     this.#lost = Promise.withResolvers();
-    this.state = { kind: "open", trouble: undefined };
+    this.state = { kind: "open", failure: undefined };
     return { positions, lost: this.#lost.promise };
   }
 

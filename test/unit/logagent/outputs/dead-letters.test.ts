@@ -10,7 +10,7 @@ import { HeaderTemplates, newKafkaBatch } from "../../../../logagent/outputs/kaf
 import { RecordBuffers } from "../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../logagent/outputs/kafkajs/message-batch.ts";
 import { LineBatch } from "../../../../logagent/outputs/line-batch.ts";
-import { halvesOf } from "../../../../logagent/outputs/mend.ts";
+import { splitInHalf } from "../../../../logagent/outputs/mend.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 import { RecordedFile } from "./recorded-file.ts";
@@ -165,7 +165,7 @@ describe("Batch.lines()", () => {
         const found: string[] = [];
         const parts: Batch[] = [batch];
         for (let part = parts.shift(); part !== undefined; part = parts.shift()) {
-          if (part.ledger.lines > 1) parts.unshift(...(await halvesOf(part)));
+          if (part.ledger.lines > 1) parts.unshift(...(await splitInHalf(part)));
           else found.push(Buffer.concat(await part.lines()).toString());
         }
         assert.deepEqual(found, lines);

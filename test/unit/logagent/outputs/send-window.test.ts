@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
 import { DeliveryError, type DeliveryRemedy } from "../../../../logagent/outputs/destination.ts";
-import { SENT_MAX, SendWindow, type Step } from "../../../../logagent/outputs/send-window.ts";
+import { IN_FLIGHT_MAX, RetryWindow, type Step } from "../../../../logagent/outputs/send-window.ts";
 import { WindowWorld } from "./kafka/window-world.ts";
 
 const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
@@ -37,7 +37,7 @@ describe("SendWindow", () => {
   const fail = (remedy: DeliveryRemedy) => new DeliveryError("CODE", "failed", { remedy });
 
   function newWindow(batches: number, options = { isNumbered: true }) {
-    const window = new SendWindow<string>(options);
+    const window = new RetryWindow<string>(options);
     for (let i = 0; i < batches; i++) window.add(`b${i}`, 10);
     let nowMs = 0;
     const next = (partition = 0) => window.next({ nowMs, partition });
@@ -47,16 +47,16 @@ describe("SendWindow", () => {
       return step as Extract<Step<string>, { kind: "send" }>;
     };
     const answer = (attempt: number, error?: DeliveryError) =>
-      window.answered(attempt, error, { nowMs, random });
+      window.completed(attempt, error, { nowMs, random });
     const pass = () => {
       nowMs += 60_000;
     };
-    if (options.isNumbered) window.identified({ producerId: 4n, epoch: 0 });
+    if (options.isNumbered) window.setProducer({ producerId: 4n, epoch: 0 });
     return { window, next, send, answer, pass };
   }
 
   it("next() asks for an identity first", () => {
-    const window = new SendWindow<string>({ isNumbered: true });
+    const window = new RetryWindow<string>({ isIdempotent: true });
     window.add("a", 1);
     assert.deepEqual(window.next({ nowMs: 0, partition: 0 }), { kind: "init-producer", isFresh: false });
   });
@@ -64,12 +64,12 @@ describe("SendWindow", () => {
   it("next() sends the first alone, and up to five once it is taken", () => {
     const { next, send, answer } = newWindow(10);
     const first = send();
-    assert.deepEqual(first.stamp, { producerId: 4n, epoch: 0, baseSequence: 0 });
+    assert.deepEqual(first.producer, { producerId: 4n, epoch: 0, baseSequence: 0 });
     assert.equal(next().kind, "wait");
     assert.deepEqual(answer(first.attempt).settled, ["b0"]);
-    const sent = Array.from({ length: SENT_MAX }, () => send());
+    const sent = Array.from({ length: IN_FLIGHT_MAX }, () => send());
     assert.deepEqual(
-      sent.map(({ batch, stamp }) => [batch, stamp?.baseSequence]),
+      sent.map(({ batch, producer: stamp }) => [batch, stamp?.baseSequence]),
       [1, 2, 3, 4, 5].map((i) => [`b${i}`, i * 10]),
     );
     assert.equal(next().kind, "wait");
@@ -81,7 +81,7 @@ describe("SendWindow", () => {
     const { next, send, answer } = newWindow(3, { isNumbered: false });
     for (const batch of ["b0", "b1", "b2"]) {
       const sent = send();
-      assert.deepEqual([sent.batch, sent.stamp], [batch, undefined]);
+      assert.deepEqual([sent.batch, sent.producer], [batch, undefined]);
       assert.equal(next().kind, "wait");
       answer(sent.attempt);
     }
@@ -100,11 +100,11 @@ describe("SendWindow", () => {
     assert.ok(wait.kind === "wait" && wait.untilMs !== undefined, "after a back-off");
     pass();
     const again = send();
-    assert.deepEqual([again.batch, again.stamp], ["b2", b.stamp]);
+    assert.deepEqual([again.batch, again.producer], ["b2", b.producer]);
     assert.equal(next().kind, "wait", "alone until it is taken");
     answer(again.attempt);
     const after = send();
-    assert.deepEqual([after.batch, after.stamp], ["b3", c.stamp]);
+    assert.deepEqual([after.batch, after.producer], ["b3", c.producer]);
   });
 
   it("answered() begins a new epoch at 0 where the sequence cannot go on, and another producer where the id is fenced", () => {
@@ -113,21 +113,21 @@ describe("SendWindow", () => {
     answer(send().attempt, fail("next-epoch"));
     pass();
     const second = send();
-    assert.deepEqual([second.batch, second.stamp], ["b1", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
+    assert.deepEqual([second.batch, second.producer], ["b1", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
     answer(second.attempt, fail("new-producer"));
     pass();
     assert.deepEqual(next(), { kind: "init-producer", isFresh: true });
-    window.identified({ producerId: 9n, epoch: 0 });
-    assert.deepEqual(send().stamp, { producerId: 9n, epoch: 0, baseSequence: 0 });
+    window.setProducer({ producerId: 9n, epoch: 0 });
+    assert.deepEqual(send().producer, { producerId: 9n, epoch: 0, baseSequence: 0 });
   });
 
   it("takes another producer behind the last epoch", () => {
-    const window = new SendWindow<string>({ isNumbered: true });
+    const window = new RetryWindow<string>({ isIdempotent: true });
     window.add("a", 1);
-    window.identified({ producerId: 1n, epoch: 0x7fff });
+    window.setProducer({ producerId: 1n, epoch: 0x7fff });
     const step = window.next({ nowMs: 0, partition: 0 });
     assert.ok(step.kind === "send");
-    window.answered(step.attempt, fail("next-epoch"), { nowMs: 0, random });
+    window.completed(step.attempt, fail("next-epoch"), { nowMs: 0, random });
     assert.deepEqual(window.next({ nowMs: 60_000, partition: 0 }), { kind: "init-producer", isFresh: true });
   });
 
@@ -143,18 +143,18 @@ describe("SendWindow", () => {
       { batch: "right", lines: 6 },
     ]);
     const left = send();
-    assert.deepEqual([left.batch, left.stamp?.epoch, left.stamp?.baseSequence], ["left", 0, 10]);
+    assert.deepEqual([left.batch, left.producer?.epoch, left.producer?.baseSequence], ["left", 0, 10]);
     answer(left.attempt);
     const [right, again] = [send(), send()];
-    assert.deepEqual([right.batch, right.stamp?.baseSequence], ["right", 14]);
-    assert.deepEqual(again.stamp, behind.stamp);
+    assert.deepEqual([right.batch, right.producer?.baseSequence], ["right", 14]);
+    assert.deepEqual(again.producer, behind.producer);
     answer(right.attempt, fail("too-large"));
     answer(again.attempt, fail("next-epoch"));
     assert.equal(next().kind, "fix");
     window.replace("right", []);
     pass();
     const next1 = send();
-    assert.deepEqual([next1.batch, next1.stamp], ["b2", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
+    assert.deepEqual([next1.batch, next1.producer], ["b2", { producerId: 4n, epoch: 1, baseSequence: 0 }]);
   });
 
   it("next() takes another producer where the partition becomes another", () => {
@@ -164,15 +164,15 @@ describe("SendWindow", () => {
   });
 
   it("numbers begin again behind 2^31 - 1", () => {
-    const window = new SendWindow<string>({ isNumbered: true });
-    window.identified({ producerId: 1n, epoch: 0 });
+    const window = new RetryWindow<string>({ isIdempotent: true });
+    window.setProducer({ producerId: 1n, epoch: 0 });
     const sequences: number[] = [];
     for (let i = 0; i < 5; i++) {
       window.add("x", 2 ** 29 + 1);
       const step = window.next({ nowMs: 0, partition: 0 });
       assert.ok(step.kind === "send");
-      sequences.push(step.stamp?.baseSequence ?? -1);
-      window.answered(step.attempt, undefined, { nowMs: 0, random });
+      sequences.push(step.producer?.baseSequence ?? -1);
+      window.completed(step.attempt, undefined, { nowMs: 0, random });
     }
     assert.deepEqual(sequences, [0, 2 ** 29 + 1, 2 ** 30 + 2, 3 * 2 ** 29 + 3, 4]);
   });

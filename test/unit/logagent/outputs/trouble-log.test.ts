@@ -4,7 +4,7 @@ import { systemRandom } from "../../../../base/random.ts";
 import { BatchedSink } from "../../../../logagent/outputs/batched-sink.ts";
 import { DeliveryError, type Destination } from "../../../../logagent/outputs/destination.ts";
 import { LineBatch } from "../../../../logagent/outputs/line-batch.ts";
-import { TOPIC_LINES_MAX, TroubleLog } from "../../../../logagent/outputs/trouble-log.ts";
+import { FailureLog, TOPIC_LINES_MAX } from "../../../../logagent/outputs/trouble-log.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { recordedLog } from "../../../support/recorded-log.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
@@ -17,7 +17,7 @@ function newLog() {
   const { log, lines } = recordedLog();
   const clock = new ManualClock();
   const messages = () => lines.map((line) => `${line.level} ${line.msg}`);
-  return { clock, lines, messages, troubleLog: new TroubleLog({ logger: log, clock }) };
+  return { clock, lines, messages, troubleLog: new FailureLog({ logger: log, clock }) };
 }
 
 suite("TroubleLog", () => {
@@ -27,8 +27,8 @@ suite("TroubleLog", () => {
       troubleLog.failed("web", second === 100 ? MISSING : AWAY);
       clock.advance(1_000);
     }
-    troubleLog.over("web");
-    troubleLog.over("web");
+    troubleLog.recovered("web");
+    troubleLog.recovered("web");
     assert.deepEqual(messages(), [
       "warn Delivery to a topic is held up, trying again",
       "warn Delivery is still held up, trying again",
@@ -49,7 +49,7 @@ suite("TroubleLog", () => {
       remedy: "too-large",
     });
     for (let second = 0; second < 100; second += 1) {
-      troubleLog.refused("web", { error, lineBytes: 7 });
+      troubleLog.rejected("web", { error, lineBytes: 7 });
       clock.advance(1_000);
     }
     assert.deepEqual(

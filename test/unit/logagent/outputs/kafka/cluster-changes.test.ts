@@ -3,12 +3,12 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { systemRandom } from "../../../../../base/random.ts";
-import { FairBytes } from "../../../../../logagent/outputs/fair-bytes.ts";
+import { MemoryBudget } from "../../../../../logagent/outputs/fair-bytes.ts";
 import { CODES } from "../../../../../logagent/outputs/kafka/outcomes.ts";
 import { PRODUCE } from "../../../../../logagent/outputs/kafka/protocol/produce.ts";
 import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
 import { partitionFor } from "../../../../../logagent/outputs/partition-for.ts";
-import { SENT_MAX } from "../../../../../logagent/outputs/send-window.ts";
+import { IN_FLIGHT_MAX } from "../../../../../logagent/outputs/send-window.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
 import { TcpProxy } from "../../../../support/tcp-proxy.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
@@ -189,14 +189,14 @@ test("lines are let go while a slow broker keeps answering", async () => {
   };
   await fixture.deliver(200);
   await fixture.flush();
-  assert.ok(fixture.cluster.calls.length <= 1 + SENT_MAX);
+  assert.ok(fixture.cluster.calls.length <= 1 + IN_FLIGHT_MAX);
 });
 
 test("a topic whose stuck partitions hold more than its share still takes a delivery for another one", () => {
-  const bytes = new FairBytes(1_000);
+  const bytes = new MemoryBudget(1_000);
   const account = bytes.newAccount(() => 800);
   assert.deepEqual(
-    [800, 10, 10].map((size) => bytes.tryTake(account, size, () => false)),
+    [800, 10, 10].map((size) => bytes.tryAcquire(account, size, () => false)),
     [true, true, false],
   );
 });

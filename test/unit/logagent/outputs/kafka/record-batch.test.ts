@@ -11,7 +11,7 @@ import {
   RecordBatchEncoder,
 } from "../../../../../logagent/outputs/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
-import { halvesOf } from "../../../../../logagent/outputs/mend.ts";
+import { splitInHalf } from "../../../../../logagent/outputs/mend.ts";
 import type { Delivery } from "../../../../../logagent/outputs/port.ts";
 import { NO_PRODUCER, sealBatchHeader } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
@@ -50,7 +50,7 @@ function sealed(encoder: RecordBatchEncoder): Buffer {
     baseTimestampMs,
     maxTimestampMs,
     compression: "none",
-    stamp,
+    producer: stamp,
   });
   return Buffer.concat([header, records]);
 }
@@ -285,7 +285,7 @@ describe("sealBatchHeader()", () => {
       baseTimestampMs,
       maxTimestampMs,
       compression: "none",
-      stamp,
+      producer: stamp,
     });
     const batch = await decodeBatch(new Decoder(Buffer.concat([header, records])));
     assert.deepEqual(
@@ -319,7 +319,7 @@ describe("writeRecords()", () => {
               maxTimestampMs,
               compression: "none",
             } as const;
-            const header = sealBatchHeader({ records, ...facts, stamp: NO_PRODUCER });
+            const header = sealBatchHeader({ records, ...facts, producer: NO_PRODUCER });
             return decodeBatch(new Decoder(Buffer.concat([header, records])));
           }),
         );
@@ -349,7 +349,7 @@ describe("KafkaBatch", () => {
       const lines = Array.from({ length: 7 }, (_, i) => `line ${i} ${"z".repeat(100)}`);
       batch.append(file.next("t", lines), { first: 0, lineOverheadBytes: 0 });
       await batch.prepare();
-      const [left, right] = await halvesOf(batch);
+      const [left, right] = await splitInHalf(batch);
       assert.deepEqual([left.ledger.lines, right.ledger.lines], [3, 4]);
       right.ledger.acked();
       left.ledger.acked();

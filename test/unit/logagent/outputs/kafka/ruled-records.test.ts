@@ -9,8 +9,8 @@ import {
 } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-batch.ts";
-import { keptBytesPerLine } from "../../../../../logagent/outputs/line-overhead.ts";
-import { halvesOf } from "../../../../../logagent/outputs/mend.ts";
+import { bookkeepingBytesPerLine } from "../../../../../logagent/outputs/line-overhead.ts";
+import { splitInHalf } from "../../../../../logagent/outputs/mend.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../recorded-file.ts";
@@ -113,7 +113,7 @@ suite("records that rules have made", () => {
           await batch.prepare();
           assert.equal(batch.ledger.chargedBytes, batch.ledger.bytes + 7 * batch.ledger.lines);
           if (batch.ledger.lines > 1) {
-            for (const part of await halvesOf(batch)) {
+            for (const part of await splitInHalf(batch)) {
               found.push(...(await decode(part as KafkaBatch)));
               part.ledger.acked();
             }
@@ -161,7 +161,8 @@ suite("records that rules have made", () => {
       headers: true,
     };
     const batch = newKafkaBatch(shared, { recordsBytesMax: 1024 * 1024, buffers: new RecordBuffers() });
-    const lineOverheadBytes = shared.templates.lineOverheadBytes(delivery) + keptBytesPerLine(delivery.spans);
+    const lineOverheadBytes =
+      shared.templates.lineOverheadBytes(delivery) + bookkeepingBytesPerLine(delivery.spans);
     batch.append(delivery, { first: 0, lineOverheadBytes });
     await batch.prepare();
     assert.ok(batch.ledger.chargedBytes >= batch.recordsBytes);

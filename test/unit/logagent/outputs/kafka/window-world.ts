@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Random } from "../../../../../base/random.ts";
 import type { DeliveryError, ProducerStamp } from "../../../../../logagent/outputs/destination.ts";
 import { connectionError, protocolError } from "../../../../../logagent/outputs/kafka/kafka-errors.ts";
-import { SENT_MAX, SendWindow, type Step } from "../../../../../logagent/outputs/send-window.ts";
+import { IN_FLIGHT_MAX, RetryWindow, type Step } from "../../../../../logagent/outputs/send-window.ts";
 import { NO_PRODUCER } from "../../../../../logagent/pipeline/encode/batch-header.ts";
 import { NONE, SequenceLog } from "./sequence-log.ts";
 
@@ -44,7 +44,7 @@ export interface Excuses {
  */
 export class WindowWorld {
   readonly excuses: Excuses = { mayRepeat: false, mayLoseSettled: false, mayReorder: false };
-  readonly window: SendWindow<Lines>;
+  readonly window: RetryWindow<Lines>;
   readonly #random: Random;
   readonly #isOld: boolean;
   #nowMs = 0;
@@ -74,7 +74,7 @@ export class WindowWorld {
     this.#random = random;
     this.#isOld = options.isOld;
     this.#log = new SequenceLog({ isOld: options.isOld });
-    this.window = new SendWindow({ isNumbered: options.isNumbered });
+    this.window = new RetryWindow({ isIdempotent: options.isNumbered });
     if (!options.isNumbered) this.excuses.mayRepeat = true;
   }
 
@@ -145,8 +145,8 @@ export class WindowWorld {
         this.#send(step);
         return true;
       case "init-producer":
-        if (this.#random.next() < 0.2) this.window.held(protocolError(7, "no id"), this.#now);
-        else this.window.identified({ producerId: this.#newId(step.isFresh), epoch: 0 });
+        if (this.#random.next() < 0.2) this.window.stepFailed(protocolError(7, "no id"), this.#now);
+        else this.window.setProducer({ producerId: this.#newId(step.isFresh), epoch: 0 });
         return true;
       case "fix":
         this.#cut(step.batch);
@@ -162,9 +162,14 @@ export class WindowWorld {
     return isFresh ? ++this.#nextProducer : 1n;
   }
 
-  #send({ batch, attempt, partition, stamp = NO_PRODUCER }: Extract<Step<Lines>, { kind: "send" }>): void {
+  #send({
+    batch,
+    attempt,
+    partition,
+    producer: stamp = NO_PRODUCER,
+  }: Extract<Step<Lines>, { kind: "send" }>): void {
     this.#wire.push({ attempt, node: this.#believedLeader, partition, stamp, lines: batch });
-    assert.ok(this.#wire.length <= SENT_MAX, `${this.#wire.length} batches are on their way`);
+    assert.ok(this.#wire.length <= IN_FLIGHT_MAX, `${this.#wire.length} batches are on their way`);
   }
 
   #cut(batch: Lines): void {
@@ -222,7 +227,7 @@ export class WindowWorld {
   }
 
   #tell(request: Request, error: DeliveryError | undefined): void {
-    const { settled } = this.window.answered(request.attempt, error, this.#now);
+    const { settled } = this.window.completed(request.attempt, error, this.#now);
     for (const line of settled.flat()) {
       assert.ok(!this.settled.has(line), `line ${line} is settled once`);
       this.settled.add(line);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { BatchedSink } from "../../../../../logagent/outputs/batched-sink.ts";
 import { DeadLetters } from "../../../../../logagent/outputs/dead-letters.ts";
-import { FairBytes } from "../../../../../logagent/outputs/fair-bytes.ts";
+import { MemoryBudget } from "../../../../../logagent/outputs/fair-bytes.ts";
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { sinkOptions } from "../sink-options.ts";
@@ -153,7 +153,7 @@ describe("TransactionSink", () => {
 
   it("holds no more than its memory while a commit hangs, and gives all back when it is closed", async () => {
     const fixture = new Fixture();
-    const budget = new FairBytes(10_000);
+    const budget = new MemoryBudget(10_000);
     const { sink } = await fixture.opened({ budget });
     const file = new PlacedFile("a");
     const commit = Promise.withResolvers<void>();
@@ -173,7 +173,7 @@ describe("TransactionSink", () => {
 describe("A TransactionSink with compression", () => {
   it("charges lines that wait for their commit with their compressed size", async () => {
     const fixture = new Fixture();
-    const budget = new FairBytes(64 * 1024 * 1024);
+    const budget = new MemoryBudget(64 * 1024 * 1024);
     const kafka = new KafkaDestination(sinkOptions({ compression: "gzip" }), fixture.deps);
     const log = { ...fixture.broker.connect(), newBatch: kafka.newBatch.bind(kafka) };
     const { sink } = await fixture.opened({ budget, destination: log });
@@ -203,7 +203,7 @@ describe("BatchedSink.shareMemory()", () => {
     };
     const host = new BatchedSink({ destination, deps: fixture.deps });
     host.limitInFlight(8_000);
-    const { budget, leave } = host.lodge({
+    const { budget, leave } = host.shareMemory({
       inFlightBytes: () => sink.inFlightBytes,
       limitSpares: limit("lodger"),
     });
