@@ -53,8 +53,8 @@ export class LmdbBackend implements Backend {
   }
 
   /**
-   * Opens the file, or makes it; its folder must exist and belong to this process alone (base/fs/folder-lock.ts). Throws
-   * CodedError: EFORMAT for a file that is not ours or of a newer version, EDAMAGED, ENOENT, EACCES, EOPEN.
+   * Opens or creates the file. Its folder must exist and be locked by this process. Throws CodedError: EFORMAT for a
+   * foreign or newer file, EDAMAGED, ENOENT, EACCES, EOPEN.
    */
   static async open(path: string, freeBytes: FreeBytes = diskFreeBytes): Promise<LmdbBackend> {
     return LmdbBackend.#open(path, await checkRecords(path), freeBytes);

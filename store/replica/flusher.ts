@@ -9,7 +9,7 @@ import type { Wal } from "../wal/wal.ts";
 export class Flusher {
   readonly #state: Pick<StateMachine, "flush" | "flushedIndex">;
   readonly #core: Pick<RaftCore, "compact" | "status">;
-  readonly #wal: Pick<Wal, "cut">;
+  readonly #wal: Pick<Wal, "purge">;
   readonly #limits: FlushLimits;
   readonly #onError: (error: unknown) => void;
   /** The time of the oldest unflushed change, if any. */
@@ -22,7 +22,7 @@ export class Flusher {
   constructor(options: {
     readonly state: Pick<StateMachine, "flush" | "flushedIndex">;
     readonly core: Pick<RaftCore, "compact" | "status">;
-    readonly wal: Pick<Wal, "cut">;
+    readonly wal: Pick<Wal, "purge">;
     readonly limits: FlushLimits;
     readonly onError: (error: unknown) => void;
   }) {

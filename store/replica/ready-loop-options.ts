@@ -15,7 +15,7 @@ export type ReplicaState = Pick<
 
 export interface ReadyLoopOptions<State extends ReplicaState> {
   readonly core: RaftCore;
-  readonly wal: Pick<Wal, "append" | "cut" | "reset" | "close">;
+  readonly wal: Pick<Wal, "append" | "purge" | "reset" | "close">;
   readonly state: State;
   readonly snapshots: SnapshotStore;
   readonly transport: PeerTransport;

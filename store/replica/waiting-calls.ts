@@ -14,7 +14,7 @@ export interface WaitingCallsOptions {
   readonly core: RaftCore;
   readonly clock: Clock;
   readonly limits: ReplicaLimits;
-  readonly leadership: Pick<Leadership, "timeoutSince">;
+  readonly leadership: Pick<Leadership, "timeoutError">;
   readonly nextContext: () => bigint;
   /** Whether this leader is local or currently connected. */
   readonly isReachable: (leader: bigint) => boolean;

@@ -77,16 +77,17 @@ export class LoginThrottle {
     const nowMs = this.#clock.monotonicMs();
     const counted = counters.map(({ key, free, wait }) => {
       const known = this.#counts.get(key);
-      if (known === undefined || nowMs - known.lastMs >= FORGET_AFTER_MS) return { key, tries: 0, dueMs: 0 };
+      if (known === undefined || nowMs - known.lastMs >= FORGET_AFTER_MS)
+        return { key, attempts: 0, dueMs: 0 };
       const { attempts, lastMs } = known;
-      return { key, tries: attempts, dueMs: attempts < free ? 0 : lastMs + doubledMs(attempts - free, wait) };
+      return { key, attempts, dueMs: attempts < free ? 0 : lastMs + doubledMs(attempts - free, wait) };
     });
     const seconds = Math.ceil((Math.max(...counted.map(({ dueMs }) => dueMs)) - nowMs) / 1_000);
     if (seconds > 0)
       throw new ApiError("busy", `There were too many wrong tries. Try again in ${seconds} s.`);
     if (this.#concurrent >= CONCURRENT_MAX)
       throw new ApiError("busy", "Too many people log in at once. Try again.");
-    for (const { key, tries: attempts } of counted)
+    for (const { key, attempts } of counted)
       remember(this.#counts, key, { attempts: attempts + 1, lastMs: nowMs });
   }
 

@@ -35,10 +35,10 @@ export const MUTATIONS = {
   appliedIndexTooEarly: { classes: ignoresEntryBoundaries, state: recordsIndexFirst },
 } as const satisfies Record<string, Mutation>;
 
-/** A core hides its node. Each leader shows it by `respond()`, when it acknowledges the entry that opens its term. */
+/** A core hides its node. Each leader shows it by `sendAfterPersist()`, when it acknowledges the entry that opens its term. */
 function countsReplicasOfAnyTerm(): Disposable {
-  const { sendAfterPersist: respond } = Raft.prototype;
-  return replaceMethod(Raft.prototype, "respond", function (this: Raft, message) {
+  const { sendAfterPersist } = Raft.prototype;
+  return replaceMethod(Raft.prototype, "sendAfterPersist", function (this: Raft, message) {
     this.tracker.committed = () => {
       const index = ProgressTracker.prototype.committed.call(this.tracker);
       if (index > this.log.committed && this.log.term(index) !== this.term) {
@@ -47,7 +47,7 @@ function countsReplicasOfAnyTerm(): Disposable {
       }
       return index;
     };
-    respond.call(this, message);
+    sendAfterPersist.call(this, message);
   });
 }
 

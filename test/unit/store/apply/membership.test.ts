@@ -131,7 +131,7 @@ test("StateMachine.apply() notes what a started member tells of itself, also und
   });
 });
 
-test("StateMachine.adoptLoneMember() names the member of a former release, and nobody in any other backend", () => {
+test("StateMachine.migrateSingleMember() names the member of a former release, and nobody in any other backend", () => {
   const former = new StateFixture();
   former.backend.put("meta", Buffer.from("formatVersion"), Buffer.from([0, 0, 0, 1]));
   const lone = { ...unstartedMember(10n, ["http://a:2380"]), name: "a" };

@@ -214,7 +214,7 @@ it("StateMachine refuses everything but alarms while a member is known to be cor
   fixture.put("a");
 });
 
-it("StateMachine.hasRoom() holds what a request may add against the quota and what is in use", async () => {
+it("StateMachine.fitsQuota() holds what a request may add against the quota and what is in use", async () => {
   const put = (valueBytes: number) => ({
     $case: "put" as const,
     value: PutRequest.create({ key: bytes("k"), value: Buffer.alloc(valueBytes) }),

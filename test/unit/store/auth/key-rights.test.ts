@@ -19,7 +19,7 @@ function has({ start, end, single }: KeyRange, key: string): boolean {
   return single ? key === start : key >= start && (end === undefined || key < end);
 }
 
-test("KeyRights.covers() is true if each key of the range has a permission", () => {
+test("RangePermissions.covers() is true if each key of the range has a permission", () => {
   const permissions = fc.array(
     fc.tuple(ranges, types).map(([range, permType]) => ({ ...range, permType })),
     { maxLength: 5 },

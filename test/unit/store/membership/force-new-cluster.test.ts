@@ -25,14 +25,14 @@ function texts(changes: readonly Uint8Array[]): string[] {
   });
 }
 
-test("changesToAlone() removes the others of the applied state", () => {
+test("forceNewClusterChanges() removes the others of the applied state", () => {
   assert.deepEqual(texts(forceNewClusterChanges(2n, { members: [a, b, c], unapplied: [] })), [
     "remove 1",
     "remove 3",
   ]);
 });
 
-test("changesToAlone() counts what is in the log and not applied, and passes over other entries", () => {
+test("forceNewClusterChanges() counts what is in the log and not applied, and passes over other entries", () => {
   const entries = entriesOf(
     { kind: "remove", id: 1n },
     { kind: "add", member: { ...d, isLearner: true }, learnersMax: 1 },
@@ -43,7 +43,7 @@ test("changesToAlone() counts what is in the log and not applied, and passes ove
   assert.deepEqual(texts(changes), ["remove 3", "remove 4"]);
 });
 
-test("changesToAlone() gives a learner the vote before the others lose theirs", () => {
+test("forceNewClusterChanges() gives a learner the vote before the others lose theirs", () => {
   const members = [a, b, { ...c, isLearner: true }];
   assert.deepEqual(texts(forceNewClusterChanges(3n, { members, unapplied: [] })), [
     "promote 3",
@@ -57,13 +57,13 @@ test("changesToAlone() gives a learner the vote before the others lose theirs", 
   ]);
 });
 
-test("changesToAlone() has nothing to do for a member that is alone", () => {
+test("forceNewClusterChanges() has nothing to do for a member that is alone", () => {
   assert.deepEqual(forceNewClusterChanges(1n, { members: [a], unapplied: [] }), []);
   const left = entriesOf({ kind: "remove", id: 2n });
   assert.deepEqual(forceNewClusterChanges(1n, { members: [a, b], unapplied: left }), []);
 });
 
-test("changesToAlone() refuses a member that was removed", () => {
+test("forceNewClusterChanges() refuses a member that was removed", () => {
   assert.throws(
     () => forceNewClusterChanges(1n, { members: [a, b], unapplied: entriesOf({ kind: "remove", id: 1n }) }),
     {

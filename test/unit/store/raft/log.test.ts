@@ -137,7 +137,7 @@ suite("RaftLog: on its way to the disk", () => {
 suite("RaftLog: a leader's entries", () => {
   const made = () => appliedLog([...entries(1, 2, 1), ...entries(3, 4, 3)], 1);
 
-  test("appendBehind() refuses what has no common entry, and changes nothing", () => {
+  test("maybeAppend() refuses what has no common entry, and changes nothing", () => {
     for (const prev of [
       { index: 4, term: 2 },
       { index: 5, term: 3 },
@@ -149,7 +149,7 @@ suite("RaftLog: a leader's entries", () => {
     }
   });
 
-  test("appendBehind() keeps what is there already, and what a late message does not know of", () => {
+  test("maybeAppend() keeps what is there already, and what a late message does not know of", () => {
     const log = made();
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, entries(3, 3, 3)), 3);
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, []), 2);
@@ -157,7 +157,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(log.takeUnwritten(), [], "nothing is written again");
   });
 
-  test("appendBehind() writes from the first entry on that differs", () => {
+  test("maybeAppend() writes from the first entry on that differs", () => {
     const log = made();
     const news = [entry(3, 3), entry(4, 4), entry(5, 4)];
     assert.equal(log.maybeAppend({ index: 2, term: 1 }, news), 5);
@@ -165,7 +165,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(indexes(log.takeUnwritten()), [4, 5]);
   });
 
-  test("lastPossibleMatch() passes over entries of terms that are too new", () => {
+  test("findConflictByTerm() passes over entries of terms that are too new", () => {
     const log = appliedLog([entry(1, 1), entry(2, 2), ...entries(3, 5, 5), entry(6, 6)], 0);
     assert.deepEqual(log.findConflictByTerm(6, 9), { index: 6, term: 6 });
     assert.deepEqual(log.findConflictByTerm(6, 5), { index: 5, term: 5 });
@@ -173,7 +173,7 @@ suite("RaftLog: a leader's entries", () => {
     assert.deepEqual(log.findConflictByTerm(1, 0), { index: 0, term: 0 });
   });
 
-  test("lastPossibleMatch() ends where the log is forgotten", () => {
+  test("findConflictByTerm() ends where the log is forgotten", () => {
     const log = new RaftLog({
       ...START,
       entries: entries(4, 5, 7),

@@ -93,7 +93,7 @@ suite("ProgressTracker", () => {
     assert.deepEqual(tracker.tallyVotes(), { granted: 0, rejected: 0, result: "pending" });
   });
 
-  test("tally() counts no answers of learners and strangers", () => {
+  test("tallyVotes() counts no answers of learners and strangers", () => {
     const tracker = trackerOf({ voters: [1n], learners: [2n] });
     tracker.recordVote(2n, true);
     tracker.recordVote(7n, true);

@@ -53,7 +53,7 @@ class Fixture {
 }
 
 suite("ApplyQueue", () => {
-  test("applySome() goes through the rounds in order, and reports each entry once", () => {
+  test("applySlice() goes through the rounds in order, and reports each entry once", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 0 });
     fixture.queue.add(entries(1, 3));
     fixture.queue.add(entries(4, 4));
@@ -118,7 +118,7 @@ suite("ApplyQueue", () => {
     assert.deepEqual(fixture.drain(), [6]);
   });
 
-  test("applySome() returns the bytes of the entries that it has applied", () => {
+  test("applySlice() returns the bytes of the entries that it has applied", () => {
     const fixture = new Fixture({ applyMs: 10, entryMs: 5 });
     const round = entries(1, 3);
     fixture.queue.add(round);

@@ -6,9 +6,9 @@ import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";
 
 const { signal } = new AbortController();
-const pace = { clock: new ManualClock(), onRested: () => undefined };
+const pace = { clock: new ManualClock(), onWake: () => undefined };
 
-suite("CompactionSteps", () => {
+suite("CompactionScheduler", () => {
   test("holding() lets no step be done, keeps who waits waiting, and is followed by one", async () => {
     let left = 2;
     const steps = new CompactionScheduler(() => {

@@ -81,7 +81,7 @@ function view({ match, isLearner = false, isActive = true }: Follower): Progress
   return { match, isLearner, recentActive: isActive } as ProgressView;
 }
 
-suite("Leadership.timeoutSince()", () => {
+suite("Leadership.timeoutError()", () => {
   test("puts down to the failed leader what came up to two election timeouts before the next one", async () => {
     const fixture = new Fixture();
     fixture.learns(2n);
@@ -273,7 +273,7 @@ suite("Leadership.on()", () => {
   });
 });
 
-test("timeoutSince() puts what waited down to a connection that was lost meanwhile: a follower's to its leader", async () => {
+test("timeoutError() puts what waited down to a connection that was lost meanwhile: a follower's to its leader", async () => {
   const fixture = new Fixture();
   fixture.learns(2n);
   await fixture.after(60_000);
@@ -291,7 +291,7 @@ test("timeoutSince() puts what waited down to a connection that was lost meanwhi
   assert.equal(fixture.leadership.timeoutError(before + 1).code, "Timeout");
 });
 
-test("timeoutSince() puts what waited down to lost connections where a leader has no quorum of them", async () => {
+test("timeoutError() puts what waited down to lost connections where a leader has no quorum of them", async () => {
   const fixture = new Fixture();
   fixture.learns(1n);
   await fixture.after(60_000);

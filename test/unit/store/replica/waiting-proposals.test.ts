@@ -67,7 +67,7 @@ suite("WaitingProposals", () => {
     });
   }
 
-  test("sendAgain() stops at the first that is not taken, and goes on from there", () => {
+  test("sendUnsent() stops at the first that is not taken, and goes on from there", () => {
     const fixture = new Fixture();
     fixture.outcome = "noLeader";
     for (const id of [1n, 2n, 3n]) void fixture.add(id);

@@ -74,7 +74,7 @@ suite("WaitingReads", () => {
     assert.deepEqual(fixture.asked, []);
   });
 
-  test("askAgain() asks for what has waited since before the time it is given, and for nothing younger", () => {
+  test("retry() asks for what has waited since before the time it is given, and for nothing younger", () => {
     const fixture = new Fixture();
     void fixture.add("reader");
     fixture.ask(100);
@@ -89,7 +89,7 @@ suite("WaitingReads", () => {
     assert.deepEqual(fixture.asked, [1n, 2n], "it is as young as its last question");
   });
 
-  test("askAgain() takes in who has gathered meanwhile, and a late answer to the old question is none", async () => {
+  test("retry() takes in who has gathered meanwhile, and a late answer to the old question is none", async () => {
     const fixture = new Fixture();
     const first = fixture.add("first");
     fixture.ask();
@@ -106,7 +106,7 @@ suite("WaitingReads", () => {
     assert.deepEqual([fixture.asked, fixture.reads.size], [[1n, 2n], 0]);
   });
 
-  test("askAgain() leaves those alone whose index is known", async () => {
+  test("retry() leaves those alone whose index is known", async () => {
     const fixture = new Fixture();
     const reader = fixture.add("reader");
     fixture.ask();

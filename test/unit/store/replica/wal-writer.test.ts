@@ -45,7 +45,7 @@ class Fixture {
   readonly persisted: (readonly Write[])[] = [];
   readonly errors: unknown[] = [];
   readonly writer: WalWriter;
-  mayInstall = true;
+  canInstall = true;
   #pending: PromiseWithResolvers<void> | undefined;
 
   constructor(batchBytes = 1000) {
@@ -57,7 +57,7 @@ class Fixture {
         },
       },
       batchBytes,
-      canInstall: () => this.mayInstall,
+      canInstall: () => this.canInstall,
       install: (snapshot, hardState) => {
         this.installed.push({ snapshot, hardState });
         return this.#begin(`install ${snapshot.index}`);
@@ -194,10 +194,10 @@ suite("WalWriter", () => {
     const hardState = { term: 3, vote: 0n, commit: 9 };
     const snapshot = round([], { snapshot: at(9), hardState });
     const idleBehind = idle();
-    fixture.mayInstall = false;
+    fixture.canInstall = false;
     assert.deepEqual(fixture.add(snapshot, idleBehind), []);
     assert.deepEqual([fixture.begun, fixture.writer.isIdle], [[], false]);
-    fixture.mayInstall = true;
+    fixture.canInstall = true;
     fixture.start();
     assert.deepEqual(fixture.installed, [{ snapshot: at(9), hardState }]);
     assert.deepEqual(fixture.persisted, []);

@@ -38,7 +38,7 @@ async function fixture() {
 }
 
 suite("SnapshotFolder", () => {
-  test("make() copies what is committed and tells what it is; remove() takes it away", async () => {
+  test("create() copies what is committed and tells what it is; remove() takes it away", async () => {
     const { disk, backend, snapshots } = await fixture();
     const made = await snapshots.create({ signal });
     assert.deepEqual(made.meta, { index: 5, term: 1, confState: CONF });
@@ -51,7 +51,7 @@ suite("SnapshotFolder", () => {
     assert.deepEqual(await disk.list(SNAP), []);
   });
 
-  test("make() waits while there are two copies", async () => {
+  test("create() waits while there are two copies", async () => {
     const { snapshots } = await fixture();
     const [first] = [await snapshots.create({ signal }), await snapshots.create({ signal })];
     const third = snapshots.create({ signal });
@@ -67,7 +67,7 @@ suite("SnapshotFolder", () => {
     assert.equal((await third).meta.index, 5);
   });
 
-  test("make() that fails leaves nothing and no place taken", async () => {
+  test("create() that fails leaves nothing and no place taken", async () => {
     for (const operation of ["open", "write", "read"] as const) {
       const { disk, snapshots } = await fixture();
       for (let i = 0; i < 4; i += 1) {
@@ -149,7 +149,7 @@ suite("SnapshotFolder", () => {
     assert.equal((await disk.list(SNAP)).length, 2);
   });
 
-  test("forget() makes room for another one, and leaves one that is being received again", async () => {
+  test("discard() makes room for another one, and leaves one that is being received again", async () => {
     const { disk, snapshots, sent } = await fixture();
     await snapshots.receive(sent.meta, inChunks(sent.content));
     await snapshots.discard(SENT);

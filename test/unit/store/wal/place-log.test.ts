@@ -30,7 +30,7 @@ function fixture() {
   return { root, path, place, segment: join(path, "segment") };
 }
 
-test("placeLog() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
+test("setUpWalDir() moves a log from disk to disk, removes none outside the data folder, and leaves it there without the flag", async () => {
   const { root, path, place, segment } = fixture();
   await place("a");
   const first = realpathSync(path);
@@ -44,7 +44,7 @@ test("placeLog() moves a log from disk to disk, removes none outside the data fo
   );
 });
 
-test("placeLog() removes no folder that an operator has linked the log to", async () => {
+test("setUpWalDir() removes no folder that an operator has linked the log to", async () => {
   const { root, path, place, segment } = fixture();
   const own = join(root, "logstore-db");
   renameSync(path, own);
@@ -57,7 +57,7 @@ test("placeLog() removes no folder that an operator has linked the log to", asyn
   );
 });
 
-test("placeLog() gives a new member a new folder, whatever is in --wal-dir", async () => {
+test("setUpWalDir() gives a new member a new folder, whatever is in --wal-dir", async () => {
   const { root, path, place } = fixture();
   await place("a");
   rmSync(path);
@@ -65,7 +65,7 @@ test("placeLog() gives a new member a new folder, whatever is in --wal-dir", asy
   assert.deepEqual([readdirSync(path), logsIn(join(root, "a")).length], [[], 2]);
 });
 
-test("placeLog() refuses to go on without the disk of the log", async () => {
+test("setUpWalDir() refuses to go on without the disk of the log", async () => {
   const { root, place } = fixture();
   await place("a");
   rmSync(join(root, "a"), { recursive: true });
@@ -73,13 +73,13 @@ test("placeLog() refuses to go on without the disk of the log", async () => {
     await assert.rejects(place(walDir), /which is not there. Mount that disk/);
 });
 
-test("placeLog() refuses to move a log into itself", async () => {
+test("setUpWalDir() refuses to move a log into itself", async () => {
   const { place, segment } = fixture();
   await assert.rejects(place("member/wal/below"), /it lies inside the folder of the log/);
   assert.equal(readFileSync(segment, "utf8"), "first");
 });
 
-test("placeLog() keeps the log when it is stopped at any step, and when the member then runs without the flag", async () => {
+test("setUpWalDir() keeps the log when it is stopped at any step, and when the member then runs without the flag", async () => {
   let hasFinished = false;
   for (let steps = 0; !hasFinished; steps += 1) {
     const { root, place, segment } = fixture();
@@ -103,7 +103,7 @@ test("placeLog() keeps the log when it is stopped at any step, and when the memb
   }
 });
 
-test("placeLog() lets no copy of a data folder use or move the original's log", async () => {
+test("setUpWalDir() lets no copy of a data folder use or move the original's log", async () => {
   const { root, path, place } = fixture();
   await place("a");
   cpSync(dirname(path), join(root, "copy"), { recursive: true, verbatimSymlinks: true });
@@ -122,7 +122,7 @@ test("placeLog() lets no copy of a data folder use or move the original's log", 
   await assert.rejects(place("a"), /belongs to another data folder/);
 });
 
-test("placeLog() finds the log when both folders have new paths", async () => {
+test("setUpWalDir() finds the log when both folders have new paths", async () => {
   const { root, place } = fixture();
   await place("a");
   renameSync(join(root, "a"), join(root, "b"));

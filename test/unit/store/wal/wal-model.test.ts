@@ -9,7 +9,7 @@ const SEEDS = 250;
 const LIVES = 8;
 
 suite("Wal over power cuts", () => {
-  test("append(), cut() and open() agree with a model, whenever the power goes", async () => {
+  test("append(), purge() and open() agree with a model, whenever the power goes", async () => {
     let torn = 0;
     let interruptedOpens = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
@@ -87,7 +87,7 @@ class ModelRun {
     try {
       for (let step = 0; step < 20; step += 1) {
         await this.#append(wal);
-        if (this.#random.next() < 0.2) await this.#cut(wal);
+        if (this.#random.next() < 0.2) await this.#purge(wal);
       }
     } catch (error) {
       this.#requirePowerIsOff(error);
@@ -107,7 +107,7 @@ class ModelRun {
     this.#maybe = undefined;
   }
 
-  async #cut(wal: Wal): Promise<void> {
+  async #purge(wal: Wal): Promise<void> {
     const behind = this.#sure.filter(({ index }) => index > this.#flushed.index);
     const at = behind[this.#below(behind.length)];
     if (at !== undefined) this.#flushed = { index: at.index, term: at.term };

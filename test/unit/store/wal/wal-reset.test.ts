@@ -146,7 +146,7 @@ suite("Wal.reset()", () => {
     }
   });
 
-  test("cut() and reset() at the same time remove each segment once", async () => {
+  test("purge() and reset() at the same time remove each segment once", async () => {
     const fixture = new WalFixture();
     const wal = await filled(fixture);
     await Promise.all([wal.purge(20), wal.reset({ to: TO, hardState: AFTER_RESET }), wal.purge(25)]);

@@ -111,7 +111,7 @@ suite("Wal", () => {
     await again.wal.close();
   });
 
-  test("cut() removes the segments below an index and keeps hard state and entries behind it", async () => {
+  test("purge() removes the segments below an index and keeps hard state and entries behind it", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open();
     await wal.append({ hardState: hardState(7), entries: [] });
@@ -141,7 +141,7 @@ suite("Wal", () => {
     await empty.wal.close();
   });
 
-  test("cut() of everything but an empty segment leaves the term of the last entry known", async () => {
+  test("purge() of everything but an empty segment leaves the term of the last entry known", async () => {
     const fixture = new WalFixture();
     const { wal } = await fixture.open({ segmentBytes: 1024 });
     await wal.append({ hardState: hardState(3), entries: [entry(1, 3)] });
@@ -223,7 +223,7 @@ suite("Wal", () => {
     });
   });
 
-  test("append(), cut() and open() work on the machine's own disk", async () => {
+  test("append(), purge() and open() work on the machine's own disk", async () => {
     const root = await mkdtemp(join(tmpdir(), "wal-"));
     try {
       const fixture = new WalFixture();

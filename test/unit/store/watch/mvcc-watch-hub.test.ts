@@ -76,7 +76,7 @@ suite("MvccWatchHub.watch()", () => {
     assert.deepEqual(fixture.hub.counts, { synced: 1, unsynced: 0, slow: 0 });
   });
 
-  test("tells compacted again when the outlet had no room for it", () => {
+  test("tells compacted again when the subscriber had no room for it", () => {
     const fixture = new WatchFixture();
     for (const value of ["2", "3", "4"]) fixture.put("a", value);
     fixture.compact(4);
@@ -139,7 +139,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.deepEqual(other.texts, ["2 put a=2 (2..2 v1)"]);
   });
 
-  test("sets a watcher with a full outlet aside, and no other; it catches up after resume()", () => {
+  test("sets a watcher with a full subscriber aside, and no other; it catches up after resume()", () => {
     const fixture = new WatchFixture();
     const [slow, other] = [fixture.watch({ key: "a" }), fixture.watch({ key: "a" })];
     slow.room = 1;
@@ -174,7 +174,7 @@ suite("MvccWatchHub.notify()", () => {
     assert.deepEqual(received.texts, ["compacted 4"]);
   });
 
-  test("lets an outlet begin and end watchers", () => {
+  test("lets a subscriber begin and end watchers", () => {
     const fixture = new WatchFixture();
     const first = fixture.watch({ key: "a" });
     const second = fixture.watch({ key: "a" });
@@ -280,7 +280,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
     );
   });
 
-  test("lets an outlet end watchers", () => {
+  test("lets a subscriber end watchers", () => {
     const fixture = new WatchFixture();
     fixture.put("a", "2");
     const first = fixture.watch({ key: "a", startRevision: 2 });
@@ -297,7 +297,7 @@ suite("MvccWatchHub.catchUpStep()", () => {
 });
 
 suite("Watcher", () => {
-  test("tellProgress() gives the store's revision to a synced watcher with room, and does not set it aside", () => {
+  test("notifyProgress() gives the store's revision to a synced watcher with room, and does not set it aside", () => {
     const fixture = new WatchFixture();
     fixture.put("b", "2");
     const received = fixture.watch({ key: "a" });

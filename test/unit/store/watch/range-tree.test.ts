@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../../base/random.ts";
 import { type Interval, IntervalTree } from "../../../../store/watch/range-tree.ts";
 
-suite("RangeTree", () => {
+suite("IntervalTree", () => {
   test("visit() finds the intervals that hold a key, as a list would", () => {
     for (let seed = 1; seed <= 100; seed += 1) compareWithList(seededRandom(seed), `seed ${seed}`);
   });

@@ -61,7 +61,7 @@ export function specOf({ key, end = "", ...rest }: SpecText): WatchSpec {
   return { ...none, ...rest, key: latin1(key), rangeEnd: latin1(end) };
 }
 
-/** An outlet that keeps what it is given, while it has room. */
+/** A subscriber that keeps what it is given, while it has room. */
 export class Received implements WatchSubscriber {
   /** Outputs that it still takes. */
   room = Number.POSITIVE_INFINITY;

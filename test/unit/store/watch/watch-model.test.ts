@@ -83,7 +83,7 @@ class ModelRun {
     else if (dice < 0.6) this.#cancel();
     else if (dice < 0.75) this.#fixture.hub.catchUpStep();
     else if (dice < 0.85) this.#makeRoom();
-    else if (dice < 0.92) this.#tellProgress();
+    else if (dice < 0.92) this.#notifyProgress();
     else if (dice < 0.95) this.#compact();
     else this.#fixture.store.compactStep();
   }
@@ -179,7 +179,7 @@ class ModelRun {
     received.watcher?.resume();
   }
 
-  #tellProgress(): void {
+  #notifyProgress(): void {
     const follower = this.#pick(this.#followers);
     const told = follower?.received.watcher?.notifyProgress();
     if (told === true) assert.ok(follower?.received.synced, this.#at("progress is told to synced watchers"));
