@@ -101,7 +101,7 @@ export class SimMember {
           id: machine.id,
           url: machine.peerUrl,
           process,
-          handle: (call, asked) =>
+          answer: (call, asked) =>
             services?.calls.handle(call, asked) ?? Promise.reject(new StoreError("Stopped")),
           peers: options.peers,
         }),
