@@ -1,3 +1,5 @@
+// logstore's extensions to the etcd protocol, which clients request through gRPC metadata.
+
 /**
  * The metadata key that marks a LeaseGrant as part of a fleet, so the store may grant a longer TTL than requested. As
  * always, the response has the effective TTL. etcd ignores this metadata.

@@ -8,7 +8,7 @@
 import { BinaryReader, EMPTY_BYTES } from "../binary-reader.ts";
 import { BinaryWriter } from "../binary-writer.ts";
 
-/** Users, roles and what a role may touch. Where the facts come from and how to regenerate: rpc.proto. */
+/** Users, roles and permissions. See rpc.proto for the sources and how to regenerate. */
 
 export interface UserAddOptions {
   /** certificate log-in only */

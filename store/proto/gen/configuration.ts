@@ -10,24 +10,24 @@ import { BinaryWriter } from "../binary-writer.ts";
 import { Member } from "./rpc.ts";
 
 /**
- * What the log and the backend keep of the cluster's configuration: ours, not part of any published interface. Regenerate:
- * see rpc.proto.
+ * The cluster configuration as stored in the log and the backend. Not part of etcd's interface.
+ * See rpc.proto for how to regenerate.
  */
 
-/** Context of a change of the configuration in the log: what it means for the list of members. */
+/** The context of a ConfChange entry: its effect on the member list. */
 export interface MemberChange {
-  /** pairs the applied entry with the caller that waits for it; 0: nobody waits */
+  /** matches the applied entry to the waiting request; 0: none */
   requestID: bigint;
   kind: MemberChange_Kind;
   member:
     | Member
     | undefined;
-  /** as of whoever proposed it, so that every member decides alike */
+  /** the proposer's limit, so that all members reach the same decision */
   maxLearners: number;
 }
 
 export const MemberChange_Kind = {
-  /** ADD - a voter; a learner when member.isLearner says so */
+  /** ADD - a voter, or a learner if member.isLearner is set */
   ADD: 0,
   /** PROMOTE - the learner member.ID to a voter */
   PROMOTE: 1,
@@ -46,7 +46,7 @@ export namespace MemberChange_Kind {
   export type UPDATE = typeof MemberChange_Kind.UPDATE;
 }
 
-/** Who votes and who listens, as of the applied index. Field numbers of raftpb. */
+/** The voters and learners at the applied index, with raftpb's field numbers. */
 export interface ConfState {
   voters: bigint[];
   learners: bigint[];

@@ -10,7 +10,7 @@ import { BinaryWriter } from "../binary-writer.ts";
 import { KeyValue } from "./kv.ts";
 import { ResponseHeader } from "./rpc.ts";
 
-/** Elections among clients. They have nothing to do with Raft's. Where the facts come from and how to regenerate: rpc.proto. */
+/** Leader election for clients, unrelated to Raft elections. See rpc.proto for the sources and how to regenerate. */
 
 export interface LeaderKey {
   /** of the election */
@@ -651,7 +651,7 @@ export const ElectionDefinition = {
   name: "Election",
   fullName: "v3electionpb.Election",
   methods: {
-    /** answers when the caller leads */
+    /** returns once the caller is the leader */
     campaign: {
       name: "Campaign",
       requestType: CampaignRequest as typeof CampaignRequest,

@@ -8,7 +8,7 @@
 import { BinaryReader } from "../binary-reader.ts";
 import { BinaryWriter } from "../binary-writer.ts";
 
-/** gRPC's standard health service (grpc.health.v1), which probes and load balancers speak. */
+/** gRPC's standard health service (grpc.health.v1), for probes and load balancers. */
 
 export interface HealthCheckRequest {
   /** empty: the server as a whole */
@@ -23,7 +23,7 @@ export const HealthCheckResponse_ServingStatus = {
   UNKNOWN: 0,
   SERVING: 1,
   NOT_SERVING: 2,
-  /** SERVICE_UNKNOWN - Watch alone; Check answers NOT_FOUND */
+  /** SERVICE_UNKNOWN - only for Watch; Check returns NOT_FOUND */
   SERVICE_UNKNOWN: 3,
 } as const;
 

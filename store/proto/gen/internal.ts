@@ -31,16 +31,16 @@ import {
 } from "./rpc.ts";
 
 /**
- * What one Raft log entry of the store carries. Field numbers are those of etcd's InternalRaftRequest
- * (raft_internal.proto); on the wire a oneof is the same as its fields written apart. Regenerate: see rpc.proto.
+ * The payload of a Raft log entry. Field numbers are those of etcd's InternalRaftRequest
+ * (raft_internal.proto); a oneof has the same encoding as separate fields. See rpc.proto for how to regenerate.
  */
 
 export interface RequestHeader {
-  /** pairs an applied entry with the caller that waits for it; 0: nobody waits */
+  /** matches the applied entry to the waiting request; 0: none */
   ID: bigint;
-  /** who asked; empty while auth is off; root, at revision 0, for the member itself */
+  /** empty if auth is off; root at revision 0 for the member's own requests */
   username: string;
-  /** the caller's view of auth; an older one is refused at apply */
+  /** the revision that the caller saw; rejected at apply if outdated */
   authRevision: number;
 }
 

@@ -9,14 +9,14 @@ import { BinaryReader, EMPTY_BYTES } from "../binary-reader.ts";
 import { BinaryWriter } from "../binary-writer.ts";
 
 /**
- * A key's record and a change to it. The backend stores KeyValue marshalled, so a change here is a change of the
- * file format. Where the facts come from and how to regenerate: rpc.proto.
+ * Key-values and events. The backend stores encoded KeyValues, so changing that message changes the file format.
+ * See rpc.proto for the sources and how to regenerate.
  */
 
 export interface KeyValue {
   /** never empty */
   key: Buffer;
-  /** of the put that began this life of the key */
+  /** of the put that last created the key */
   createRevision: number;
   /** of the latest put */
   modRevision: number;
@@ -29,11 +29,11 @@ export interface KeyValue {
 
 export interface Event {
   type: Event_EventType;
-  /** DELETE: key and mod_revision (of the delete) alone */
+  /** for DELETE, only key and mod_revision (of the delete) are set */
   kv:
     | KeyValue
     | undefined;
-  /** only if the watcher asked for it and the revision is still kept */
+  /** only if requested and not compacted */
   prevKv: KeyValue | undefined;
 }
 

@@ -9,14 +9,11 @@ import { BinaryReader, EMPTY_BYTES } from "../binary-reader.ts";
 import { BinaryWriter } from "../binary-writer.ts";
 import { ResponseHeader } from "./rpc.ts";
 
-/**
- * Locks that the member waits for, for clients without such code of their own. Where the facts come from and how to
- * regenerate: rpc.proto.
- */
+/** Server-side locks, for clients without a concurrency library. See rpc.proto for the sources and how to regenerate. */
 
 export interface LockRequest {
   name: Buffer;
-  /** the lock ends with it; 0: a new one of 60 seconds, which nobody renews */
+  /** the lock expires with it; 0: a new 60-second lease that is not renewed */
   lease: bigint;
 }
 
@@ -281,7 +278,7 @@ export const LockDefinition = {
   name: "Lock",
   fullName: "v3lockpb.Lock",
   methods: {
-    /** answers when the caller holds the lock */
+    /** returns once the caller holds the lock */
     lock: {
       name: "Lock",
       requestType: LockRequest as typeof LockRequest,

@@ -9,11 +9,11 @@ import { BinaryReader } from "../binary-reader.ts";
 import { BinaryWriter } from "../binary-writer.ts";
 
 /**
- * What a started member has the log say of it. Names and numbers are those of etcd's membership.proto. Regenerate: see
- * rpc.proto.
+ * Member attributes in the log, with the names and numbers of etcd's membership.proto.
+ * See rpc.proto for how to regenerate.
  */
 
-/** What a member tells of itself once it has started. */
+/** The attributes that a member publishes after it starts. */
 export interface Attributes {
   name: string;
   clientUrls: string[];

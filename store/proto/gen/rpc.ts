@@ -13,23 +13,23 @@ import { Event, KeyValue } from "./kv.ts";
 /**
  * The etcd v3 gRPC interface, as clients see it on the wire.
  *
- * Service, message and field names, numbers and types are facts of the published interface (go.etcd.io/etcd/api/v3
+ * Service, message and field names, numbers and types come from the published interface (go.etcd.io/etcd/api/v3
  * v3.7.3: rpc.proto, kv.proto, auth.proto, raft_internal.proto;
  * go.etcd.io/etcd/server/v3: v3lock.proto, v3election.proto); the comments are ours.
  * test/integration/store/proto.test.ts holds bytes that the published Go package wrote, so a wrong number here fails a test.
  *
- * After a change: `npm run proto` writes store/proto/gen again; commit both. Why ts-proto:
+ * After a change, regenerate store/proto/gen with `npm run proto` and commit both. Why ts-proto:
  * docs/adr/0001-protobuf-generator.md.
  *
  * `jstype = JS_NUMBER` marks what is a `number` in TypeScript: revisions, terms, indexes, counts, sizes in bytes,
  * seconds and watch ids. 64-bit ids (cluster, member, lease, request) stay `bigint`.
  *
- * Ranges, wherever key and range_end meet: range_end empty is the one key; "\0" is everything from key on; otherwise
+ * In every key and range_end pair, an empty range_end is a single key; "\0" is everything from key on; otherwise
  * [key, range_end). A prefix is range_end = the prefix with its last byte plus one.
  */
 
 export const AlarmType = {
-  /** NONE - as a question: every type */
+  /** NONE - in a request: every type */
   NONE: 0,
   /** NOSPACE - the quota is used up: writes that grow the store are refused */
   NOSPACE: 1,
@@ -47,9 +47,9 @@ export namespace AlarmType {
 
 export interface ResponseHeader {
   clusterId: bigint;
-  /** who answered */
+  /** the responding member */
   memberId: bigint;
-  /** of the store when the answer was made; 0 where it has no meaning */
+  /** the store's revision at response time; 0 if not applicable */
   revision: number;
   raftTerm: number;
 }
@@ -63,7 +63,7 @@ export interface RangeRequest {
   revision: number;
   sortOrder: RangeRequest_SortOrder;
   sortTarget: RangeRequest_SortTarget;
-  /** answer from this member's state without asking the leader: faster, perhaps stale */
+  /** read this member's local state: faster, but possibly stale */
   serializable: boolean;
   /** values left empty */
   keysOnly: boolean;
@@ -114,14 +114,14 @@ export namespace RangeRequest_SortTarget {
 export interface RangeResponse {
   header: ResponseHeader | undefined;
   kvs: KeyValue[];
-  /** limit cut the answer */
+  /** limit truncated the result */
   more: boolean;
-  /** keys in the range, whatever limit and the bounds left out */
+  /** keys in the range, regardless of limit and the bounds */
   count: number;
 }
 
 export interface RangeStreamResponse {
-  /** kvs are disjoint, in order; header, more and count come with the last piece */
+  /** kvs are disjoint, in order; header, more and count come with the last chunk */
   rangeResponse: RangeResponse | undefined;
 }
 
@@ -130,7 +130,7 @@ export interface PutRequest {
   value: Buffer;
   /** lease id; 0: none, which also detaches the key from the lease it had */
   lease: bigint;
-  /** answer with what was there */
+  /** return the previous key-value */
   prevKv: boolean;
   /** keep the stored value; the key must exist, value must be empty */
   ignoreValue: boolean;
@@ -146,7 +146,7 @@ export interface PutResponse {
 export interface DeleteRangeRequest {
   key: Buffer;
   rangeEnd: Buffer;
-  /** answer with what was there */
+  /** return the previous key-value */
   prevKv: boolean;
 }
 
@@ -222,7 +222,7 @@ export namespace Compare_CompareTarget {
 }
 
 export interface TxnRequest {
-  /** all must hold; none at all holds */
+  /** all must hold; an empty list holds */
   compare: Compare[];
   /** run in order when they hold */
   success: RequestOp[];
@@ -241,9 +241,9 @@ export interface TxnResponse {
 }
 
 export interface CompactionRequest {
-  /** history below it goes; this one stays readable */
+  /** earlier history is discarded; this revision stays readable */
   revision: number;
-  /** answer only when the backend has dropped the old records */
+  /** respond only after the backend has deleted the old revisions */
   physical: boolean;
 }
 
@@ -264,14 +264,14 @@ export interface WatchCreateRequest {
   rangeEnd: Buffer;
   /** first revision to deliver; 0: from now on */
   startRevision: number;
-  /** an empty response now and then while nothing happens */
+  /** send periodic empty responses while idle */
   progressNotify: boolean;
   /** kinds of event to leave out */
   filters: WatchCreateRequest_FilterType[];
   prevKv: boolean;
   /** unique on the stream; 0: the server chooses */
   watchId: number;
-  /** a response above the message limit may come in pieces */
+  /** a response above the message limit may be split into fragments */
   fragment: boolean;
 }
 
@@ -296,13 +296,13 @@ export interface WatchResponse {
   header:
     | ResponseHeader
     | undefined;
-  /** -1: about the whole stream (answer to a progress request, refused create) */
+  /** -1: stream-wide (a progress response, or a rejected create) */
   watchId: number;
-  /** answers a create request; no events in it */
+  /** confirms a create request; has no events */
   created: boolean;
   /** the last response of this watcher */
   canceled: boolean;
-  /** not 0: start_revision is gone, the oldest kept one is this */
+  /** if not 0, start_revision was compacted and this is the oldest revision */
   compactRevision: number;
   cancelReason: string;
   /** more of the same revision follows */
@@ -310,8 +310,8 @@ export interface WatchResponse {
   /** by ascending mod_revision; a revision is never split without fragment */
   events: Event[];
   /**
-   * Ours, and only on a stream that asks for it (complete-watch.ts): with this response, every watcher of the stream has all its
-   * events up to the last revision in it. With `created` it only says that the store has understood the request.
+   * A logstore extension, set only on request (extensions.ts): every watcher on the stream now has all its events up
+   * to the last revision in this response. With `created`, it only confirms that the extension is supported.
    */
   complete?: boolean | undefined;
 }
@@ -325,7 +325,7 @@ export interface LeaseGrantRequest {
 export interface LeaseGrantResponse {
   header: ResponseHeader | undefined;
   ID: bigint;
-  /** may be above what was asked */
+  /** may be longer than requested */
   TTL: number;
   error: string;
 }
@@ -358,7 +358,7 @@ export interface LeaseKeepAliveRequest {
 export interface LeaseKeepAliveResponse {
   header: ResponseHeader | undefined;
   ID: bigint;
-  /** 0: there is no such lease any more */
+  /** 0: the lease no longer exists */
   TTL: number;
 }
 
@@ -405,7 +405,7 @@ export interface MemberAddRequest {
   isLearner: boolean;
 }
 
-/** In this and the next answers, members is the whole list after the change. */
+/** In this and the following responses, members is the whole list after the change. */
 export interface MemberAddResponse {
   header: ResponseHeader | undefined;
   member: Member | undefined;
@@ -509,7 +509,7 @@ export interface StatusResponse {
 
 export interface DowngradeInfo {
   enabled: boolean;
-  /** empty while none is under way */
+  /** empty if no downgrade is in progress */
   targetVersion: string;
 }
 
@@ -532,7 +532,7 @@ export interface HashResponse {
 }
 
 export interface HashKVRequest {
-  /** hash up to and with it; 0: newest */
+  /** hash up to and including it; 0: newest */
   revision: number;
 }
 
@@ -551,11 +551,11 @@ export interface SnapshotRequest {
 }
 
 export interface SnapshotResponse {
-  /** the first one tells the revision */
+  /** the first one has the revision */
   header:
     | ResponseHeader
     | undefined;
-  /** after this piece; 0: the last */
+  /** after this chunk; 0: the last */
   remainingBytes: number;
   /** the file's next bytes; the stream ends with its SHA-256 */
   blob: Buffer;
@@ -621,7 +621,7 @@ export interface AuthStatusRequest {
 export interface AuthStatusResponse {
   header: ResponseHeader | undefined;
   enabled: boolean;
-  /** grows with each change of users, roles or permissions */
+  /** increases with each change to users, roles or permissions */
   authRevision: number;
 }
 
@@ -7721,7 +7721,7 @@ export const KVDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Range in pieces, since 3.7 */
+    /** Range in chunks, since 3.7 */
     rangeStream: {
       name: "RangeStream",
       requestType: RangeRequest as typeof RangeRequest,
@@ -7891,7 +7891,7 @@ export const MaintenanceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** of the member that answers, not of the cluster */
+    /** of the responding member, not of the cluster */
     status: {
       name: "Status",
       requestType: StatusRequest as typeof StatusRequest,
@@ -7900,7 +7900,7 @@ export const MaintenanceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** this member alone */
+    /** only this member */
     defragment: {
       name: "Defragment",
       requestType: DefragmentRequest as typeof DefragmentRequest,
