@@ -109,7 +109,7 @@ export class KafkaDestination implements Destination {
         isTopicStale: true,
         mayBeWritten: false,
       });
-    if (this.#timestamps.wouldRefuse(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
+    if (this.#timestamps.wouldReject(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
     const result = await this.#cluster.produce(target, batch, producer);
     const { remedy } = outcomeOf(result.errorCode);
     if (remedy === "done") return;

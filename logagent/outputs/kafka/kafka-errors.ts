@@ -2,7 +2,7 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isTlsMisconfigured, withoutTlsNoise } from "../../../base/net/tls-errors.ts";
 import type { TlsFileProblem } from "../../../base/net/tls-files.ts";
 import { DeliveryError } from "../destination.ts";
-import { outcomeOf, SILENCES } from "./outcomes.ts";
+import { NETWORK_REMEDIES, outcomeOf } from "./outcomes.ts";
 import type { PartitionResult } from "./protocol/produce.ts";
 
 /** A broker's error message can list thousands of records. */
@@ -40,7 +40,7 @@ export function loginError(why: string, option?: string): DeliveryError {
   });
 }
 
-export function isCutOff(error: unknown): boolean {
+export function isConnectionReset(error: unknown): boolean {
   return errorCode(error) === "ECONNRESET" || errorCode(error) === "EPIPE";
 }
 
@@ -53,12 +53,12 @@ export function connectionError(
   const root = rootCause(cause);
   const code = errorCode(root) ?? "NETWORK_EXCEPTION";
   const isTls = isTlsMisconfigured(code);
-  const needsPerson = isTls || (root instanceof DeliveryError && root.remedy === "wait");
+  const needsOperator = isTls || (root instanceof DeliveryError && root.remedy === "wait");
   return new DeliveryError(
     code,
     `${what}: ${withoutTlsNoise(errorMessage(root)).trim()}${isTls ? " (see sink.tls)" : ""}`,
     {
-      remedy: SILENCES[needsPerson ? "connection not acceptable" : "connection failed"],
+      remedy: NETWORK_REMEDIES[needsOperator ? "connection not acceptable" : "connection failed"],
       isTopicStale: true,
       mayBeWritten,
       problemCode: isTls || /^ERR_(?:SSL|TLS)_/.test(code) ? "kafka-tls-failed" : undefined,

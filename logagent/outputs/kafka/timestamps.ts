@@ -52,7 +52,7 @@ export class Timestamps {
   }
 
   /** If true, the batch can be rewritten without sending it first. */
-  wouldRefuse(topic: string, { firstTimestampMs, retimes }: TimedBatch): boolean {
+  wouldReject(topic: string, { firstTimestampMs, retimes }: TimedBatch): boolean {
     const range = this.#rangeOf(topic);
     return range !== undefined && retimes === 0 && !isWithin(firstTimestampMs, range);
   }

@@ -20,8 +20,8 @@ export class DialedSocket extends EventEmitter {
     if (this.#ended.signal.aborted) return void socket.destroy();
     for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
     // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
-    const onSilence = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
-    socket.setTimeout(CONNECT_TIMEOUT_MS, onSilence).once("data", () => socket.setTimeout(0));
+    const onTimeout = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
+    socket.setTimeout(CONNECT_TIMEOUT_MS, onTimeout).once("data", () => socket.setTimeout(0));
     onConnect();
   }
 

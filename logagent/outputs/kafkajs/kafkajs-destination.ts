@@ -121,11 +121,11 @@ export class KafkajsDestination implements Destination {
       return await this.#withAdmin(`Cannot read the limits of topic ${topic}`, async (admin) => {
         const resource = { type: ConfigResourceTypes.TOPIC, name: topic };
         const configNames = ["max.message.bytes", "min.insync.replicas"];
-        const answer = await admin.describeConfigs({
+        const response = await admin.describeConfigs({
           resources: [{ ...resource, configNames }],
           includeSynonyms: false,
         });
-        const entries = answer.resources[0]?.configEntries ?? [];
+        const entries = response.resources[0]?.configEntries ?? [];
         const values = new Map(
           entries.map(({ configName, configValue }) => [configName, Number(configValue)]),
         );
@@ -140,10 +140,10 @@ export class KafkajsDestination implements Destination {
     }
   }
 
-  async #withAdmin<Answer>(what: string, question: (admin: Admin) => Promise<Answer>): Promise<Answer> {
+  async #withAdmin<Result>(what: string, call: (admin: Admin) => Promise<Result>): Promise<Result> {
     const connecting = this.#admin.get();
     try {
-      return await question(await connecting);
+      return await call(await connecting);
     } catch (error) {
       await dropIfBroken(this.#admin, connecting, error);
       throw toDeliveryError(error, `${what} on ${this.#options.brokers.join(",")}`);

@@ -87,7 +87,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
         "commit",
         async function (this: ProducerEpoch, signal: AbortSignal) {
           await commit.call(this, signal);
-          this.hasStrayEnd = false;
+          this.hasStrayEndTxn = false;
         },
       );
     },

@@ -12,8 +12,11 @@ import { fileErrorProblem } from "../../../logagent/inputs/file/disk/file-proble
 import { DeliveryError } from "../../../logagent/outputs/destination.ts";
 import { connectionError, protocolError } from "../../../logagent/outputs/kafka/kafka-errors.ts";
 import { missingTopic } from "../../../logagent/outputs/kafka/topic-facts.ts";
-import { missingRights } from "../../../logagent/outputs/kafka/transactions/positions-topic.ts";
-import { explained, withRemedy } from "../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
+import { authorizationError } from "../../../logagent/outputs/kafka/transactions/positions-topic.ts";
+import {
+  transactionError,
+  withRemedy,
+} from "../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 import { sinkProblem } from "../../../logagent/outputs/sink-problem.ts";
 import { agentView, taskStatus } from "../logagent/control/status/task-status.ts";
 import { keyValue, NOW_MS, statusOf } from "./fleet-keys.ts";
@@ -126,10 +129,13 @@ suite("problem codes", () => {
       [connectionError("k:9092", systemError("CERT_HAS_EXPIRED")), "kafka-tls-failed"],
       [protocolError(19, "Cannot deliver to topic SASL_audit"), "partition-unavailable"],
       [protocolError(29, "Cannot deliver"), "kafka-not-authorized"],
-      [missingRights("p"), "positions-topic-unusable"],
-      [withRemedy(missingRights("p"), "wait"), "positions-topic-unusable"],
-      [explained("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "x", names), "transactional-id-not-authorized"],
-      [explained("COORDINATOR_NOT_AVAILABLE", "x", names), "transaction-coordinator-unavailable"],
+      [authorizationError("p"), "positions-topic-unusable"],
+      [withRemedy(authorizationError("p"), "wait"), "positions-topic-unusable"],
+      [
+        transactionError("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "x", names),
+        "transactional-id-not-authorized",
+      ],
+      [transactionError("COORDINATOR_NOT_AVAILABLE", "x", names), "transaction-coordinator-unavailable"],
       [new DeliveryError("ENOSPC", "x", { remedy: "wait" }), "sink-disk-full"],
       [new DeliveryError("EACCES", "permission denied", { remedy: "wait" }), "sink-failed"],
     ] as const;

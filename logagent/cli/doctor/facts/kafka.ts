@@ -13,7 +13,7 @@ import type { KafkaConnection } from "../../../outputs/kafka/connection/connecti
 import { Dialer } from "../../../outputs/kafka/connection/dial.ts";
 import { rootCause, tlsFileError } from "../../../outputs/kafka/kafka-errors.ts";
 import { CODES, outcomeOf } from "../../../outputs/kafka/outcomes.ts";
-import { METADATA, METADATA_WITH_RIGHTS } from "../../../outputs/kafka/protocol/metadata.ts";
+import { METADATA, METADATA_WITH_OPERATIONS } from "../../../outputs/kafka/protocol/metadata.ts";
 import { DESCRIBE_CONFIGS } from "../../../outputs/kafka/protocol/topic-admin.ts";
 import { dataPath } from "../../../state/data-files.ts";
 import type { BrokerFacts, ClusterFacts } from "../checks/brokers.ts";
@@ -74,7 +74,7 @@ export async function describeTopics(
   options: Abortable,
 ): Promise<readonly TopicFacts[]> {
   const names = needs.map(({ name }) => name);
-  const { topics } = await untilAborted(connection.request(METADATA_WITH_RIGHTS, names), options);
+  const { topics } = await untilAborted(connection.request(METADATA_WITH_OPERATIONS, names), options);
   // Some hosted clusters don't support DescribeConfigs.
   const settings = await untilAborted(
     connection.request(DESCRIBE_CONFIGS, { topics: names, keys: TOPIC_SETTINGS }),
@@ -86,7 +86,7 @@ export async function describeTopics(
     const {
       errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION,
       partitions = [],
-      rights,
+      authorizedOperations: rights,
     } = byName.get(need.name) ?? {};
     return {
       ...need,

@@ -8,11 +8,11 @@ import { connectionError } from "../kafka-errors.ts";
 import type { Broker } from "./broker.ts";
 
 /** If a broker has not responded by then, the request also goes to the next one. */
-const ASK_NEXT_MS = 500;
+const HEDGE_DELAY_MS = 500;
 /** Limit on the per-broker reasons in one error message. */
 const REASONS_MAX = 4;
 
-export type Question<Answer> = (connection: KafkaConnection, broker: Broker) => Promise<Answer>;
+export type BrokerCall<Result> = (connection: KafkaConnection, broker: Broker) => Promise<Result>;
 
 interface Failure {
   readonly error: DeliveryError;
@@ -24,53 +24,53 @@ interface Failure {
  * A hedged request: tries the brokers in order and takes the first success. Rejects with DeliveryError. `name` is the
  * cluster's name in messages.
  */
-export async function askAny<Answer>(
+export async function requestAny<Result>(
   brokers: readonly Broker[],
-  question: Question<Answer>,
+  call: BrokerCall<Result>,
   { clock, name }: { readonly clock: Clock; readonly name: string },
-): Promise<Answer> {
-  const result = Promise.withResolvers<Answer>();
-  const over = new AbortController();
-  setMaxListeners(brokers.length, over.signal);
+): Promise<Result> {
+  const result = Promise.withResolvers<Result>();
+  const done = new AbortController();
+  setMaxListeners(brokers.length, done.signal);
   const failures: Failure[] = [];
-  const ask = async (broker: Broker) => {
-    const outcome = await askOne(broker, question);
-    if ("answer" in outcome) result.resolve(outcome.answer);
+  const sendTo = async (broker: Broker) => {
+    const outcome = await requestOne(broker, call);
+    if ("answer" in outcome) result.resolve(outcome.response);
     // Every other broker would reject it too.
     else if (outcome.isRefusal && outcome.error.remedy === "wait") result.reject(outcome.error);
-    else if (failures.push(outcome) === brokers.length) result.reject(summary(failures, name));
+    else if (failures.push(outcome) === brokers.length) result.reject(combinedError(failures, name));
     else return;
-    over.abort();
+    done.abort();
   };
-  const askInTurn = async () => {
+  const sendInTurn = async () => {
     for (const broker of brokers) {
-      await Promise.race([ask(broker), sleepUnlessAborted(clock, ASK_NEXT_MS, over)]);
-      if (over.signal.aborted) return;
-      broker.doubt();
+      await Promise.race([sendTo(broker), sleepUnlessAborted(clock, HEDGE_DELAY_MS, done)]);
+      if (done.signal.aborted) return;
+      broker.deprioritize();
     }
   };
-  const [answer] = await Promise.all([result.promise, askInTurn()]);
-  return answer;
+  const [response] = await Promise.all([result.promise, sendInTurn()]);
+  return response;
 }
 
-async function askOne<Answer>(
+async function requestOne<Result>(
   broker: Broker,
-  question: Question<Answer>,
-): Promise<{ answer: Answer } | Failure> {
+  call: BrokerCall<Result>,
+): Promise<{ response: Result } | Failure> {
   let connection: KafkaConnection | undefined;
   try {
     connection = await broker.connection();
-    return { answer: await question(connection, broker) };
+    return { response: await call(connection, broker) };
   } catch (error) {
-    broker.doubt();
-    broker.renew();
+    broker.deprioritize();
+    broker.expireConnection();
     if (error instanceof DeliveryError) return { error, isRefusal: connection?.isOpen === true };
     return { error: connectionError(`${broker.name} gave no answer`, error), isRefusal: false };
   }
 }
 
 /** Combines the errors. Those that need an operator come first. */
-function summary(failures: readonly Failure[], name: string): DeliveryError {
+function combinedError(failures: readonly Failure[], name: string): DeliveryError {
   const errors = failures
     .map(({ error }) => error)
     .sort((a, b) => Number(b.remedy === "wait") - Number(a.remedy === "wait"));

@@ -8,11 +8,11 @@ import type { Dialer } from "../connection/dial.ts";
 import { connectionError } from "../kafka-errors.ts";
 import type { ClusterPin } from "./cluster-pin.ts";
 
-const REDIAL = { baseMs: 100, maxMs: 5_000 };
+const RECONNECT_BACKOFF = { baseMs: 100, maxMs: 5_000 };
 /** Minimum age of a connection that is replaced after an error. A renewed certificate or token may fix an ACL error. */
 const RENEW_MS = 30_000;
 
-export interface BrokerParts {
+export interface BrokerContext {
   readonly dialer: Dialer;
   readonly pin: ClusterPin;
   readonly deps: SinkDeps;
@@ -25,9 +25,9 @@ export class Broker {
   /** Whether it is a bootstrap server from `sink.brokers`. */
   readonly isConfigured: boolean;
   /** When it last failed or returned unhelpful metadata. Brokers are tried in ascending order of this time. */
-  doubtedAtMs = -1;
+  deprioritizedAtMs = -1;
   readonly #address: HostPort;
-  readonly #context: BrokerParts;
+  readonly #context: BrokerContext;
   readonly #closing = new AbortController();
   #connection: KafkaConnection | undefined;
   #dialing: Promise<KafkaConnection> | undefined;
@@ -35,7 +35,7 @@ export class Broker {
 
   constructor(
     address: HostPort,
-    { isConfigured, ...context }: BrokerParts & { readonly isConfigured: boolean },
+    { isConfigured, ...context }: BrokerContext & { readonly isConfigured: boolean },
   ) {
     this.name = `Kafka broker ${hostPortText(address)}${isConfigured ? "" : " (an address that the brokers advertise)"}`;
     this.isConfigured = isConfigured;
@@ -62,18 +62,18 @@ export class Broker {
     return await this.#dialing;
   }
 
-  doubt(): void {
-    this.doubtedAtMs = this.#nowMs;
+  deprioritize(): void {
+    this.deprioritizedAtMs = this.#nowMs;
   }
 
   /** Makes the next request reconnect and authenticate again, unless the connection is recent. */
-  renew(): void {
+  expireConnection(): void {
     if (this.#connection !== undefined && this.#nowMs - this.#connection.openedAtMs >= RENEW_MS)
       this.#connection.renewAtMs = 0;
   }
 
   /** Closes the connection after its pending responses arrive. A later request reconnects. */
-  hangUp(): void {
+  disconnect(): void {
     if (this.#connection?.isOpen !== true) return;
     this.#connection.renewAtMs = 0;
     void this.#connection.drain();
@@ -108,7 +108,7 @@ export class Broker {
       this.#failure = {
         error,
         count: count + 1,
-        retryAtMs: this.#nowMs + backoffMs(count, REDIAL, deps.random),
+        retryAtMs: this.#nowMs + backoffMs(count, RECONNECT_BACKOFF, deps.random),
       };
       throw error;
     }

@@ -43,8 +43,8 @@ export class ClusterPin {
   /** Rejects with DeliveryError if `id` is not the pinned one. Only a bootstrap server (`isConfigured`) can move the pin. */
   check(id: string, { isConfigured }: { readonly isConfigured: boolean }): Promise<void> {
     const checked = ClusterPin.#last.then(async () => {
-      const ours = id !== this.#id && isConfigured ? await this.#wanted() : this.#id;
-      if (ours !== undefined && ours !== id) throw this.#refusal({ id, ours, isConfigured });
+      const pinned = id !== this.#id && isConfigured ? await this.#wanted() : this.#id;
+      if (pinned !== undefined && pinned !== id) throw this.#mismatchError({ id, pinned, isConfigured });
       if (id !== this.#id || !this.#isSaved) await this.#adopt(id);
     });
     ClusterPin.#last = checked.catch(() => undefined);
@@ -85,17 +85,25 @@ export class ClusterPin {
     }
   }
 
-  #refusal({ id, ours, isConfigured }: { id: string; ours: string; isConfigured: boolean }): DeliveryError {
+  #mismatchError({
+    id,
+    pinned,
+    isConfigured,
+  }: {
+    id: string;
+    pinned: string;
+    isConfigured: boolean;
+  }): DeliveryError {
     const byFile =
       this.#options.clusterId === "auto" && this.#file !== undefined
         ? `remove ${this.#file.path} (no restart is needed), or `
         : "";
-    const cure = isConfigured
+    const fix = isConfigured
       ? `. If the cluster was replaced on purpose, ${byFile}set sink.clusterId: ${id || "any"}`
       : "";
     return new DeliveryError(
       "INCONSISTENT_CLUSTER_ID",
-      `it belongs to cluster ${id || "without an id"}, expected ${ours}${cure}`,
+      `it belongs to cluster ${id || "without an id"}, expected ${pinned}${fix}`,
       { remedy: isConfigured ? "wait" : "again" },
     );
   }

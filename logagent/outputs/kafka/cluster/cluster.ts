@@ -5,22 +5,22 @@ import type { KafkaConnection } from "../connection/connection.ts";
 import { connectionError, protocolError } from "../kafka-errors.ts";
 import { CODES, outcomeOf } from "../outcomes.ts";
 import type { Api } from "../protocol/api.ts";
-import type { TopicAnswer } from "../protocol/metadata.ts";
+import type { MetadataTopic } from "../protocol/metadata.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import type { PartitionResult } from "../protocol/produce.ts";
 import { INIT_PRODUCER_ID } from "../protocol/session.ts";
-import type { TopicShape } from "../protocol/topic-admin.ts";
-import { CREATE_TOPICS, DESCRIBE_CONFIGS, TELLS_REPLICAS_FROM } from "../protocol/topic-admin.ts";
+import type { NewTopicOptions } from "../protocol/topic-admin.ts";
+import { CREATE_TOPICS, DESCRIBE_CONFIGS, REPLICATION_FACTOR_FROM } from "../protocol/topic-admin.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
-import type { Question } from "./ask-any.ts";
-import { askAny } from "./ask-any.ts";
-import type { BrokerParts } from "./broker.ts";
+import type { BrokerCall } from "./ask-any.ts";
+import { requestAny } from "./ask-any.ts";
+import type { BrokerContext } from "./broker.ts";
 import { Broker } from "./broker.ts";
 import type { Leader } from "./leaders.ts";
-import { Leaders } from "./leaders.ts";
+import { LeaderCache } from "./leaders.ts";
 import { ProduceRequests } from "./produce-requests.ts";
 import { ProducerIds } from "./producer-ids.ts";
-import { TopicQuestions } from "./topic-questions.ts";
+import { CoalescedLookup } from "./topic-questions.ts";
 
 const CONFIG_KEYS = [
   "max.message.bytes",
@@ -29,7 +29,7 @@ const CONFIG_KEYS = [
   "message.timestamp.difference.max.ms",
 ];
 /** While errors persist, metadata comes from another broker after this long. Each switch costs a connection and a login. */
-const INFORMANT_KEPT_MS = { passing: 3_000, needsPerson: 30_000 };
+const METADATA_BROKER_KEPT_MS = { retriable: 3_000, needsOperator: 30_000 };
 
 export interface TopicMetadata {
   readonly partitions: number;
@@ -55,20 +55,20 @@ export class Cluster {
   /** `sink.brokers`, for error messages. */
   readonly #name: string;
   readonly #configured: readonly string[];
-  readonly #context: BrokerParts;
+  readonly #context: BrokerContext;
   /** By `host:port`. */
   readonly #nodes = new Map<string, Node>();
-  readonly #leaders = new Leaders();
-  readonly #metadata = new TopicQuestions((topics) => this.#askMetadata(topics));
-  readonly #configs = new TopicQuestions((topics) => this.#askConfigs(topics));
+  readonly #leaders = new LeaderCache();
+  readonly #metadata = new CoalescedLookup((topics) => this.#fetchMetadata(topics));
+  readonly #configs = new CoalescedLookup((topics) => this.#fetchConfigs(topics));
   #advertised: readonly string[] = [];
   #controller: string | undefined;
   /** The broker that returned the latest metadata. */
-  #informant: Broker | undefined;
-  #informantSinceMs = 0;
+  #metadataBroker: Broker | undefined;
+  #metadataBrokerSinceMs = 0;
   #closedBy: Error | undefined;
 
-  constructor(brokers: readonly string[], context: BrokerParts) {
+  constructor(brokers: readonly string[], context: BrokerContext) {
     this.#configured = brokers.map((broker) => hostPortText(splitHostPort(broker)));
     this.#name = this.#configured.join(",");
     this.#context = context;
@@ -88,7 +88,7 @@ export class Cluster {
   async produce(target: SendTarget, batch: KafkaBatch, producer: ProducerStamp): Promise<PartitionResult> {
     const leader = this.#leaders.of(target);
     if (leader?.address === undefined) {
-      this.#doubt(leader);
+      this.#markFailed(leader);
       return {
         errorCode: CODES.LEADER_NOT_AVAILABLE,
         errorMessage: "the partition has no leader",
@@ -99,24 +99,24 @@ export class Cluster {
     try {
       const result = await requests.send({ ...target, topicId: leader.topicId }, batch, producer);
       const { remedy } = outcomeOf(result.errorCode);
-      if (remedy === "again" || remedy === "wait") this.#doubt(leader, broker);
-      if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.renew();
+      if (remedy === "again" || remedy === "wait") this.#markFailed(leader, broker);
+      if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.expireConnection();
       return result;
     } catch (error) {
-      this.#doubt(leader, broker);
+      this.#markFailed(leader, broker);
       throw error;
     }
   }
 
   /** Always sends a request; the result is not cached. */
   metadata(topic: string): Promise<TopicMetadata> {
-    return this.#metadata.about(topic);
+    return this.#metadata.get(topic);
   }
 
   /** Never rejects. The result is empty if the topic's config can't be read. */
   async config(topic: string): Promise<TopicConfig> {
     try {
-      return await this.#configs.about(topic);
+      return await this.#configs.get(topic);
     } catch (error) {
       this.#context.deps.logger.debug(
         { topic, reason: errorMessage(error) },
@@ -127,25 +127,25 @@ export class Cluster {
   }
 
   /** Succeeds if the topic already exists. */
-  async createTopic(topic: string, shape: TopicShape = {}): Promise<void> {
+  async createTopic(topic: string, options: NewTopicOptions = {}): Promise<void> {
     const what = `Cannot create topic ${topic} on ${this.#name}`;
-    await this.#ask(async (connection, broker) => {
+    await this.#requestAny(async (connection, broker) => {
       requireApi(CREATE_TOPICS, connection, `${what}: ${broker.name}`);
-      const answer = await connection.request(CREATE_TOPICS, {
-        ...shape,
+      const result = await connection.request(CREATE_TOPICS, {
+        ...options,
         topic,
         brokers: this.#advertised.length,
       });
-      if (answer.errorCode !== CODES.NONE && answer.errorCode !== CODES.TOPIC_ALREADY_EXISTS)
-        throw protocolError(answer.errorCode, what, answer);
+      if (result.errorCode !== CODES.NONE && result.errorCode !== CODES.TOPIC_ALREADY_EXISTS)
+        throw protocolError(result.errorCode, what, result);
     }, this.#controller);
   }
 
   /** The replication factor that the brokers would give a new topic, or undefined if they don't report it. */
   defaultReplicas(topic: string): Promise<number | undefined> {
-    return this.#ask(async (connection, broker) => {
+    return this.#requestAny(async (connection, broker) => {
       requireApi(CREATE_TOPICS, connection, `Cannot create topic ${topic} on ${this.#name}: ${broker.name}`);
-      if (connection.versionOf(CREATE_TOPICS) < TELLS_REPLICAS_FROM) return undefined;
+      if (connection.versionOf(CREATE_TOPICS) < REPLICATION_FACTOR_FROM) return undefined;
       const request = { topic, partitions: 1, brokers: this.#advertised.length, validateOnly: true };
       return (await connection.request(CREATE_TOPICS, request)).replicas;
     }, this.#controller);
@@ -157,17 +157,17 @@ export class Cluster {
   }
 
   /** Sends a request to the broker at `address`, or by default to any broker. */
-  ask<Answer>(question: Question<Answer>, address?: string): Promise<Answer> {
-    if (address === undefined) return this.#ask(question);
-    return askAny([this.#node(address).broker], question, {
+  request<Result>(call: BrokerCall<Result>, address?: string): Promise<Result> {
+    if (address === undefined) return this.#requestAny(call);
+    return requestAny([this.#node(address).broker], call, {
       clock: this.#context.deps.clock,
       name: this.#name,
     });
   }
 
   /** Marks the partition's leader as failed, so that the next metadata response can replace it. */
-  doubtLeader(target: SendTarget): void {
-    this.#doubt(this.#leaders.of(target));
+  invalidateLeader(target: SendTarget): void {
+    this.#markFailed(this.#leaders.of(target));
   }
 
   close(reason: Error): void {
@@ -175,19 +175,20 @@ export class Cluster {
     for (const { broker } of this.#nodes.values()) broker.close(reason);
   }
 
-  #doubt(leader: Leader | undefined, broker?: Broker): void {
+  #markFailed(leader: Leader | undefined, broker?: Broker): void {
     if (leader !== undefined) this.#leaders.failed(leader);
-    this.#doubtInformant(INFORMANT_KEPT_MS.passing);
-    broker?.doubt();
+    this.#rotateMetadataBroker(METADATA_BROKER_KEPT_MS.retriable);
+    broker?.deprioritize();
   }
 
-  #doubtInformant(keptMs: number): void {
-    if (this.#context.deps.clock.monotonicMs() - this.#informantSinceMs >= keptMs) this.#informant?.doubt();
+  #rotateMetadataBroker(keptMs: number): void {
+    if (this.#context.deps.clock.monotonicMs() - this.#metadataBrokerSinceMs >= keptMs)
+      this.#metadataBroker?.deprioritize();
   }
 
   #initProducerId(): Promise<ProducerIdentity> {
     const what = `Cannot get a producer id from ${this.#name} (sink.idempotent: false does without)`;
-    return this.#ask(async (connection, broker) => {
+    return this.#requestAny(async (connection, broker) => {
       requireApi(INIT_PRODUCER_ID, connection, `${what}: ${broker.name}`);
       const { errorCode, ...identity } = await connection.request(INIT_PRODUCER_ID, undefined);
       if (errorCode !== CODES.NONE) throw protocolError(errorCode, what);
@@ -195,8 +196,8 @@ export class Cluster {
     });
   }
 
-  async #askMetadata(topics: readonly string[]): Promise<(topic: string) => TopicMetadata> {
-    const { response, broker } = await this.#ask(async (connection, broker) => {
+  async #fetchMetadata(topics: readonly string[]): Promise<(topic: string) => TopicMetadata> {
+    const { response, broker } = await this.#requestAny(async (connection, broker) => {
       const response = await connection.request(METADATA, topics);
       // A broker that has just started returns an empty broker list.
       const code =
@@ -212,16 +213,16 @@ export class Cluster {
     const controller = response.nodes.get(response.controllerId);
     this.#controller = controller && hostPortText(controller);
     this.#advertised = [...response.nodes.values().map(hostPortText)];
-    if (broker !== this.#informant) this.#informantSinceMs = this.#context.deps.clock.monotonicMs();
-    this.#informant = broker;
-    this.#leaders.learn(response);
+    if (broker !== this.#metadataBroker) this.#metadataBrokerSinceMs = this.#context.deps.clock.monotonicMs();
+    this.#metadataBroker = broker;
+    this.#leaders.update(response);
     this.#dropUnused();
-    const found = new Map(response.topics.map((answer) => [answer.name, answer]));
+    const found = new Map(response.topics.map((result) => [result.name, result]));
     return (topic) => this.#topicMetadata(topic, found.get(topic));
   }
 
-  #topicMetadata(topic: string, answer: TopicAnswer | undefined): TopicMetadata {
-    const { errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION, partitions = [] } = answer ?? {};
+  #topicMetadata(topic: string, result: MetadataTopic | undefined): TopicMetadata {
+    const { errorCode = CODES.UNKNOWN_TOPIC_OR_PARTITION, partitions = [] } = result ?? {};
     if (errorCode === CODES.NONE && partitions.length > 0) {
       const replicas = partitions.reduce(
         (least, one) => Math.min(least, one.replicas),
@@ -233,13 +234,13 @@ export class Cluster {
       errorCode || CODES.LEADER_NOT_AVAILABLE,
       `Cannot find topic ${topic} on ${this.#name}`,
     );
-    this.#doubtInformant(INFORMANT_KEPT_MS.needsPerson);
-    if (error.remedy === "wait") this.#informant?.renew();
+    this.#rotateMetadataBroker(METADATA_BROKER_KEPT_MS.needsOperator);
+    if (error.remedy === "wait") this.#metadataBroker?.expireConnection();
     throw error;
   }
 
-  async #askConfigs(topics: readonly string[]): Promise<(topic: string) => TopicConfig> {
-    const found = await this.#ask((connection) =>
+  async #fetchConfigs(topics: readonly string[]): Promise<(topic: string) => TopicConfig> {
+    const found = await this.#requestAny((connection) =>
       connection.request(DESCRIBE_CONFIGS, { topics, keys: CONFIG_KEYS }),
     );
     return (topic) => {
@@ -251,19 +252,21 @@ export class Cluster {
   }
 
   /** Persistent errors rotate through all brokers, including `sink.brokers`, whose names may resolve differently by now. */
-  #ask<Answer>(question: Question<Answer>, preferred?: string): Promise<Answer> {
+  #requestAny<Result>(call: BrokerCall<Result>, preferred?: string): Promise<Result> {
     const brokers = [...this.#advertised, ...this.#configured].map((address) => this.#node(address).broker);
-    brokers.sort((a, b) => a.doubtedAtMs - b.doubtedAtMs || Number(b.isConnected) - Number(a.isConnected));
+    brokers.sort(
+      (a, b) => a.deprioritizedAtMs - b.deprioritizedAtMs || Number(b.isConnected) - Number(a.isConnected),
+    );
     if (preferred !== undefined) brokers.unshift(this.#node(preferred).broker);
-    return askAny([...new Set(brokers)], question, { clock: this.#context.deps.clock, name: this.#name });
+    return requestAny([...new Set(brokers)], call, { clock: this.#context.deps.clock, name: this.#name });
   }
 
   /** Closes connections to brokers that lead none of our partitions. With thousands of agents they would add up. */
   #dropUnused(): void {
     const leading = this.#leaders.addresses();
     for (const [address, { broker, requests }] of this.#nodes) {
-      if (leading.has(address) || broker === this.#informant || !requests.isIdle) continue;
-      if (broker.isConfigured || this.#advertised.includes(address)) broker.hangUp();
+      if (leading.has(address) || broker === this.#metadataBroker || !requests.isIdle) continue;
+      if (broker.isConfigured || this.#advertised.includes(address)) broker.disconnect();
       else {
         broker.close(new CodedError("ECANCELED", "it has left the cluster"));
         this.#nodes.delete(address);

@@ -12,7 +12,7 @@ export interface Leader {
 }
 
 /** Partition leaders. Stale metadata from an isolated broker must not replace a working leader (KIP-320). Pure. */
-export class Leaders {
+export class LeaderCache {
   readonly #byTopic = new Map<string, ReadonlyMap<number, Leader>>();
   readonly #failed = new WeakSet<Leader>();
 
@@ -35,7 +35,7 @@ export class Leaders {
     this.#failed.add(leader);
   }
 
-  learn({ nodes, topics }: Pick<MetadataResponse, "nodes" | "topics">): void {
+  update({ nodes, topics }: Pick<MetadataResponse, "nodes" | "topics">): void {
     for (const { name, id: topicId, errorCode, partitions } of topics) {
       if (errorCode !== CODES.NONE) continue;
       const known = new Map(
@@ -49,8 +49,8 @@ export class Leaders {
       for (const { index, leaderId, leaderEpoch: epoch } of partitions) {
         const before = known.get(index);
         const node = nodes.get(leaderId);
-        const isOldNews = before !== undefined && epoch < before.epoch && !this.#failed.has(before);
-        leaders.set(index, isOldNews ? before : { address: node && hostPortText(node), topicId, epoch });
+        const isStale = before !== undefined && epoch < before.epoch && !this.#failed.has(before);
+        leaders.set(index, isStale ? before : { address: node && hostPortText(node), topicId, epoch });
       }
       this.#byTopic.set(name, leaders);
     }

@@ -5,24 +5,24 @@ import type { ProducerStamp } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
-import { connectionError, isCutOff } from "../kafka-errors.ts";
-import { CODES, SILENCES } from "../outcomes.ts";
+import { connectionError, isConnectionReset } from "../kafka-errors.ts";
+import { CODES, NETWORK_REMEDIES } from "../outcomes.ts";
 import type { PartitionAddress, PartitionResult, ProduceRequest } from "../protocol/produce.ts";
 import { PRODUCE, produceApiFor, ZSTD_FROM } from "../protocol/produce.ts";
 import type { KafkaBatch } from "../records/kafka-batch.ts";
-import type { Broker, BrokerParts } from "./broker.ts";
+import type { Broker, BrokerContext } from "./broker.ts";
 import { RequestLimit } from "./request-limit.ts";
-import { isCutForSize } from "./size-probe.ts";
+import { isResetForSize } from "./size-probe.ts";
 
 /** Like `max.in.flight.requests.per.connection`. */
 const REQUESTS_IN_FLIGHT_MAX = 5;
 /** Upper bound on a batch's request overhead, excluding its records and the topic name. */
-const AROUND_BATCH_BYTES = BATCH_HEADER_BYTES + 64;
+const BATCH_OVERHEAD_BYTES = BATCH_HEADER_BYTES + 64;
 const TOPIC_BYTES_MAX = 249;
 /** `timeout_ms` as a fraction of our request timeout, so that the broker times out before the agent does. */
 const REPLICA_WAIT_SHARE = 0.75;
 /** A single line is dead-lettered after its size has caused this many connection resets. */
-const LINE_CUTS_MAX = 3;
+const LINE_RESETS_MAX = 3;
 const CUT_OFF = "REQUEST_CUT_OFF";
 
 interface Waiting extends PromiseWithResolvers<PartitionResult> {
@@ -43,16 +43,16 @@ export class ProduceRequests {
   readonly #deps: SinkDeps;
   readonly #replicaWaitMs: number;
   readonly #limit = new RequestLimit();
-  readonly #lineCuts = new WeakMap<KafkaBatch, number>();
+  readonly #lineResets = new WeakMap<KafkaBatch, number>();
   readonly #inFlight = new Set<Request>();
   #waiting: Waiting[] = [];
   #isSending = false;
   #isProbing = false;
   /** No Produce request is sent before this time. Unlike the connection's mute time, it survives a reconnect. */
   #throttledUntilMs = 0;
-  #hasToldLimit = false;
+  #hasLoggedLimit = false;
 
-  constructor(broker: Broker, { deps, dialer }: BrokerParts) {
+  constructor(broker: Broker, { deps, dialer }: BrokerContext) {
     this.#broker = broker;
     this.#deps = deps;
     this.#replicaWaitMs = Math.ceil(dialer.requestTimeoutMs * REPLICA_WAIT_SHARE);
@@ -64,7 +64,7 @@ export class ProduceRequests {
 
   /** The largest record payload that fits into a request. */
   get recordsBytesMax(): number {
-    return this.#bytesMax - AROUND_BATCH_BYTES - TOPIC_BYTES_MAX;
+    return this.#bytesMax - BATCH_OVERHEAD_BYTES - TOPIC_BYTES_MAX;
   }
 
   /** Resolves with the partition's result. Rejects with DeliveryError if there is no response. */
@@ -73,14 +73,14 @@ export class ProduceRequests {
     batch: KafkaBatch,
     producer: ProducerStamp,
   ): Promise<PartitionResult> {
-    const bytes = batch.recordsBytes + address.topic.length + AROUND_BATCH_BYTES;
+    const bytes = batch.recordsBytes + address.topic.length + BATCH_OVERHEAD_BYTES;
     // A single line is still attempted, because the real limit may be up to twice our estimate.
     if (
       bytes > this.#bytesMax &&
-      (batch.ledger.lines > 1 || (this.#lineCuts.get(batch) ?? 0) >= LINE_CUTS_MAX)
+      (batch.ledger.lines > 1 || (this.#lineResets.get(batch) ?? 0) >= LINE_RESETS_MAX)
     )
-      throw new DeliveryError(CUT_OFF, this.#cutOffText(bytes), {
-        remedy: SILENCES["batch too large for any request"],
+      throw new DeliveryError(CUT_OFF, this.#tooLargeMessage(bytes), {
+        remedy: NETWORK_REMEDIES["batch too large for any request"],
         mayBeWritten: false,
       });
     const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, stamp: producer, bytes };
@@ -185,30 +185,33 @@ export class ProduceRequests {
     const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
     this.#isProbing =
       !this.#broker.signal.aborted &&
-      isCutOff(cause) &&
-      this.#limit.cutOff(largest.bytes, this.#deps.clock.monotonicMs());
-    const isTooLarge = this.#isProbing && (await isCutForSize(this.#broker, this.#seal(largest)));
+      isConnectionReset(cause) &&
+      this.#limit.recordReset(largest.bytes, this.#deps.clock.monotonicMs());
+    const isTooLarge = this.#isProbing && (await isResetForSize(this.#broker, this.#seal(largest)));
     this.#isProbing = false;
-    const error = isTooLarge ? this.#noteCutOff(largest) : this.#lost(cause);
+    const error = isTooLarge ? this.#lowerLimit(largest) : this.#lost(cause);
     for (const { reject } of [...requests.flatMap(({ batches }) => batches), ...this.#waiting.splice(0)])
       reject(error);
   }
 
-  #noteCutOff({ batches: [first, second], bytes }: Request): DeliveryError {
+  #lowerLimit({ batches: [first, second], bytes }: Request): DeliveryError {
     if (first !== undefined && second === undefined)
-      this.#lineCuts.set(first.batch, (this.#lineCuts.get(first.batch) ?? 0) + 1);
+      this.#lineResets.set(first.batch, (this.#lineResets.get(first.batch) ?? 0) + 1);
     this.#limit.halve(bytes, this.#deps.clock.monotonicMs());
-    const reason = this.#cutOffText(bytes);
-    if (!this.#hasToldLimit)
+    const reason = this.#tooLargeMessage(bytes);
+    if (!this.#hasLoggedLimit)
       this.#deps.logger.warn(
         { reason },
         "A broker cuts off large requests, so they are halved until they pass (said once)",
       );
-    this.#hasToldLimit = true;
-    return new DeliveryError(CUT_OFF, reason, { remedy: SILENCES["request cut off"], isTopicStale: true });
+    this.#hasLoggedLimit = true;
+    return new DeliveryError(CUT_OFF, reason, {
+      remedy: NETWORK_REMEDIES["request cut off"],
+      isTopicStale: true,
+    });
   }
 
-  #cutOffText(bytes: number): string {
+  #tooLargeMessage(bytes: number): string {
     return `${this.#broker.name} cuts off a request of ${bytes} bytes (socket.request.max.bytes, or the limit of a proxy)`;
   }
 

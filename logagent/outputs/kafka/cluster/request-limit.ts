@@ -3,7 +3,7 @@ export const REQUEST_BYTES_MAX = 8 * 1024 * 1024;
 /** A smaller request is assumed never to exceed a broker's limit. */
 const REQUEST_BYTES_MIN = 16 * 1024;
 /** Resets that are further apart are treated as unrelated. */
-const CUTS_WITHIN_MS = 60_000;
+const RESET_WINDOW_MS = 60_000;
 /** After this time large requests are tried again, in case the broker's limit was raised. */
 export const LIMIT_KEPT_MS = 3_600_000;
 
@@ -11,7 +11,7 @@ export const LIMIT_KEPT_MS = 3_600_000;
 export class RequestLimit {
   #limit: { readonly bytes: number; readonly atMs: number } | undefined;
   /** The time of the last reset, and the largest request that has succeeded since. */
-  #cut = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
+  #lastReset = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
 
   bytesMax(nowMs: number): number {
     return this.#limit !== undefined && nowMs - this.#limit.atMs < LIMIT_KEPT_MS
@@ -20,15 +20,15 @@ export class RequestLimit {
   }
 
   passed(bytes: number): void {
-    this.#cut.passedBytes = Math.max(this.#cut.passedBytes, bytes);
+    this.#lastReset.passedBytes = Math.max(this.#lastReset.passedBytes, bytes);
     if (this.#limit !== undefined && bytes > this.#limit.bytes) this.#limit = { ...this.#limit, bytes };
   }
 
   /** Records a reset, with the size of the largest request in flight. Returns true if that size may be the cause. */
-  cutOff(bytes: number, nowMs: number): boolean {
-    const before = this.#cut;
-    this.#cut = { atMs: nowMs, passedBytes: 0 };
-    return nowMs - before.atMs < CUTS_WITHIN_MS && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
+  recordReset(bytes: number, nowMs: number): boolean {
+    const before = this.#lastReset;
+    this.#lastReset = { atMs: nowMs, passedBytes: 0 };
+    return nowMs - before.atMs < RESET_WINDOW_MS && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
   }
 
   /** Call when a probe has confirmed that `bytes` is too large. */

@@ -1,5 +1,5 @@
 import { NO_PRODUCER, sealBatchHeader } from "../../../pipeline/encode/batch-header.ts";
-import { isCutOff } from "../kafka-errors.ts";
+import { isConnectionReset } from "../kafka-errors.ts";
 import type { ProduceRequest } from "../protocol/produce.ts";
 import { produceApiFor } from "../protocol/produce.ts";
 import type { Broker } from "./broker.ts";
@@ -14,7 +14,10 @@ const EMPTY_RECORD = Buffer.of(12, 0, 0, 0, 1, 1, 0);
  * again. Both go to nonexistent partitions. A wrong guess could duplicate lines, because a broker that has appended a
  * batch does not recognize its halves as duplicates.
  */
-export async function isCutForSize(broker: Broker, { batches, timeoutMs }: ProduceRequest): Promise<boolean> {
+export async function isResetForSize(
+  broker: Broker,
+  { batches, timeoutMs }: ProduceRequest,
+): Promise<boolean> {
   const harmless = batches.map((batch, at) => ({ ...batch, partition: NO_PARTITION - at }));
   const header = sealBatchHeader({
     records: EMPTY_RECORD,
@@ -33,6 +36,6 @@ export async function isCutForSize(broker: Broker, { batches, timeoutMs }: Produ
     await connection.request(produceApiFor(harmless), { timeoutMs, batches: harmless });
     return false;
   } catch (error) {
-    return hasTinyPassed && isCutOff(error);
+    return hasTinyPassed && isConnectionReset(error);
   }
 }

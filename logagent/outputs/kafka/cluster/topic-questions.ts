@@ -1,38 +1,38 @@
-interface Waiting<Answer> {
+interface Waiting<Result> {
   readonly topic: string;
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /** Coalesces per-topic lookups. Those made in one event loop turn, or during a pending request, share one request. */
-export class TopicQuestions<Answer> {
-  readonly #ask: (topics: readonly string[]) => Promise<(topic: string) => Answer>;
-  #waiting: Waiting<Answer>[] = [];
-  #isAsking = false;
+export class CoalescedLookup<Result> {
+  readonly #fetch: (topics: readonly string[]) => Promise<(topic: string) => Result>;
+  #waiting: Waiting<Result>[] = [];
+  #isFetching = false;
 
   /** `fetch` gets distinct topics. It resolves with a function that returns a topic's result or throws its error. */
-  constructor(ask: (topics: readonly string[]) => Promise<(topic: string) => Answer>) {
-    this.#ask = ask;
+  constructor(fetch: (topics: readonly string[]) => Promise<(topic: string) => Result>) {
+    this.#fetch = fetch;
   }
 
   /** Rejects with the error of the request or of this topic. */
-  about(topic: string): Promise<Answer> {
+  get(topic: string): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ topic, resolve, reject });
-      if (this.#isAsking) return;
-      this.#isAsking = true;
-      setImmediate(() => void this.#askWaiting());
+      if (this.#isFetching) return;
+      this.#isFetching = true;
+      setImmediate(() => void this.#fetchWaiting());
     });
   }
 
-  async #askWaiting(): Promise<void> {
+  async #fetchWaiting(): Promise<void> {
     while (this.#waiting.length > 0) {
       const waiting = this.#waiting.splice(0);
       try {
-        const answerFor = await this.#ask([...new Set(waiting.map(({ topic }) => topic))]);
+        const resultFor = await this.#fetch([...new Set(waiting.map(({ topic }) => topic))]);
         for (const { topic, resolve, reject } of waiting) {
           try {
-            resolve(answerFor(topic));
+            resolve(resultFor(topic));
           } catch (error) {
             reject(error);
           }
@@ -41,6 +41,6 @@ export class TopicQuestions<Answer> {
         for (const { reject } of waiting) reject(error);
       }
     }
-    this.#isAsking = false;
+    this.#isFetching = false;
   }
 }

@@ -129,13 +129,13 @@ export class KafkaConnection {
     while (this.#pending.size > 0) {
       await sleepUnlessAborted(clock, Math.min(WATCH_MS, requestTimeoutMs / 4), this.#ended);
       const [oldest] = this.#pending.values();
-      const silentMs =
+      const waitedMs =
         oldest === undefined ? 0 : clock.monotonicMs() - Math.max(oldest.sentAtMs, this.#mutedUntilMs);
-      if (silentMs < requestTimeoutMs) continue;
+      if (waitedMs < requestTimeoutMs) continue;
       this.close(
         new CodedError(
           "ETIMEDOUT",
-          `no answer to a request for ${Math.round(silentMs)} ms, it timed out after ${requestTimeoutMs} ms`,
+          `no answer to a request for ${Math.round(waitedMs)} ms, it timed out after ${requestTimeoutMs} ms`,
         ),
       );
     }
@@ -148,14 +148,15 @@ function versionError(
   { name, versions }: Api<never, unknown>,
   theirs: VersionRange | undefined,
 ): DeliveryError {
-  const spoken = theirs === undefined ? `no ${name}` : `${name} in versions ${theirs.min} to ${theirs.max}`;
-  const cure =
+  const supported =
+    theirs === undefined ? `no ${name}` : `${name} in versions ${theirs.min} to ${theirs.max}`;
+  const fix =
     theirs !== undefined && theirs.min > versions.max
       ? "upgrade the agent"
       : "the broker is too old, Kafka 2.1 or newer is needed";
   return new DeliveryError(
     "UNSUPPORTED_VERSION",
-    `it speaks ${spoken}, expected one of ${versions.min} to ${versions.max}: ${cure}`,
+    `it speaks ${supported}, expected one of ${versions.min} to ${versions.max}: ${fix}`,
     { remedy: "wait" },
   );
 }

@@ -5,7 +5,7 @@ import { dial } from "../../../../base/net/dial.ts";
 import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { SinkDeps } from "../../options.ts";
-import { isCutOff, tlsFileError } from "../kafka-errors.ts";
+import { isConnectionReset, tlsFileError } from "../kafka-errors.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import { PRODUCE } from "../protocol/produce.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
@@ -70,7 +70,7 @@ export class Dialer {
       return { connection, clusterId: (await connection.request(METADATA, [])).clusterId };
     } catch (error) {
       connection.close(error);
-      throw isCutOff(error)
+      throw isConnectionReset(error)
         ? new CodedError("ECONNRESET", `it closed the connection: ${ifClosed.hint}`, ifClosed)
         : error;
     }
@@ -92,7 +92,7 @@ export async function dialBroker(
     const socket = await dial(address, { tls, timeoutMs: CONNECT_TIMEOUT_MS, signal });
     return socket.setKeepAlive(true, KEEP_ALIVE_MS);
   } catch (error) {
-    throw options.enabled && isCutOff(error)
+    throw options.enabled && isConnectionReset(error)
       ? new CodedError(
           "ECONNRESET",
           "it closed the connection: this port may speak no TLS (sink.tls.enabled)",

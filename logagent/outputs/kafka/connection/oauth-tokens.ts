@@ -47,8 +47,8 @@ export class OauthTokens {
   async get(options: Options): Promise<string> {
     const { tokenFile, tokenUrl = "" } = this.#options.sasl;
     if (tokenFile !== undefined) return await readTokenFile(tokenFile);
-    const young = this.#lastWithin(0.5);
-    if (young !== undefined) return young;
+    const fresh = this.#lastWithin(0.5);
+    if (fresh !== undefined) return fresh;
     this.#fetching ??= this.#fetch(new URL(tokenUrl), options).finally(() => {
       this.#fetching = undefined;
     });
@@ -62,7 +62,7 @@ export class OauthTokens {
   }
 
   /** Discards the cached token after a broker has rejected it. */
-  refused(): void {
+  invalidate(): void {
     this.#last = undefined;
   }
 
@@ -80,7 +80,7 @@ export class OauthTokens {
     const socket = await dial(serverOf(url), { tls, timeoutMs: FETCH_TIMEOUT_MS, signal });
     const timeout = AbortSignal.timeout(FETCH_TIMEOUT_MS);
     try {
-      const response = await askEndpoint(url, this.#options, {
+      const response = await requestToken(url, this.#options, {
         socket,
         signal: AbortSignal.any([signal, timeout]),
       });
@@ -113,7 +113,7 @@ export async function readTokenFile(path: string): Promise<string> {
 }
 
 /** The client credentials grant (RFC 6749 §4.4). Redirects are not followed, because they could leak the secret. */
-async function askEndpoint(
+async function requestToken(
   url: URL,
   { sasl }: KafkaOptions,
   { socket, signal }: Options & { readonly socket: Socket },

@@ -58,11 +58,11 @@ export async function logIn(
     );
   let sessionMs = 0;
   await mechanism.run(async (text) => {
-    const answer = await connection.request(SASL_AUTHENTICATE, text);
-    if (answer.errorCode !== CODES.NONE)
-      throw loginError(answer.errorMessage || outcomeOf(answer.errorCode).name);
-    sessionMs = answer.sessionMs;
-    return answer.text;
+    const response = await connection.request(SASL_AUTHENTICATE, text);
+    if (response.errorCode !== CODES.NONE)
+      throw loginError(response.errorMessage || outcomeOf(response.errorCode).name);
+    sessionMs = response.sessionMs;
+    return response.text;
   }, options);
   return sessionMs;
 }
@@ -76,7 +76,7 @@ function bearer(tokens: OauthTokens, extensions: readonly string[]): Mechanism["
       );
       if (refusal !== "") throw loginError(`the token is refused: ${refusal}`);
     } catch (error) {
-      if (error instanceof DeliveryError) tokens.refused();
+      if (error instanceof DeliveryError) tokens.invalidate();
       throw error;
     }
   };

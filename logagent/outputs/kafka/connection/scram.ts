@@ -39,9 +39,9 @@ export async function scram(
   const clientKey = hmac(salted, "Client Key");
   const signature = hmac(hash(digest, clientKey, "buffer"), signed);
   const proof = Buffer.from(clientKey.map((byte, at) => byte ^ signature.readUInt8(at)));
-  const verdict = await exchange(`${last},p=${proof.toString("base64")}`);
-  if (attribute(verdict, "v") !== hmac(hmac(salted, "Server Key"), signed).toString("base64"))
-    throw loginError(attribute(verdict, "e") || "the broker does not know the password");
+  const serverFinal = await exchange(`${last},p=${proof.toString("base64")}`);
+  if (attribute(serverFinal, "v") !== hmac(hmac(salted, "Server Key"), signed).toString("base64"))
+    throw loginError(attribute(serverFinal, "e") || "the broker does not know the password");
 }
 
 function attribute(message: string, name: string): string {

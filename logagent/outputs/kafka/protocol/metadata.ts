@@ -9,19 +9,19 @@ export interface MetadataResponse {
   /** By node id. */
   readonly nodes: ReadonlyMap<number, HostPort>;
   readonly controllerId: number;
-  readonly topics: readonly TopicAnswer[];
+  readonly topics: readonly MetadataTopic[];
 }
 
-export interface TopicAnswer {
+export interface MetadataTopic {
   readonly errorCode: number;
   readonly name: string;
   readonly id: string;
-  readonly partitions: readonly PartitionAnswer[];
+  readonly partitions: readonly MetadataPartition[];
   /** A bit field of AclOperation codes. Absent if it was not requested or the broker does not report it. */
-  readonly rights?: number;
+  readonly authorizedOperations?: number;
 }
 
-interface PartitionAnswer {
+interface MetadataPartition {
   readonly index: number;
   readonly leaderId: number;
   /** Increases with each leader change. -1 if the broker does not report it. */
@@ -30,7 +30,7 @@ interface PartitionAnswer {
   readonly inSync: number;
 }
 
-const NO_RIGHTS_TOLD = -0x8000_0000;
+const OPERATIONS_OMITTED = -0x8000_0000;
 
 /** Version 4 is the first that can turn off automatic topic creation. */
 export const METADATA: Api<readonly string[], MetadataResponse> = {
@@ -38,7 +38,7 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   key: 3,
   versions: { min: 4, max: 13 },
   flexibleFrom: 9,
-  write: requestWriter({ asksRights: false }),
+  write: requestWriter({ includeOperations: false }),
   read(reader, version) {
     reader.throttleTime();
     const nodes = new Map(
@@ -56,31 +56,41 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
 };
 
 /** Metadata with each topic's authorized operations (KIP-430). */
-export const METADATA_WITH_RIGHTS: typeof METADATA = {
+export const METADATA_WITH_OPERATIONS: typeof METADATA = {
   ...METADATA,
-  write: requestWriter({ asksRights: true }),
+  write: requestWriter({ includeOperations: true }),
 };
 
-function requestWriter({ asksRights }: { readonly asksRights: boolean }): (typeof METADATA)["write"] {
+function requestWriter({
+  includeOperations,
+}: {
+  readonly includeOperations: boolean;
+}): (typeof METADATA)["write"] {
   return (writer, topics, version) => {
     writer.structs(topics, (name) => (version >= 10 ? writer.uuid(NO_UUID) : writer).string(name));
     writer.boolean(false); // allow auto topic creation
     if (version >= 8 && version <= 10) writer.boolean(false); // include cluster authorized operations
-    if (version >= 8) writer.boolean(asksRights); // include topic authorized operations
+    if (version >= 8) writer.boolean(includeOperations); // include topic authorized operations
   };
 }
 
-function readTopic(reader: WireReader, version: number): TopicAnswer {
+function readTopic(reader: WireReader, version: number): MetadataTopic {
   const errorCode = reader.int16();
   const name = reader.string();
   const id = version >= 10 ? reader.uuid() : NO_UUID;
   reader.skip(1); // is internal
   const partitions = reader.structs(() => readPartition(reader, version));
-  const rights = version >= 8 ? reader.int32() : NO_RIGHTS_TOLD;
-  return { errorCode, name, id, partitions, ...(rights !== NO_RIGHTS_TOLD && { rights }) };
+  const authorizedOperations = version >= 8 ? reader.int32() : OPERATIONS_OMITTED;
+  return {
+    errorCode,
+    name,
+    id,
+    partitions,
+    ...(authorizedOperations !== OPERATIONS_OMITTED && { authorizedOperations }),
+  };
 }
 
-function readPartition(reader: WireReader, version: number): PartitionAnswer {
+function readPartition(reader: WireReader, version: number): MetadataPartition {
   const nodes = () => reader.array(() => reader.int32());
   reader.int16(); // error code: a missing replica does not matter while there is a leader
   const index = reader.int32();

@@ -6,7 +6,7 @@ const CREATE_TIMEOUT_MS = 10_000;
 /** Before Kafka 2.4, a request can't use the brokers' defaults (KIP-464). */
 const WITHOUT_DEFAULTS = { partitions: 1, replicasMax: 3 };
 /** The first version of CreateTopics whose response has the replication factor. */
-export const TELLS_REPLICAS_FROM = 5;
+export const REPLICATION_FACTOR_FROM = 5;
 
 /** Returns the values by topic and key. A topic without the DescribeConfigs permission has none. */
 export const DESCRIBE_CONFIGS: Api<
@@ -40,7 +40,7 @@ export const DESCRIBE_CONFIGS: Api<
 };
 
 /** Overrides the brokers' defaults for a new topic. */
-export interface TopicShape {
+export interface NewTopicOptions {
   readonly partitions?: number;
   readonly replicas?: number | undefined;
   readonly configs?: Readonly<Record<string, string>>;
@@ -48,7 +48,7 @@ export interface TopicShape {
 
 /** Creates one topic, or with `validateOnly` checks that it could. `brokers` is the number of live brokers. */
 export const CREATE_TOPICS: Api<
-  TopicShape & { readonly topic: string; readonly brokers: number; readonly validateOnly?: boolean },
+  NewTopicOptions & { readonly topic: string; readonly brokers: number; readonly validateOnly?: boolean },
   {
     readonly errorCode: number;
     readonly errorMessage: string;
@@ -77,7 +77,7 @@ export const CREATE_TOPICS: Api<
     reader.skip(version >= 5 ? 1 : 4); // topic count
     reader.string(); // name
     const result = { errorCode: reader.int16(), errorMessage: reader.string() };
-    if (version < TELLS_REPLICAS_FROM) return result;
+    if (version < REPLICATION_FACTOR_FROM) return result;
     reader.int32(); // partitions
     const replicas = reader.int16();
     return { ...result, replicas: replicas > 0 ? replicas : undefined };

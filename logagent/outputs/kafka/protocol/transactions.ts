@@ -3,17 +3,17 @@ import type { ProducerIdentity, SendTarget } from "../../destination.ts";
 import type { Api } from "./api.ts";
 import { API_VERSIONS, INIT_PRODUCER_ID } from "./session.ts";
 
-const KEY_OF_TRANSACTION = 1;
+const KEY_TYPE_TRANSACTION = 1;
 const FINALIZED_FEATURES_TAG = 2;
 /** From this version on, EndTxn opts into transaction version 2 (KIP-890). */
 const NEW_EPOCH_FROM = 5;
 
 /** A producer id and epoch with their transactional id (`id`). */
-export interface Transactor extends ProducerIdentity {
+export interface TransactionalIdentity extends ProducerIdentity {
   readonly id: string;
 }
 
-export interface Coded {
+export interface HasErrorCode {
   readonly errorCode: number;
 }
 
@@ -40,12 +40,12 @@ export const FEATURES: Api<undefined, ReadonlyMap<string, number>> = {
 };
 
 /** Finds the transaction coordinator for a transactional id. */
-export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
+export const FIND_COORDINATOR: Api<string, HasErrorCode & HostPort> = {
   name: "FindCoordinator",
   key: 10,
   versions: { min: 1, max: 3 },
   flexibleFrom: 3,
-  write: (writer, id) => writer.string(id).int8(KEY_OF_TRANSACTION),
+  write: (writer, id) => writer.string(id).int8(KEY_TYPE_TRANSACTION),
   read(reader) {
     reader.throttleTime();
     const errorCode = reader.int16();
@@ -58,7 +58,7 @@ export const FIND_COORDINATOR: Api<string, Coded & HostPort> = {
 /** InitProducerId with a transactional id. It bumps the epoch, which fences the current producer. */
 export const INIT_TRANSACTIONS: Api<
   { readonly id: string; readonly timeoutMs: number },
-  Coded & ProducerIdentity
+  HasErrorCode & ProducerIdentity
 > = {
   ...INIT_PRODUCER_ID,
   write(writer, { id, timeoutMs }, version) {
@@ -69,8 +69,8 @@ export const INIT_TRANSACTIONS: Api<
 
 /** Returns an error code per partition. Versions above 3 are for brokers only. */
 export const ADD_PARTITIONS: Api<
-  Transactor & { readonly targets: readonly SendTarget[] },
-  readonly (SendTarget & Coded)[]
+  TransactionalIdentity & { readonly targets: readonly SendTarget[] },
+  readonly (SendTarget & HasErrorCode)[]
 > = {
   name: "AddPartitionsToTxn",
   key: 24,
@@ -95,8 +95,8 @@ export const ADD_PARTITIONS: Api<
 
 /** EndTxn for transaction version 1. */
 export const END_TRANSACTION: Api<
-  Transactor & { readonly isCommit: boolean },
-  Coded & { readonly next?: ProducerIdentity }
+  TransactionalIdentity & { readonly isCommit: boolean },
+  HasErrorCode & { readonly next?: ProducerIdentity }
 > = {
   name: "EndTxn",
   key: 26,

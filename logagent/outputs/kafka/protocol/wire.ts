@@ -19,22 +19,22 @@ export class WireWriter {
   }
 
   int8(value: number): this {
-    this.#at = this.#room(1).writeInt8(value, this.#at);
+    this.#at = this.#reserve(1).writeInt8(value, this.#at);
     return this;
   }
 
   int16(value: number): this {
-    this.#at = this.#room(2).writeInt16BE(value, this.#at);
+    this.#at = this.#reserve(2).writeInt16BE(value, this.#at);
     return this;
   }
 
   int32(value: number): this {
-    this.#at = this.#room(4).writeInt32BE(value, this.#at);
+    this.#at = this.#reserve(4).writeInt32BE(value, this.#at);
     return this;
   }
 
   int64(value: bigint): this {
-    this.#at = this.#room(8).writeBigInt64BE(value, this.#at);
+    this.#at = this.#reserve(8).writeBigInt64BE(value, this.#at);
     return this;
   }
 
@@ -62,7 +62,7 @@ export class WireWriter {
 
   /** Copies bytes without a length prefix. */
   raw(bytes: Buffer): this {
-    const page = this.#room(bytes.length);
+    const page = this.#reserve(bytes.length);
     this.#at += bytes.copy(page, this.#at);
     return this;
   }
@@ -94,11 +94,11 @@ export class WireWriter {
 
   #length(length: number): this {
     if (!this.#isFlexible) return this.int32(length);
-    this.#at = writeUnsignedVarint(this.#room(VARINT_BYTES_MAX), this.#at, length + 1);
+    this.#at = writeUnsignedVarint(this.#reserve(VARINT_BYTES_MAX), this.#at, length + 1);
     return this;
   }
 
-  #room(bytes: number): Buffer {
+  #reserve(bytes: number): Buffer {
     if (this.#at + bytes <= this.#page.length) return this.#page;
     this.finish();
     this.#page = Buffer.allocUnsafe(Math.max(PAGE_BYTES, bytes));

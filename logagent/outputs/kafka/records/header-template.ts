@@ -111,12 +111,12 @@ function utf8Of(value: string): Latin1 {
   return Buffer.byteLength(value) === value.length ? value : Buffer.from(value).toString("latin1");
 }
 
-const varintRoom = new Uint8Array(5);
+const varintScratch = new Uint8Array(5);
 
 function varint(value: number): Latin1 {
-  const length = writeVarint(varintRoom, 0, value);
+  const length = writeVarint(varintScratch, 0, value);
   let bytes = "";
-  for (let at = 0; at < length; at += 1) bytes += String.fromCharCode(varintRoom[at]!);
+  for (let at = 0; at < length; at += 1) bytes += String.fromCharCode(varintScratch[at]!);
   return bytes;
 }
 

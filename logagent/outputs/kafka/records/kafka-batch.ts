@@ -62,11 +62,11 @@ export class KafkaBatch implements TimedBatch {
     const uncompressed = { bytes: raw, compression: "none", count, baseTimestampMs, maxTimestampMs } as const;
     this.#prepared = uncompressed;
     if (this.#compression === "none") return;
-    await withCompressed(raw, this.#compression, (packed) => {
-      if (packed.length >= raw.length || this.#prepared !== uncompressed) return;
+    await withCompressed(raw, this.#compression, (compressed) => {
+      if (compressed.length >= raw.length || this.#prepared !== uncompressed) return;
       this.#prepared = {
         ...uncompressed,
-        bytes: encoder.replaceWith(packed),
+        bytes: encoder.replaceWith(compressed),
         compression: this.#compression,
       };
     });
@@ -161,9 +161,11 @@ export class KafkaBatch implements TimedBatch {
     const raw = writeRecords(
       records.map((record) => ({ ...record, timestampDelta: record.timestampDelta - firstDelta })),
     );
-    const packed = compression === "none" ? raw : await compress(raw, compression);
+    const compressed = compression === "none" ? raw : await compress(raw, compression);
     const prepared: PreparedRecords = {
-      ...(packed.length < raw.length ? { bytes: packed, compression } : { bytes: raw, compression: "none" }),
+      ...(compressed.length < raw.length
+        ? { bytes: compressed, compression }
+        : { bytes: raw, compression: "none" }),
       count: records.length,
       baseTimestampMs: baseMs + firstDelta,
       maxTimestampMs:

@@ -13,7 +13,7 @@ const EMPTY = Buffer.alloc(0);
 /** Encodes the changes, in order, as prepared batches. Only a single large record can exceed `recordsBytesMax`. */
 export function positionBatches(changes: readonly PositionWrite[], recordsBytesMax: number): KafkaBatch[] {
   const groups: RecordFields[][] = [];
-  let room = 0;
+  let remainingBytes = 0;
   for (const { key, value } of changes) {
     const keyAndValue = Buffer.concat([
       varlong(key.length),
@@ -22,11 +22,11 @@ export function positionBatches(changes: readonly PositionWrite[], recordsBytesM
       value ?? EMPTY,
     ]);
     const bytes = keyAndValue.length + RECORD_OVERHEAD_BYTES_MAX;
-    if (bytes > room) {
+    if (bytes > remainingBytes) {
       groups.push([]);
-      room = recordsBytesMax;
+      remainingBytes = recordsBytesMax;
     }
-    room -= bytes;
+    remainingBytes -= bytes;
     groups.at(-1)?.push({ timestampDelta: 0, keyAndValue, value: EMPTY, headerCount: 0, headers: EMPTY });
   }
   return groups.map(batchOf);

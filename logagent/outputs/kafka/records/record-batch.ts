@@ -58,8 +58,9 @@ export class RecordBatchEncoder {
     const { spans } = delivery;
     const headers = new RecordHeaders(spans, { template, first });
     const delta = this.#timestampDelta(delivery.readAtMs);
-    const areAlike = headers.areAlike && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
-    if (!areAlike || simdModule() === undefined)
+    const areUniform =
+      headers.areUniform && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
+    if (!areUniform || simdModule() === undefined)
       return this.#appendEach(spans, { headers, delta, first, end: spans.count });
 
     const front = Buffer.concat([NO_ATTRIBUTES, delta]);
@@ -73,7 +74,7 @@ export class RecordBatchEncoder {
     ) {
       next += 1;
       if (next === spans.count) break;
-      const run = { first: next, offsetDelta: this.#count, front, key, ...headers.form };
+      const run = { first: next, offsetDelta: this.#count, front, key, ...headers.layout };
       const { lines, bytes } = encodeRecords(
         spans,
         run,
@@ -136,10 +137,10 @@ export class RecordBatchEncoder {
   }
 
   /** Replaces the records with a copy of their compressed form. The result is valid until `release()`. */
-  replaceWith(packed: Buffer): Buffer {
+  replaceWith(compressed: Buffer): Buffer {
     this.release();
-    this.#buffer = this.#buffers.acquire(packed.length);
-    this.#length = packed.copy(this.#buffer);
+    this.#buffer = this.#buffers.acquire(compressed.length);
+    this.#length = compressed.copy(this.#buffer);
     return this.records;
   }
 

@@ -22,7 +22,7 @@ export class RecordHeaders {
   #digits = 0;
   /** The first offset that needs more digits. */
   #digitsLimit = 0;
-  #usualPrefix: Buffer = NO_HEADERS;
+  #defaultPrefix: Buffer = NO_HEADERS;
   #prefix: Buffer = NO_HEADERS;
   /** For a container record: the encoded bytes before its timestamp, and the timestamp's place in the chunk. */
   #stamped: Buffer = NOTHING;
@@ -51,12 +51,12 @@ export class RecordHeaders {
   }
 
   /** Whether the records' headers differ only in the offset digits. If so, `moveTo` may skip records. */
-  get areAlike(): boolean {
+  get areUniform(): boolean {
     return this.#parts.length === 0 && this.#stamps === undefined;
   }
 
   /** The current record's header prefix and digit count. Meaningful only if `areUniform`. */
-  get form(): { readonly headers: Buffer; readonly digits: number } {
+  get layout(): { readonly headers: Buffer; readonly digits: number } {
     return { headers: this.#prefix, digits: this.#digits };
   }
 
@@ -68,7 +68,7 @@ export class RecordHeaders {
       this.#stamp(record, this.#stamps, this.#template, mark);
       if (this.#timeLength > 0) return;
     }
-    this.#prefix = mark === undefined ? this.#usualPrefix : this.#prefixOfPart(mark);
+    this.#prefix = mark === undefined ? this.#defaultPrefix : this.#prefixOfPart(mark);
   }
 
   /** Writes the current record's headers at `target[at]`, and returns the end position. */
@@ -87,7 +87,7 @@ export class RecordHeaders {
     if (position < this.#digitsLimit) return;
     this.#digits = digitsOf(position);
     this.#digitsLimit = 10 ** this.#digits;
-    this.#usualPrefix = template.prefix(this.#digits);
+    this.#defaultPrefix = template.prefix(this.#digits);
   }
 
   /** A line that is not in a runtime's format has no timestamp, and gets the headers of a plain file. */

@@ -1,10 +1,10 @@
 import type { SendTarget } from "../../destination.ts";
 import { CODES } from "../outcomes.ts";
-import type { Transactor } from "../protocol/transactions.ts";
+import type { TransactionalIdentity } from "../protocol/transactions.ts";
 import { ADD_PARTITIONS } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";
 
-interface Gathered {
+interface PendingRequest {
   readonly targets: SendTarget[];
   /** By `keyOf`. */
   readonly codes: Promise<ReadonlyMap<string, number>>;
@@ -17,22 +17,22 @@ export function keyOf({ topic, partition }: SendTarget): string {
 /** Sends AddPartitionsToTxn for one transaction. In version 1, a partition must be added before its first batch. */
 export class AddedPartitions {
   readonly #coordinator: Coordinator;
-  readonly #transactor: Transactor;
+  readonly #identity: TransactionalIdentity;
   readonly #added = new Set<string>();
-  #gathered: Gathered | undefined;
+  #pending: PendingRequest | undefined;
 
-  constructor(coordinator: Coordinator, transactor: Transactor) {
+  constructor(coordinator: Coordinator, identity: TransactionalIdentity) {
     this.#coordinator = coordinator;
-    this.#transactor = transactor;
+    this.#identity = identity;
   }
 
   /** Calls in the same tick share a request. */
   async add(target: SendTarget): Promise<void> {
     const key = keyOf(target);
     while (!this.#added.has(key)) {
-      this.#gathered ??= this.#gather();
-      this.#gathered.targets.push(target);
-      const codes = await this.#gathered.codes;
+      this.#pending ??= this.#scheduleRequest();
+      this.#pending.targets.push(target);
+      const codes = await this.#pending.codes;
       const code = codes.get(key) ?? CODES.UNKNOWN_SERVER_ERROR;
       // Another partition was rejected. Retry without it.
       if (code === CODES.OPERATION_NOT_ATTEMPTED && codes.values().some((other) => other !== code)) continue;
@@ -50,17 +50,17 @@ export class AddedPartitions {
     this.#coordinator.check(code, "Cannot abort a transaction");
   }
 
-  #gather(): Gathered {
+  #scheduleRequest(): PendingRequest {
     const targets: SendTarget[] = [];
     const codes = Promise.resolve().then(() => {
-      this.#gathered = undefined;
+      this.#pending = undefined;
       return this.#request(targets);
     });
     return { targets, codes };
   }
 
   async #request(targets: readonly SendTarget[]): Promise<ReadonlyMap<string, number>> {
-    const results = await this.#coordinator.request(ADD_PARTITIONS, { ...this.#transactor, targets });
+    const results = await this.#coordinator.request(ADD_PARTITIONS, { ...this.#identity, targets });
     return new Map(results.map((result) => [keyOf(result), result.errorCode]));
   }
 }

@@ -2,7 +2,7 @@ import { hostPortText } from "../../../../base/net/address.ts";
 import type { ProducerIdentity } from "../../destination.ts";
 import { DeliveryError } from "../../destination.ts";
 import type { TransactionOptions } from "../../transaction-log.ts";
-import type { Question } from "../cluster/ask-any.ts";
+import type { BrokerCall } from "../cluster/ask-any.ts";
 import type { Broker } from "../cluster/broker.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
@@ -24,7 +24,7 @@ export class Coordinator {
   readonly #options: TransactionOptions;
   /** `host:port`, or undefined if FindCoordinator is needed first. */
   #address: string | undefined;
-  #lastAsked: Broker | undefined;
+  #lastBroker: Broker | undefined;
 
   constructor(cluster: Cluster, options: TransactionOptions) {
     this.#cluster = cluster;
@@ -33,14 +33,14 @@ export class Coordinator {
 
   /** Whether the cluster has finalized transaction version 2 (KIP-890). */
   hasVersion2(): Promise<boolean> {
-    return this.#ask(async (connection) => {
-      if (!speaks(connection, FEATURES) || !speaks(connection, END_TRANSACTION_2)) return false;
+    return this.#call(async (connection) => {
+      if (!supports(connection, FEATURES) || !supports(connection, END_TRANSACTION_2)) return false;
       return ((await connection.request(FEATURES, undefined)).get("transaction.version") ?? 0) >= 2;
     });
   }
 
   /** Bumps the epoch, fencing the current producer. Fails with CONCURRENT_TRANSACTIONS while its transaction is aborted. */
-  async nextEpoch(): Promise<ProducerIdentity> {
+  async initProducerId(): Promise<ProducerIdentity> {
     const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
     this.check(errorCode, `Cannot take the transactional id ${this.#options.id}`);
     return identity;
@@ -48,7 +48,7 @@ export class Coordinator {
 
   /** The caller must pass each error code of the response to `check`. */
   request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
-    return this.#ask((connection) => connection.request(api, request));
+    return this.#call((connection) => connection.request(api, request));
   }
 
   /** Throws unless `code` is NONE. */
@@ -56,17 +56,17 @@ export class Coordinator {
     if (code === CODES.NONE) return;
     if (code !== CODES.CONCURRENT_TRANSACTIONS) this.#address = undefined;
     // A renewed certificate or token may have the permission.
-    if (code === CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) this.#lastAsked?.renew();
+    if (code === CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) this.#lastBroker?.expireConnection();
     throw coordinatorError(code, what, this.#options);
   }
 
-  async #ask<Answer>(question: Question<Answer>): Promise<Answer> {
+  async #call<Result>(call: BrokerCall<Result>): Promise<Result> {
     const address = this.#address ?? (await this.#find());
     this.#address = address;
     try {
-      return await this.#cluster.ask((connection, broker) => {
-        this.#lastAsked = broker;
-        return question(connection, broker);
+      return await this.#cluster.request((connection, broker) => {
+        this.#lastBroker = broker;
+        return call(connection, broker);
       }, address);
     } catch (error) {
       this.#address = undefined;
@@ -76,9 +76,9 @@ export class Coordinator {
 
   #find(): Promise<string> {
     const { id } = this.#options;
-    return this.#cluster.ask(async (connection, broker) => {
+    return this.#cluster.request(async (connection, broker) => {
       const lacking = [FIND_COORDINATOR, INIT_TRANSACTIONS, ADD_PARTITIONS, END_TRANSACTION].find(
-        (api) => !speaks(connection, api),
+        (api) => !supports(connection, api),
       );
       if (lacking !== undefined)
         throw new DeliveryError(
@@ -97,7 +97,7 @@ export class Coordinator {
   }
 }
 
-function speaks(connection: KafkaConnection, api: Api<never, unknown>): boolean {
+function supports(connection: KafkaConnection, api: Api<never, unknown>): boolean {
   try {
     connection.versionOf(api);
     return true;

@@ -13,12 +13,12 @@ import { KafkaBatch } from "../records/kafka-batch.ts";
 import { positionBatches } from "../records/position-batches.ts";
 import { AddedPartitions, keyOf } from "./added-partitions.ts";
 import type { Coordinator } from "./coordinator.ts";
-import { PartitionLane } from "./partition-lane.ts";
+import { PartitionSender } from "./partition-lane.ts";
 import type { PositionsTopic } from "./positions-topic.ts";
 import type { ProducerEpoch } from "./producer-epoch.ts";
-import { explained, withRemedy } from "./transaction-errors.ts";
+import { transactionError, withRemedy } from "./transaction-errors.ts";
 
-export interface ProducerParts {
+export interface ProducerContext {
   readonly destination: KafkaDestination;
   /** The cluster that issued the producer id. */
   readonly cluster: Cluster;
@@ -31,7 +31,7 @@ export interface ProducerParts {
 
 interface OpenTransaction {
   /** By `keyOf`. */
-  readonly lanes: Map<string, PartitionLane>;
+  readonly senders: Map<string, PartitionSender>;
   readonly partitions: AddedPartitions;
   /** A partition may hold unacknowledged batches, or its sequence may differ from ours. Only an epoch bump fixes that. */
   isInDoubt: boolean;
@@ -39,13 +39,13 @@ interface OpenTransaction {
 
 /** A transactional producer (KIP-98, KIP-890), from InitProducerId until it is lost. */
 export class KafkaProducer implements Producer {
-  readonly #context: ProducerParts;
+  readonly #context: ProducerContext;
   /** Each partition's next sequence in the current epoch, by `keyOf`. */
   readonly #sequences = new Map<string, number>();
   #open: OpenTransaction | undefined;
   #lost: ProducerLost | undefined;
 
-  constructor(context: ProducerParts) {
+  constructor(context: ProducerContext) {
     this.#context = context;
   }
 
@@ -53,11 +53,11 @@ export class KafkaProducer implements Producer {
     invariant(batch instanceof KafkaBatch, "a Kafka sink sends the batches it made");
     this.#requireAlive();
     try {
-      await this.#laneOf(target).send(batch, batch.count);
+      await this.#senderOf(target).send(batch, batch.count);
     } catch (error) {
       if (error instanceof ProducerLost) throw this.#lose(error);
       this.#requireAlive();
-      if (!(error instanceof DeliveryError) || !isAboutProducer(error)) throw error;
+      if (!(error instanceof DeliveryError) || !isProducerStateError(error)) throw error;
       if (this.#open !== undefined) this.#open.isInDoubt = true;
       throw withRemedy(error, "again");
     }
@@ -79,7 +79,7 @@ export class KafkaProducer implements Producer {
     const open = this.#open;
     if (open === undefined) return;
     invariant(
-      open.lanes.values().every((lane) => lane.isComplete),
+      open.senders.values().every((sender) => sender.isComplete),
       "a transaction is committed after all its batches are confirmed",
     );
     // Every batch was appended, so a delayed retry is dropped as a duplicate.
@@ -110,8 +110,8 @@ export class KafkaProducer implements Producer {
     const { epochs, cluster, destination, positions } = this.#context;
     const open = this.#open;
     if (open === undefined) return;
-    for (const lane of open.lanes.values()) lane.stop();
-    await Promise.all(open.lanes.values().map(({ idle }) => idle));
+    for (const sender of open.senders.values()) sender.stop();
+    await Promise.all(open.senders.values().map(({ idle }) => idle));
     if (cluster !== destination.cluster) return;
     await this.#end(open, () =>
       open.isInDoubt && !epochs.isVersion2
@@ -132,7 +132,7 @@ export class KafkaProducer implements Producer {
     }
     this.#open = undefined;
     if (epochs.current !== before) this.#sequences.clear();
-    else for (const [key, { sequence }] of open.lanes) this.#sequences.set(key, sequence);
+    else for (const [key, { sequence }] of open.senders) this.#sequences.set(key, sequence);
     if (epochs.isExhausted)
       this.#lose(
         new ProducerLost(
@@ -140,7 +140,7 @@ export class KafkaProducer implements Producer {
           "The producer's epochs are used up, so a new producer id is needed",
         ),
       );
-    if (epochs.hasStrayEnd)
+    if (epochs.hasStrayEndTxn)
       this.#lose(
         new ProducerLost(
           "NETWORK_EXCEPTION",
@@ -164,7 +164,7 @@ export class KafkaProducer implements Producer {
 
   #lose(reason: ProducerLost): ProducerLost {
     this.#lost ??= reason;
-    for (const lane of this.#open?.lanes.values() ?? []) lane.stop();
+    for (const sender of this.#open?.senders.values() ?? []) sender.stop();
     return this.#lost;
   }
 
@@ -176,30 +176,34 @@ export class KafkaProducer implements Producer {
     if (this.#lost !== undefined) throw this.#lost;
   }
 
-  #laneOf(target: SendTarget): PartitionLane {
+  #senderOf(target: SendTarget): PartitionSender {
     const { coordinator, epochs, deps } = this.#context;
     this.#open ??= {
-      lanes: new Map(),
+      senders: new Map(),
       partitions: new AddedPartitions(coordinator, epochs.current),
       isInDoubt: false,
     };
     const open = this.#open;
     const key = keyOf(target);
-    const lane =
-      open.lanes.get(key) ??
-      new PartitionLane(target, this.#sequences.get(key) ?? 0, {
+    const sender =
+      open.senders.get(key) ??
+      new PartitionSender(target, this.#sequences.get(key) ?? 0, {
         deps,
-        enter: (after) => this.#enter(open, target, after),
+        prepare: (after) => this.#preparePartition(open, target, after),
         produce: (batch, baseSequence) => this.#produce(target, batch, baseSequence),
-        onDoubt: () => {
+        onInDoubt: () => {
           open.isInDoubt = true;
         },
       });
-    open.lanes.set(key, lane);
-    return lane;
+    open.senders.set(key, sender);
+    return sender;
   }
 
-  async #enter(open: OpenTransaction, target: SendTarget, after: DeliveryError | undefined): Promise<void> {
+  async #preparePartition(
+    open: OpenTransaction,
+    target: SendTarget,
+    after: DeliveryError | undefined,
+  ): Promise<void> {
     const { cluster, epochs } = this.#context;
     if (after?.isTopicStale === true || cluster.leaderOf(target) === undefined)
       await cluster.metadata(target.topic);
@@ -224,17 +228,17 @@ export class KafkaProducer implements Producer {
       });
     } catch (error) {
       const what = `Cannot deliver to partition ${target.partition} of topic ${target.topic}`;
-      throw explained(errorCode(error) ?? "", what, options) ?? error;
+      throw transactionError(errorCode(error) ?? "", what, options) ?? error;
     }
   }
 }
 
-function isAboutProducer({ remedy }: DeliveryError): boolean {
+function isProducerStateError({ remedy }: DeliveryError): boolean {
   return remedy === "next-epoch" || remedy === "new-producer";
 }
 
 function noLeader(cluster: Cluster, target: SendTarget): DeliveryError {
-  cluster.doubtLeader(target);
+  cluster.invalidateLeader(target);
   return new DeliveryError(
     "LEADER_NOT_AVAILABLE",
     `Cannot deliver to partition ${target.partition} of topic ${target.topic}: the partition has no leader`,

@@ -9,14 +9,14 @@ import { KafkaDestination } from "../kafka-destination.ts";
 import type { KafkaOptions } from "../topic-facts.ts";
 import { Coordinator } from "./coordinator.ts";
 import { KafkaProducer } from "./kafka-producer.ts";
-import { Patience } from "./patience.ts";
+import { Retrier } from "./patience.ts";
 import { PositionsReader } from "./positions-reader.ts";
-import { missingRights, PositionsTopic } from "./positions-topic.ts";
+import { authorizationError, PositionsTopic } from "./positions-topic.ts";
 import { ProducerEpoch } from "./producer-epoch.ts";
 import { withRemedy } from "./transaction-errors.ts";
 
 /** Time for the coordinator to create `__transaction_state` or to abort the previous transaction. */
-const FENCE_PATIENCE_MS = 5_000;
+const FENCE_TIMEOUT_MS = 5_000;
 /** Only ever written in a transaction that is then aborted. */
 const PROBE = { key: Buffer.from("logagent-probe"), value: undefined };
 
@@ -58,9 +58,9 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     this.#fencedAt = undefined;
     const positions = await this.#openPositions(cluster, signal);
     const coordinator = new Coordinator(cluster, options);
-    const patience = new Patience(deps, FENCE_PATIENCE_MS);
-    const isVersion2 = await patience.insist(() => coordinator.hasVersion2(), signal);
-    const identity = await patience.insist(() => coordinator.nextEpoch(), signal);
+    const retrier = new Retrier(deps, FENCE_TIMEOUT_MS);
+    const isVersion2 = await retrier.retry(() => coordinator.hasVersion2(), signal);
+    const identity = await retrier.retry(() => coordinator.initProducerId(), signal);
     signal.throwIfAborted();
     const epochs = new ProducerEpoch({ id: options.id, ...identity }, { coordinator, deps, isVersion2 });
     const producer = new KafkaProducer({
@@ -81,7 +81,9 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     } catch (error) {
       await producer.retire({ signal });
       if (errorCode(error) === "NOT_ENOUGH_REPLICAS") throw positions.replicaError ?? error;
-      throw errorCode(error) === "TOPIC_AUTHORIZATION_FAILED" ? missingRights(options.positionsTopic) : error;
+      throw errorCode(error) === "TOPIC_AUTHORIZATION_FAILED"
+        ? authorizationError(options.positionsTopic)
+        : error;
     }
     await producer.abort({ signal });
     deps.logger.info(

@@ -3,18 +3,18 @@ import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { IN_FLIGHT_MAX, SEQUENCE_MODULUS } from "../../send-window.ts";
 import { SKIPPED } from "../../transaction-log.ts";
-import { isPassing, Patience } from "./patience.ts";
+import { isRetriable, Retrier } from "./patience.ts";
 
 /** All other topics wait for the transaction, so a failing partition is retried only this long. */
-const PATIENCE_MS = 2_000;
+const RETRY_TIMEOUT_MS = 2_000;
 
-export interface LaneHost {
+export interface SenderHost {
   readonly deps: SinkDeps;
   /** Makes the partition ready for a send. `after` is the error of the previous attempt. */
-  enter(after: DeliveryError | undefined): Promise<void>;
+  prepare(after: DeliveryError | undefined): Promise<void>;
   produce(batch: Batch, baseSequence: number): Promise<void>;
   /** The partition may hold an unacknowledged batch, or may still receive one. */
-  onDoubt(): void;
+  onInDoubt(): void;
 }
 
 interface Waiting extends PromiseWithResolvers<void> {
@@ -23,19 +23,19 @@ interface Waiting extends PromiseWithResolvers<void> {
 }
 
 /** Assigns sequences to one partition's batches in one transaction, and sends and retries them in order. */
-export class PartitionLane {
+export class PartitionSender {
   /** Sequence of the first unacknowledged record. */
   sequence: number;
   /** Resolves when no batch is queued or in flight. */
   idle: Promise<void> = Promise.resolve();
   readonly #target: SendTarget;
-  readonly #host: LaneHost;
+  readonly #host: SenderHost;
   readonly #waiting: Waiting[] = [];
   #isRunning = false;
   #isStopped = false;
   #hasConfirmed = false;
 
-  constructor(target: SendTarget, sequence: number, host: LaneHost) {
+  constructor(target: SendTarget, sequence: number, host: SenderHost) {
     this.#target = target;
     this.sequence = sequence;
     this.#host = host;
@@ -59,16 +59,16 @@ export class PartitionLane {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    let failure: { readonly error: DeliveryError; readonly patience: Patience } | undefined;
+    let failure: { readonly error: DeliveryError; readonly retrier: Retrier } | undefined;
     while (this.#waiting.length > 0 && !this.#isStopped) {
       try {
-        await this.#host.enter(failure?.error);
+        await this.#host.prepare(failure?.error);
         await this.#sendRound();
         failure = undefined;
       } catch (error) {
-        if (isPassing(error)) {
-          failure = { error, patience: failure?.patience ?? new Patience(this.#host.deps, PATIENCE_MS) };
-          if (await failure.patience.mayRetry()) continue;
+        if (isRetriable(error)) {
+          failure = { error, retrier: failure?.retrier ?? new Retrier(this.#host.deps, RETRY_TIMEOUT_MS) };
+          if (await failure.retrier.mayRetry()) continue;
         }
         this.#isStopped = true;
         this.#waiting.shift()?.reject(error);
@@ -98,7 +98,7 @@ export class PartitionLane {
       resolve();
     }
     if (failed === undefined) return;
-    if (results.slice(confirmed).some(mayBeWritten)) this.#host.onDoubt();
+    if (results.slice(confirmed).some(mayBeWritten)) this.#host.onInDoubt();
     throw failed.reason;
   }
 }

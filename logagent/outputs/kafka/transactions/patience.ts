@@ -6,7 +6,7 @@ import type { SinkDeps } from "../../options.ts";
 const RETRY = { baseMs: 4, maxMs: 500 };
 
 /** Retries with backoff until a deadline, and at least once: the first attempt may have hung on a dead connection. */
-export class Patience {
+export class Retrier {
   readonly #deps: SinkDeps;
   readonly #untilMs: number;
   #retries = 0;
@@ -25,18 +25,18 @@ export class Patience {
   }
 
   /** Repeats `attempt` while it fails with a retriable error. */
-  async insist<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  async retry<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     for (;;) {
       signal.throwIfAborted();
       try {
         return await attempt();
       } catch (error) {
-        if (!isPassing(error) || !(await this.mayRetry(signal))) throw error;
+        if (!isRetriable(error) || !(await this.mayRetry(signal))) throw error;
       }
     }
   }
 }
 
-export function isPassing(error: unknown): error is DeliveryError {
+export function isRetriable(error: unknown): error is DeliveryError {
   return error instanceof DeliveryError && error.remedy === "again" && error.code !== "ESINKCLOSED";
 }

@@ -9,15 +9,15 @@ import { CODES } from "../outcomes.ts";
 import type { Api } from "../protocol/api.ts";
 import type { Fetched } from "../protocol/fetch.ts";
 import { FETCH, LIST_OFFSETS } from "../protocol/fetch.ts";
-import type { Coded } from "../protocol/transactions.ts";
+import type { HasErrorCode } from "../protocol/transactions.ts";
 import { committedRecords } from "../records/committed-records.ts";
-import { Patience } from "./patience.ts";
-import { missingRights } from "./positions-topic.ts";
+import { Retrier } from "./patience.ts";
+import { authorizationError } from "./positions-topic.ts";
 
 const FETCH_BYTES_MAX = 1024 * 1024;
 const FETCH_WAIT_MS = 200;
 /** Allows for a leader change. */
-const PATIENCE_MS = 5_000;
+const RETRY_TIMEOUT_MS = 5_000;
 /** A read that makes no progress for this long fails, so that the status shows the reason. */
 const STALLED_MS = 10_000;
 
@@ -43,7 +43,7 @@ export class PositionsReader {
   }
 
   async offsetOf(edge: "start" | "end"): Promise<number> {
-    return (await this.#askLeader(LIST_OFFSETS, { ...this.#target, edge })).offset;
+    return (await this.#requestLeader(LIST_OFFSETS, { ...this.#target, edge })).offset;
   }
 
   /** Returns the last committed value of each key with the prefix. The log is known to reach offset `endMin`. */
@@ -52,14 +52,14 @@ export class PositionsReader {
     // Not the last stable offset: another agent's open transaction would hide our later commits (KAFKA-10167).
     const end = await this.offsetOf("end");
     if (end < endMin) {
-      this.#cluster.doubtLeader(this.#target);
+      this.#cluster.invalidateLeader(this.#target);
       throw this.#error("STALE_LEADER", `its leader ends at offset ${end}, expected ${endMin} or more`);
     }
     const found = new Map<string, Position>();
     let advancedAtMs = clock.monotonicMs();
     for (let offset = await this.offsetOf("start"); offset < end; ) {
       const request = { ...this.#target, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };
-      const { changes, nextOffset = offset } = await this.#decode(await this.#askLeader(FETCH, request));
+      const { changes, nextOffset = offset } = await this.#decode(await this.#requestLeader(FETCH, request));
       for (const { key, value } of changes) {
         if (Buffer.compare(key.subarray(0, prefix.length), prefix) !== 0) continue;
         // Copy, so that the response buffer can be collected.
@@ -85,20 +85,20 @@ export class PositionsReader {
     }
   }
 
-  #askLeader<Request, Response extends Coded>(
+  #requestLeader<Request, Response extends HasErrorCode>(
     api: Api<Request, Response>,
     request: Request,
   ): Promise<Response> {
     let isStale = false;
-    return new Patience(this.#deps, PATIENCE_MS).insist(async () => {
+    return new Retrier(this.#deps, RETRY_TIMEOUT_MS).retry(async () => {
       if (isStale) {
-        this.#cluster.doubtLeader(this.#target);
+        this.#cluster.invalidateLeader(this.#target);
         await this.#cluster.metadata(this.#target.topic);
       }
       isStale = true;
       const address = this.#cluster.leaderOf(this.#target)?.address;
       if (address === undefined) throw protocolError(CODES.LEADER_NOT_AVAILABLE, this.#what);
-      return await this.#cluster.ask(async (connection) => {
+      return await this.#cluster.request(async (connection) => {
         const response = await connection.request(api, request);
         if (response.errorCode === CODES.NONE) return response;
         throw this.#refusal(response.errorCode);
@@ -107,7 +107,7 @@ export class PositionsReader {
   }
 
   #refusal(code: number): DeliveryError {
-    if (code === CODES.TOPIC_AUTHORIZATION_FAILED) return missingRights(this.#target.topic);
+    if (code === CODES.TOPIC_AUTHORIZATION_FAILED) return authorizationError(this.#target.topic);
     if (code === CODES.OFFSET_NOT_AVAILABLE)
       return this.#error("OFFSET_NOT_AVAILABLE", "its new leader does not know the end of the log yet");
     if (code === CODES.OFFSET_OUT_OF_RANGE)

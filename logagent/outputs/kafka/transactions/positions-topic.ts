@@ -6,7 +6,7 @@ import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import type { Cluster, TopicMetadata } from "../cluster/cluster.ts";
 import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
-import { Patience } from "./patience.ts";
+import { Retrier } from "./patience.ts";
 
 const REQUIRED = { "cleanup.policy": "compact" };
 /** Segments are small because the active one is never compacted, and every start reads all of it. */
@@ -14,7 +14,7 @@ const WANTED = { ...REQUIRED, "segment.bytes": String(16 * 1024 * 1024), "compre
 /** The same as for `__transaction_state`. The brokers' `default.replication.factor` is often left at 1. */
 const REPLICAS_WANTED = 3;
 /** Managed clusters restrict topic configs, and a small cluster has too few brokers. */
-const SHAPE_REFUSED: readonly (string | undefined)[] = [
+const OPTIONS_REJECTED: readonly (string | undefined)[] = [
   "POLICY_VIOLATION",
   "INVALID_CONFIG",
   "INVALID_REPLICATION_FACTOR",
@@ -26,7 +26,7 @@ const BATCH_BYTES_MAX = 256 * 1024;
 const NEW_TOPIC_MS = 5_000;
 const GONE: readonly (string | undefined)[] = ["UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"];
 
-export interface PositionsTopicParts {
+export interface PositionsTopicContext {
   readonly cluster: Cluster;
   readonly topic: string;
   /** For the commands suggested in error messages. */
@@ -44,7 +44,7 @@ export class PositionsTopic {
   readonly #topicId: string | undefined;
 
   private constructor(
-    { cluster, topic }: PositionsTopicParts,
+    { cluster, topic }: PositionsTopicContext,
     batchBytesMax: number,
     replicaError: DeliveryError | undefined,
   ) {
@@ -56,19 +56,19 @@ export class PositionsTopic {
   }
 
   /** Creates the topic if it is missing. Rejects with a DeliveryError whose message includes the fix. */
-  static async open(context: PositionsTopicParts, signal: AbortSignal): Promise<PositionsTopic> {
+  static async open(context: PositionsTopicContext, signal: AbortSignal): Promise<PositionsTopic> {
     const { cluster, topic, deps } = context;
     let metadata: TopicMetadata;
     try {
       metadata = await cluster.metadata(topic);
     } catch (error) {
-      if (errorCode(error) === "TOPIC_AUTHORIZATION_FAILED") throw missingRights(topic);
+      if (errorCode(error) === "TOPIC_AUTHORIZATION_FAILED") throw authorizationError(topic);
       if (errorCode(error) !== "UNKNOWN_TOPIC_OR_PARTITION") throw error;
       await create(context);
-      metadata = await new Patience(deps, NEW_TOPIC_MS).insist(() => cluster.metadata(topic), signal);
+      metadata = await new Retrier(deps, NEW_TOPIC_MS).retry(() => cluster.metadata(topic), signal);
     }
     const settings = await settingsOf(context);
-    refuseUnfit(context, settings);
+    validateConfig(context, settings);
     const batchBytesMax = Number(settings.get("max.message.bytes")) || BATCH_BYTES_MAX;
     return new PositionsTopic(
       context,
@@ -93,7 +93,7 @@ export class PositionsTopic {
 }
 
 /** The broker does not say which permission is missing, so the message lists them all. */
-export function missingRights(topic: string): DeliveryError {
+export function authorizationError(topic: string): DeliveryError {
   return new DeliveryError(
     "TOPIC_AUTHORIZATION_FAILED",
     `Cannot use the positions topic ${topic}: TOPIC_AUTHORIZATION_FAILED (grant this agent Read, Write and DescribeConfigs on it)`,
@@ -101,7 +101,7 @@ export function missingRights(topic: string): DeliveryError {
   );
 }
 
-async function create(context: PositionsTopicParts): Promise<void> {
+async function create(context: PositionsTopicContext): Promise<void> {
   const { cluster, topic, deps } = context;
   try {
     await createBestAllowed(context);
@@ -110,14 +110,14 @@ async function create(context: PositionsTopicParts): Promise<void> {
     const why =
       cause.code === "TOPIC_AUTHORIZATION_FAILED" ? "This agent lacks the right Create" : errorMessage(cause);
     const configs = Object.entries(WANTED).map(([key, value]) => `--config=${key}=${value}`);
-    const cure = command(
+    const fix = command(
       "topics",
       context,
       `--create --partitions=1 --replication-factor=${Math.min(REPLICAS_WANTED, cluster.brokerCount)} ${configs.join(" ")}`,
     );
     throw new DeliveryError(
       cause.code,
-      `The positions topic ${topic} does not exist. ${why}. Create it: ${cure}`,
+      `The positions topic ${topic} does not exist. ${why}. Create it: ${fix}`,
       {
         remedy: "wait",
         problemCode: "positions-topic-unusable",
@@ -132,7 +132,7 @@ async function create(context: PositionsTopicParts): Promise<void> {
  * Tries 3 replicas, then 2, then the brokers' default. The live broker count is no guide, because Kafka also assigns
  * replicas to a broker that is restarting.
  */
-async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promise<void> {
+async function createBestAllowed({ cluster, topic }: PositionsTopicContext): Promise<void> {
   const byDefault = (await cluster.defaultReplicas(topic)) ?? 1;
   const factors = [...[REPLICAS_WANTED, 2].filter((replicas) => replicas > byDefault), undefined];
   let refusal: unknown;
@@ -141,7 +141,7 @@ async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promi
       try {
         return await cluster.createTopic(topic, { partitions: 1, replicas, configs });
       } catch (error) {
-        if (!SHAPE_REFUSED.includes(errorCode(error))) throw error;
+        if (!OPTIONS_REJECTED.includes(errorCode(error))) throw error;
         refusal = error;
         if (errorCode(error) === "INVALID_REPLICATION_FACTOR") break;
       }
@@ -151,15 +151,15 @@ async function createBestAllowed({ cluster, topic }: PositionsTopicParts): Promi
 }
 
 /** Queries the leader, because other brokers may not know a new topic yet. */
-async function settingsOf({ cluster, topic }: PositionsTopicParts): Promise<ReadonlyMap<string, string>> {
-  const found = await cluster.ask(
+async function settingsOf({ cluster, topic }: PositionsTopicContext): Promise<ReadonlyMap<string, string>> {
+  const found = await cluster.request(
     (connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys: KEYS }),
     cluster.leaderOf({ topic, partition: 0 })?.address,
   );
   return found.get(topic) ?? new Map();
 }
 
-function refuseUnfit(context: PositionsTopicParts, settings: ReadonlyMap<string, string>): void {
+function validateConfig(context: PositionsTopicContext, settings: ReadonlyMap<string, string>): void {
   const refusal = (why: string) =>
     new DeliveryError("EPOSITIONSTOPIC", `Cannot use the positions topic ${context.topic}: ${why}`, {
       remedy: "wait",
@@ -181,7 +181,7 @@ function refuseUnfit(context: PositionsTopicParts, settings: ReadonlyMap<string,
 
 /** Since Kafka 3.7, brokers cap min.insync.replicas at the replication factor (KAFKA-15583). Older ones refuse every write. */
 function tooFewReplicas(
-  context: PositionsTopicParts,
+  context: PositionsTopicContext,
   { replicas }: TopicMetadata,
   settings: ReadonlyMap<string, string>,
 ): DeliveryError | undefined {
@@ -196,7 +196,7 @@ function tooFewReplicas(
 }
 
 /** Quotes the server list if it has an IPv6 address, because a shell would treat the brackets as a glob. */
-function command(tool: string, { brokers, topic }: PositionsTopicParts, words: string): string {
+function command(tool: string, { brokers, topic }: PositionsTopicContext, words: string): string {
   const servers = brokers.join(",");
   return `kafka-${tool}.sh --bootstrap-server=${servers.includes("[") ? `'${servers}'` : servers} --topic=${topic} ${words}`;
 }

@@ -2,31 +2,31 @@ import { DeliveryError } from "../../destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { ProducerLost } from "../../transaction-log.ts";
 import { CODES } from "../outcomes.ts";
-import type { Transactor } from "../protocol/transactions.ts";
+import type { TransactionalIdentity } from "../protocol/transactions.ts";
 import { END_TRANSACTION, END_TRANSACTION_2 } from "../protocol/transactions.ts";
 import type { Coordinator } from "./coordinator.ts";
-import { Patience } from "./patience.ts";
+import { Retrier } from "./patience.ts";
 
 /** How long EndTxn is retried. After that the producer is lost, and the positions topic shows the outcome. */
-const END_PATIENCE_MS = 15_000;
+const END_TXN_TIMEOUT_MS = 15_000;
 /** The coordinator reserves this epoch for fencing. A transaction that uses it can't be fenced or timed out. */
 const EPOCH_RESERVED = 0x7fff;
 
-type Ending = Transactor & { readonly isCommit: boolean };
+type Ending = TransactionalIdentity & { readonly isCommit: boolean };
 
 /** Holds the producer id and epoch, and ends transactions. Methods reject with DeliveryError or ProducerLost. */
 export class ProducerEpoch {
   readonly isVersion2: boolean;
   /** An EndTxn of the current epoch may still be in flight. It would end the next transaction midway (KAFKA-17754). */
-  hasStrayEnd = false;
+  hasStrayEndTxn = false;
   readonly #coordinator: Coordinator;
   readonly #deps: SinkDeps;
-  #current: Transactor;
+  #current: TransactionalIdentity;
   /** The last EndTxn of version 2, while its transaction markers may be unwritten. */
   #unsettled: Ending | undefined;
 
   constructor(
-    first: Transactor,
+    first: TransactionalIdentity,
     parts: { readonly coordinator: Coordinator; readonly deps: SinkDeps; readonly isVersion2: boolean },
   ) {
     this.#current = first;
@@ -36,7 +36,7 @@ export class ProducerEpoch {
   }
 
   /** A new object for each epoch. */
-  get current(): Transactor {
+  get current(): TransactionalIdentity {
     return this.#current;
   }
 
@@ -49,11 +49,11 @@ export class ProducerEpoch {
   }
 
   async commit(signal: AbortSignal): Promise<void> {
-    await this.#insist(() => this.#end(true), signal);
+    await this.#retry(() => this.#end(true), signal);
   }
 
   async abort(signal: AbortSignal): Promise<void> {
-    await this.#insist(async () => {
+    await this.#retry(async () => {
       // An abort before the previous transaction's markers are written would fail with PRODUCER_FENCED.
       await this.#requireMarkers();
       await this.#end(false);
@@ -66,9 +66,9 @@ export class ProducerEpoch {
    * Fencing ourselves bumps the epoch in the markers.
    */
   async abortByFencing(confirmOpen: () => Promise<void>, signal: AbortSignal): Promise<void> {
-    await this.#insist(confirmOpen, signal);
+    await this.#retry(confirmOpen, signal);
     const { id, producerId, epoch } = this.#current;
-    const next = await this.#insist(() => this.#coordinator.nextEpoch(), signal);
+    const next = await this.#retry(() => this.#coordinator.initProducerId(), signal);
     // The abort uses one epoch and we get the next. Any further bump may have come from a successor.
     if (next.producerId !== producerId || next.epoch !== epoch + 2)
       throw new ProducerLost(
@@ -92,7 +92,8 @@ export class ProducerEpoch {
     const { errorCode, next } = await this.#coordinator
       .request(this.isVersion2 ? END_TRANSACTION_2 : END_TRANSACTION, request)
       .catch((error: unknown) => {
-        if (!this.isVersion2 && error instanceof DeliveryError && error.mayBeWritten) this.hasStrayEnd = true;
+        if (!this.isVersion2 && error instanceof DeliveryError && error.mayBeWritten)
+          this.hasStrayEndTxn = true;
         throw error;
       });
     // No partition was added, so there is nothing to abort.
@@ -108,7 +109,7 @@ export class ProducerEpoch {
     this.#unsettled = request;
   }
 
-  #insist<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    return new Patience(this.#deps, END_PATIENCE_MS).insist(attempt, signal);
+  #retry<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    return new Retrier(this.#deps, END_TXN_TIMEOUT_MS).retry(attempt, signal);
   }
 }

@@ -5,21 +5,21 @@ import { protocolError } from "../kafka-errors.ts";
 import type { ErrorName } from "../outcomes.ts";
 import { outcomeOf } from "../outcomes.ts";
 
-interface Meaning {
+interface Handling {
   /** `lost` ends the producer. */
   readonly remedy: "again" | "wait" | "lost";
   readonly why: (options: TransactionOptions) => string;
 }
 
 /** The code does not distinguish a timeout from a successor. The session finds out afterwards and reports a successor. */
-const FENCED: Meaning = {
+const FENCED: Handling = {
   remedy: "lost",
   why: ({ id, timeoutMs }) =>
     `the brokers have ended this producer. They do so when its transaction is open for longer than sink.transactions.timeoutMs, ${timeoutMs} ms, as in an outage or a pause. They also do so when another agent has taken the transactional id ${id}`,
 };
 
 /** Error codes that a transactional producer handles differently from an idempotent one. */
-const MEANINGS: Readonly<Record<string, Meaning>> = {
+const HANDLING: Readonly<Record<string, Handling>> = {
   PRODUCER_FENCED: FENCED,
   INVALID_PRODUCER_EPOCH: FENCED,
   INVALID_PRODUCER_ID_MAPPING: {
@@ -47,7 +47,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
       "the brokers have not finished the transaction before this one. If this lasts, one of its partitions has no leader or too few replicas in sync",
   },
   TRANSACTION_COORDINATOR_FENCED: { remedy: "again", why: () => "the coordinator has moved" },
-} satisfies Partial<Record<ErrorName, Meaning>>;
+} satisfies Partial<Record<ErrorName, Handling>>;
 
 /** Converts the error code of a coordinator's response. */
 export function coordinatorError(
@@ -55,20 +55,20 @@ export function coordinatorError(
   what: string,
   options: TransactionOptions,
 ): DeliveryError | ProducerLost {
-  return explained(outcomeOf(code).name, what, options) ?? protocolError(code, what);
+  return transactionError(outcomeOf(code).name, what, options) ?? protocolError(code, what);
 }
 
 /** Returns undefined if the code has no special meaning in a transaction. */
-export function explained(
+export function transactionError(
   name: string,
   what: string,
   options: TransactionOptions,
 ): DeliveryError | ProducerLost | undefined {
-  const meaning = MEANINGS[name];
-  if (meaning === undefined) return undefined;
-  const message = `${what}: ${name} (${meaning.why(options)})`;
-  if (meaning.remedy === "lost") return new ProducerLost(name, message);
-  return new DeliveryError(name, message, { remedy: meaning.remedy, mayBeWritten: false });
+  const handling = HANDLING[name];
+  if (handling === undefined) return undefined;
+  const message = `${what}: ${name} (${handling.why(options)})`;
+  if (handling.remedy === "lost") return new ProducerLost(name, message);
+  return new DeliveryError(name, message, { remedy: handling.remedy, mayBeWritten: false });
 }
 
 export function withRemedy(error: DeliveryError | ProducerLost, remedy: "again" | "wait"): DeliveryError {

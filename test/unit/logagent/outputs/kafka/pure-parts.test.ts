@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { Leaders } from "../../../../../logagent/outputs/kafka/cluster/leaders.ts";
+import { LeaderCache } from "../../../../../logagent/outputs/kafka/cluster/leaders.ts";
 import {
   LIMIT_KEPT_MS,
   REQUEST_BYTES_MAX,
@@ -45,7 +45,7 @@ suite("RequestLimit", () => {
   test("suspects the size from the second cut on, and forgets a limit after its time", () => {
     const limit = new RequestLimit();
     assert.deepEqual(
-      [800_000, 800_000, 400_000].map((bytes) => limit.cutOff(bytes, 0)),
+      [800_000, 800_000, 400_000].map((bytes) => limit.recordReset(bytes, 0)),
       [false, true, true],
     );
     limit.halve(400_000, 0);
@@ -55,16 +55,16 @@ suite("RequestLimit", () => {
   test("does not blame a size that passes between the cuts", () => {
     const limit = new RequestLimit();
     for (let cut = 0; cut < 10; cut++) {
-      assert.equal(limit.cutOff(800_000, cut), false);
+      assert.equal(limit.recordReset(800_000, cut), false);
       limit.passed(800_000);
     }
   });
 });
 
 test("Leaders keeps a leader against old news, until it fails", () => {
-  const leaders = new Leaders();
+  const leaders = new LeaderCache();
   const learn = (port: number, leaderEpoch: number) => {
-    leaders.learn({
+    leaders.update({
       nodes: new Map([[1, { host: "k", port }]]),
       topics: [
         {

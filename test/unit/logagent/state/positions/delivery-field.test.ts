@@ -7,7 +7,7 @@ import type { TopicFacts } from "../../../../../logagent/cli/doctor/checks/topic
 import { checkTransactions } from "../../../../../logagent/cli/doctor/checks/transactions.ts";
 import { listRules, readLists } from "../../../../../logagent/control/config/entry-checks.ts";
 import { publishedRules } from "../../../../../logagent/control/status/build-status.ts";
-import { explained } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
+import { transactionError } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 
 const listOf = (entry: object) =>
   Buffer.from(JSON.stringify([{ topic: "t", delivery: "exactly-once", ...entry }]));
@@ -60,7 +60,7 @@ test("An entry of either mode is refused if its topic holds positions", () => {
 test("explained() names the timeout of a fenced producer before another agent", () => {
   for (const code of ["PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"])
     assert.match(
-      explained(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
+      transactionError(code, "Cannot commit", { id: "a", positionsTopic: "p", timeoutMs: 7 })?.message ?? "",
       /\(the brokers have ended this producer\..*timeoutMs, 7 ms.*another agent has taken the transactional id a\)$/,
     );
 });
