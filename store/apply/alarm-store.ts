@@ -1,4 +1,4 @@
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { AlarmMember, AlarmType } from "../proto/gen/rpc.ts";
 
 /** The active alarms, stored in the bucket "alarm" (etcd api/v3alarm). */

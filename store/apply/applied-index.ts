@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { EntryId } from "../raft/types.ts";
 

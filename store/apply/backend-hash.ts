@@ -1,5 +1,5 @@
 import { crc32c } from "@node-rs/crc32";
-import { type Backend, BUCKETS } from "../backend/port.ts";
+import { type Backend, BUCKETS } from "../backend/backend.ts";
 import { visitBucket } from "../backend/visit-bucket.ts";
 
 /** Keys in `meta` that can differ between members with the same replicated state. */

@@ -1,4 +1,4 @@
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { readConfState, writeConfState } from "../membership/conf-state-record.ts";
 import { fromConfChange, toMessage } from "../membership/member-codec.ts";
 import type { MemberTable } from "../membership/member-table.ts";

@@ -1,9 +1,9 @@
 import { invariant } from "../../base/invariant.ts";
 import { applyAuthRequest } from "../auth/auth-changes.ts";
 import type { AuthStore } from "../auth/auth-store.ts";
-import { Authorizer } from "../auth/permit.ts";
+import { Authorizer } from "../auth/authorizer.ts";
 import type { Caller } from "../auth/types.ts";
-import type { ReplicatedLessor } from "../lease/replicated-lessor.ts";
+import type { ReplicatedLessor } from "../lease/lessor.ts";
 import type { MemberTable } from "../membership/member-table.ts";
 import type { MvccStore } from "../mvcc/mvcc-store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
@@ -23,7 +23,7 @@ import {
 } from "../proto/gen/rpc.ts";
 import { type MvccWatchHub, NO_STEPS } from "../watch/mvcc-watch-hub.ts";
 import type { AlarmStore } from "./alarm-store.ts";
-import { checkPermissions } from "./check-rights.ts";
+import { checkPermissions } from "./check-permissions.ts";
 import { requestCostBytes } from "./quota.ts";
 import { encodeDeleteRangeResponse, encodePutResponse } from "./response-encoding.ts";
 import { checkPlan, checkPutAgainstState, planTxn, runDeleteRange, runPlan, runPut } from "./transaction.ts";

@@ -1,4 +1,4 @@
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { readConfState } from "../membership/conf-state-record.ts";
 import type { SnapshotMeta } from "../raft/types.ts";
 import { AppliedIndex } from "./applied-index.ts";

@@ -1,4 +1,4 @@
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import type { EntryBoundary } from "./entry-boundary.ts";
 
 /** Commits the backend, but only between entries. */

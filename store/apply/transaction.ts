@@ -1,4 +1,4 @@
-import { latin1FromBytes } from "../backend/latin1.ts";
+import { latin1FromBytes } from "../backend/encoding.ts";
 import { keyRange } from "../mvcc/key-range.ts";
 import type { MvccStore } from "../mvcc/mvcc-store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";

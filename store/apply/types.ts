@@ -1,6 +1,6 @@
 import type { RunSteps } from "../../base/async/steps.ts";
 import type { AuthView } from "../auth/types.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import type { Lessor } from "../lease/types.ts";
 import type { Member } from "../membership/types.ts";
 import type { RangeResult } from "../mvcc/read-range.ts";

@@ -1,4 +1,4 @@
-import { latin1FromBytes } from "../backend/latin1.ts";
+import { latin1FromBytes } from "../backend/encoding.ts";
 import { keyRange } from "../mvcc/key-range.ts";
 import { StoreError } from "../proto/errors.ts";
 import type {
@@ -8,7 +8,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../proto/gen/rpc.ts";
-import { type Interval, IntervalTree } from "../watch/range-tree.ts";
+import { type Interval, IntervalTree } from "../watch/interval-tree.ts";
 
 const SORT_ORDER_MAX = 2;
 const SORT_TARGET_MAX = 4;

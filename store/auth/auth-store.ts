@@ -1,10 +1,10 @@
 import { asBuffer } from "../../base/as-buffer.ts";
+import type { Backend } from "../backend/backend.ts";
 import { writeAuthFormatVersion } from "../backend/format.ts";
-import type { Backend } from "../backend/port.ts";
 import { readUint64, writeUint64 } from "../backend/uint64.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
 import { Role, User } from "../proto/gen/auth.ts";
-import { RangePermissions } from "./key-rights.ts";
+import { RangePermissions } from "./range-permissions.ts";
 import { type Access, type AuthListener, type AuthView, type Revocation, ROOT } from "./types.ts";
 
 /** The auth revision before any change to users or roles. It isn't persisted. */

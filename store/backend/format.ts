@@ -1,6 +1,6 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Backend } from "./port.ts";
+import type { Backend } from "./backend.ts";
 
 /**
  * The version of the bucket contents (docs/formats/backend.md). Older versions are readable, and newer ones are

@@ -4,15 +4,15 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { invariant } from "../../base/invariant.ts";
+import type { Backend, BackendKey, BackendPair, Bucket } from "./backend.ts";
+import { requireSpaceForFile, reserveForCommit } from "./disk-space.ts";
 import { checkFormatVersion } from "./format.ts";
 import type { CheckedFile } from "./lmdb-check.ts";
+import { LmdbDefrag, removeDefragFiles } from "./lmdb-defrag.ts";
 import { copyBorrowed } from "./lmdb-encoding.ts";
 import { type LmdbBucket, LmdbEnvironment, lockFileOf, renewSealOfCopy } from "./lmdb-environment.ts";
 import { checkLmdbFile, checkRecords, exists } from "./lmdb-file.ts";
-import { LmdbDefrag, removeDefragFiles } from "./lmdb-rewrite.ts";
-import { requireSpaceForFile, reserveForCommit } from "./lmdb-room.ts";
 import { Overlay } from "./overlay.ts";
-import type { Backend, BackendKey, BackendPair, Bucket } from "./port.ts";
 import { diskFreeBytes, type FreeBytes } from "./reserved-file.ts";
 import { WriteLayer } from "./write-layer.ts";
 

@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import type { Backend } from "./port.ts";
+import type { Backend } from "./backend.ts";
 
 const KEY = Buffer.from("log_id");
 const BYTES = 8;

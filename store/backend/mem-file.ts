@@ -1,8 +1,8 @@
 import { crc32c } from "@node-rs/crc32";
 import BTreeModule from "sorted-btree";
 import { CodedError } from "../../base/errors.ts";
-import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";
-import { BUCKETS, type Bucket } from "./port.ts";
+import { BUCKETS, type Bucket } from "./backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "./encoding.ts";
 
 const BTree = BTreeModule.default;
 export type MemTree = InstanceType<typeof BTree<string, Uint8Array>>;

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
-import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";
-import type { BackendKey, BackendPair, Bucket } from "./port.ts";
+import type { BackendKey, BackendPair, Bucket } from "./backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "./encoding.ts";
 import { type SortedWrites, type Write, WriteLayer } from "./write-layer.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { Backend, BackendPair, Bucket } from "./port.ts";
+import type { Backend, BackendPair, Bucket } from "./backend.ts";
 
 /** A few milliseconds of work. */
 const PAIRS_PER_STEP = 500;

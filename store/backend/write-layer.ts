@@ -1,5 +1,5 @@
-import { compareLatin1 } from "./latin1.ts";
-import { BUCKETS, type Bucket } from "./port.ts";
+import { BUCKETS, type Bucket } from "./backend.ts";
+import { compareLatin1 } from "./encoding.ts";
 
 /** The new value of a key, or null for a deletion. */
 export type Write = Uint8Array | null;

@@ -1,4 +1,4 @@
-import type { BackendPair } from "../backend/port.ts";
+import type { BackendPair } from "../backend/backend.ts";
 import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,

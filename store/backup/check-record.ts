@@ -1,6 +1,6 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import type { BackendPair } from "../backend/port.ts";
+import type { BackendPair } from "../backend/backend.ts";
 import { decodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { decodeRevisionKey } from "../mvcc/revision.ts";
 import { Role, User } from "../proto/gen/auth.ts";

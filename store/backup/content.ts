@@ -1,6 +1,6 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CodedError } from "../../base/errors.ts";
-import type { Backend, BackendPair, Bucket } from "../backend/port.ts";
+import type { Backend, BackendPair, Bucket } from "../backend/backend.ts";
 
 /** The limits for one synchronous read from a backend, which takes about a millisecond. */
 const BATCH_PAIRS_MAX = 250;

@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
+import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/backend.ts";
 import { readConfState } from "../membership/conf-state-record.ts";
 import { MemberTable } from "../membership/member-table.ts";
 import { idText } from "../raft/id-text.ts";

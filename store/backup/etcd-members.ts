@@ -1,4 +1,4 @@
-import type { BackendPair } from "../backend/port.ts";
+import type { BackendPair } from "../backend/backend.ts";
 import { type Member, sortById } from "../membership/types.ts";
 import { idText } from "../raft/id-text.ts";
 import { type Content, damaged, readBucket } from "./content.ts";

@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
+import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/backend.ts";
 import { writeAuthFormatVersion } from "../backend/format.ts";
-import { type Backend, type BackendPair, BUCKETS, type Bucket } from "../backend/port.ts";
 import { encodeLease, encodeLeaseKey } from "../lease/lease-record.ts";
 import { encodeRevisionKey } from "../mvcc/revision.ts";
 import {

@@ -3,7 +3,7 @@ import type { TlsSettings } from "../../base/net/tls-settings.ts";
 import { UsageError } from "../../conf/store/command-line.ts";
 import type { Discovery, SrvDiscovery, V2Discovery, V3Discovery } from "../../conf/store/discovery.ts";
 import { parseInitialCluster } from "../../conf/store/initial-cluster.ts";
-import type { BootstrapConfig } from "../membership/bootstrap-plan.ts";
+import type { BootstrapConfig } from "../membership/bootstrap.ts";
 import type { InitialCluster } from "../membership/first-members.ts";
 import { memberId } from "../membership/member-id.ts";
 import { idText } from "../raft/id-text.ts";

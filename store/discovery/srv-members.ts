@@ -2,7 +2,7 @@ import { untilAborted } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { hostPortText } from "../../base/net/address.ts";
 import { type SrvQuery, srvName } from "../../base/net/srv-records.ts";
-import type { BootstrapDeps, NewClusterConfig } from "../membership/bootstrap-plan.ts";
+import type { BootstrapDeps, NewClusterConfig } from "../membership/bootstrap.ts";
 import { sameUrls } from "../membership/same-urls.ts";
 import { discoveryError, unreachable } from "./errors.ts";
 

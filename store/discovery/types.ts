@@ -2,7 +2,7 @@ import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
-import type { BootstrapDeps } from "../membership/bootstrap-plan.ts";
+import type { BootstrapDeps } from "../membership/bootstrap.ts";
 import type { Registration, Roster } from "./roster.ts";
 
 export interface WaitDeps extends Abortable {

@@ -1,4 +1,4 @@
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { ConfState as ConfStateMessage } from "../proto/gen/configuration.ts";
 import type { ConfState } from "../raft/types.ts";
 

@@ -1,5 +1,5 @@
 import { asBuffer } from "../../base/as-buffer.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { StoreError, type StoreErrorCode } from "../proto/errors.ts";
 import { Member as MemberMessage } from "../proto/gen/rpc.ts";
 import { fromMessage, toMessage } from "./member-codec.ts";

@@ -1,5 +1,5 @@
 import { crc32c } from "@node-rs/crc32";
-import type { BackendPair } from "../backend/port.ts";
+import type { BackendPair } from "../backend/backend.ts";
 import type { decodeRevisionKey } from "./revision.ts";
 
 /** The hash of all records up to a revision, computed during the compaction at that revision. */

@@ -1,4 +1,4 @@
-import { bytesFromLatin1 } from "../backend/latin1.ts";
+import { bytesFromLatin1 } from "../backend/encoding.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { Slab } from "../proto/slab.ts";
 import { varintBytes, writeField } from "../proto/varint.ts";

@@ -1,4 +1,4 @@
-import { latin1FromBytes } from "../backend/latin1.ts";
+import { latin1FromBytes } from "../backend/encoding.ts";
 
 /** Latin1 keys in [start, end), or only `start` if `single`. An undefined `end` is unbounded. */
 export interface KeyRange {

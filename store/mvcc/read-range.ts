@@ -1,6 +1,6 @@
 import { sortInSteps } from "../../base/async/steps.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../backend/latin1.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../backend/encoding.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { type RangeRequest, RangeRequest_SortOrder, RangeRequest_SortTarget } from "../proto/gen/rpc.ts";

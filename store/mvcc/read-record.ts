@@ -1,5 +1,5 @@
 import { invariant } from "../../base/invariant.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
 import { type Revision, revisionKeyText } from "./revision.ts";
 
 /** Returns the marshalled KeyValue of an indexed put. It is shared with the backend and read-only. */

@@ -1,5 +1,5 @@
-import { latin1FromBytes } from "../backend/latin1.ts";
-import type { Backend, BackendPair } from "../backend/port.ts";
+import type { Backend, BackendPair } from "../backend/backend.ts";
+import { latin1FromBytes } from "../backend/encoding.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { KeyIndex } from "./key-index.ts";
 import { decodeRevisionKey, encodeMainRevision, nextRevisionKey } from "./revision.ts";

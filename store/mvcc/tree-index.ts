@@ -1,5 +1,5 @@
 import BTreeModule from "sorted-btree";
-import { compareLatin1 } from "../backend/latin1.ts";
+import { compareLatin1 } from "../backend/encoding.ts";
 import type { KeyIndex, KeyState } from "./key-index.ts";
 import type { KeyRange } from "./key-range.ts";
 

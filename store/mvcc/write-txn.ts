@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../backend/latin1.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../backend/encoding.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { encodeRecord } from "./encode-record.ts";

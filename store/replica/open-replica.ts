@@ -6,7 +6,7 @@ import type { Random } from "../../base/random.ts";
 import type { PeerHandler, PeerTransport } from "../peer/transport.ts";
 import { StoreError } from "../proto/errors.ts";
 import { idText } from "../raft/id-text.ts";
-import { RawNode } from "../raft/raft.ts";
+import { RawNode } from "../raft/raw-node.ts";
 import {
   type Entry,
   NONE,

@@ -1,7 +1,7 @@
 import { StoreError } from "../proto/errors.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
-import type { CompactionScheduler } from "./compaction-steps.ts";
+import type { CompactionScheduler } from "./compaction-scheduler.ts";
 import type { Flusher } from "./flusher.ts";
 import type { Leadership } from "./leadership.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";

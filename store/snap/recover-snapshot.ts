@@ -1,6 +1,6 @@
 import { CodedError } from "../../base/errors.ts";
+import type { Backend } from "../backend/backend.ts";
 import { readLogId, writeLogId } from "../backend/log-id.ts";
-import type { Backend } from "../backend/port.ts";
 import type { WalStart } from "../wal/open-log.ts";
 import type { ReadSnapshotMeta, SnapshotFolder } from "./snapshot-folder.ts";
 

@@ -2,7 +2,7 @@ import { invariant } from "../../base/invariant.ts";
 import type { Entry, EntryId, HardState, KeptEntries } from "../raft/types.ts";
 import { corrupt, hex32, WalError } from "./format.ts";
 import { decodeEntries, type FrameContext, type FrameHeader } from "./frame.ts";
-import type { SegmentHeader } from "./segment-header.ts";
+import type { SegmentHeader } from "./segment.ts";
 import { TermRuns } from "./term-runs.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { Disk, DiskFile } from "../../base/fs/disk.ts";
 import type { Random } from "../../base/random.ts";
-import { encodeSegmentHeader, type SegmentHeader } from "./segment-header.ts";
+import { encodeSegmentHeader, type SegmentHeader } from "./segment.ts";
 
 /** An open file at the temporary path `from`, to become the segment `path` in `folder`. */
 export interface NewSegment {

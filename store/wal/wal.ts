@@ -7,10 +7,10 @@ import type { Random } from "../../base/random.ts";
 import type { Entry, EntryId, HardState, KeptEntries } from "../raft/types.ts";
 import { SECTOR_BYTES, WalError } from "./format.ts";
 import { FrameEncoder } from "./frame.ts";
-import { SegmentPreallocator } from "./next-segment.ts";
 import { openLog } from "./open-log.ts";
+import { SegmentPreallocator } from "./preallocator.ts";
+import type { SegmentHeader } from "./segment.ts";
 import { newSalt, publishSegment } from "./segment-file.ts";
-import type { SegmentHeader } from "./segment-header.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
 
 /** The owner of a WAL, fixed at creation. */

@@ -1,4 +1,4 @@
-import { bytesFromLatin1 } from "../backend/latin1.ts";
+import { bytesFromLatin1 } from "../backend/encoding.ts";
 import type { Change } from "../mvcc/types.ts";
 import { EMPTY_BYTES } from "../proto/binary-reader.ts";
 import { BinaryWriter } from "../proto/binary-writer.ts";

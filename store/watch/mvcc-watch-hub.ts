@@ -2,7 +2,6 @@ import { invariant } from "../../base/invariant.ts";
 import type { Change } from "../mvcc/types.ts";
 import { EncodedChange, TargetEvents } from "./event-encoding.ts";
 import { HubWatcher, type WatcherHost } from "./hub-watcher.ts";
-import { type Target, WatcherGroup } from "./target-set.ts";
 import type {
   EventBatch,
   History,
@@ -12,6 +11,7 @@ import type {
   WatchSpec,
   WatchSubscriber,
 } from "./types.ts";
+import { type Target, WatcherGroup } from "./watcher-group.ts";
 
 /** The history read per catch-up step: a few milliseconds. A larger revision is still read whole. */
 const STEP_LIMITS = { changesMax: 500, bytesMax: 1024 * 1024 };

@@ -1,6 +1,6 @@
 import { decodeConfChange } from "../../store/raft/conf-change.ts";
 import type { Message } from "../../store/raft/message.ts";
-import { RawNode } from "../../store/raft/raft.ts";
+import { RawNode } from "../../store/raft/raw-node.ts";
 import type {
   ConfState,
   Entry,

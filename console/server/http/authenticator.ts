@@ -6,7 +6,7 @@ import { NOT_ENABLED } from "../../../store/client/auth-token.ts";
 import { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import { ApiError, isStoreUnavailable } from "./api-error.ts";
-import { LoginThrottle } from "./login-brake.ts";
+import { LoginThrottle } from "./login-throttle.ts";
 import { type Requester, requesterOf } from "./requester.ts";
 import { hasHash, newSecret } from "./secrets.ts";
 import { endSession, type Session, sessionCookie } from "./sessions.ts";

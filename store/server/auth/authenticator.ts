@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { NAME_BYTES_MAX } from "../../auth/auth-changes.ts";
-import { LoginThrottle } from "../../auth/login-brake.ts";
+import { LoginThrottle } from "../../auth/login-throttle.ts";
 import type { Passwords } from "../../auth/passwords.ts";
 import type { Tokens } from "../../auth/types.ts";
 import { StoreError } from "../../proto/errors.ts";

@@ -1,4 +1,4 @@
-import { Authorizer } from "../../auth/permit.ts";
+import { Authorizer } from "../../auth/authorizer.ts";
 import { ANONYMOUS, type AuthView, type Caller, type Tokens } from "../../auth/types.ts";
 import type { Lessor } from "../../lease/types.ts";
 import { StoreError } from "../../proto/errors.ts";

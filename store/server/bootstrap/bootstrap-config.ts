@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { StoreSettings } from "../../../conf/store/settings.ts";
 import type { DiscoveryDeps } from "../../discovery/types.ts";
-import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap-plan.ts";
+import { type BootstrapConfig, type BootstrapPlan, bootstrapPlan } from "../../membership/bootstrap.ts";
 import type { Lookup } from "../../membership/same-urls.ts";
 
 /** The bootstrap configuration for a member without data. */

@@ -1,7 +1,7 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { Backend } from "../../backend/port.ts";
+import type { Backend } from "../../backend/backend.ts";
 import { findMember } from "../../membership/types.ts";
 import { GRPC_CODE, StoreError } from "../../proto/errors.ts";
 import {

@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
 import { type Clock, sleepUnlessAborted, systemClock } from "../../../base/async/clock.ts";
 import { errorCode } from "../../../base/errors.ts";
-import type { Backend } from "../../backend/port.ts";
+import type { Backend } from "../../backend/backend.ts";
 import { type BoltBucket, type BoltLayout, boltPages, measureBolt } from "../../backup/bolt-writer.ts";
 import { etcdBuckets } from "../../backup/etcd-buckets.ts";
 import { GRPC_CODE } from "../../proto/errors.ts";

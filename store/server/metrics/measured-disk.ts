@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import type { Backend } from "../../backend/port.ts";
+import type { Backend } from "../../backend/backend.ts";
 import { wrappedDisk } from "../bootstrap/wrapped-disk.ts";
 
 /** Wraps a disk to report the duration of each file sync, in seconds. */

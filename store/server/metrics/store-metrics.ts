@@ -1,6 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
 import type { Clock } from "../../../base/async/clock.ts";
-import type { Backend } from "../../backend/port.ts";
+import type { Backend } from "../../backend/backend.ts";
 import { idText } from "../../raft/id-text.ts";
 import { NONE } from "../../raft/types.ts";
 import type { LoopDelay } from "../../replica/loop-delay.ts";

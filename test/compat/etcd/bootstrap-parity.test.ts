@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errorMessage } from "../../../base/errors.ts";
 import { loadStoreConfig } from "../../../conf/store/load.ts";
-import { bootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
+import { bootstrapPlan } from "../../../store/membership/bootstrap.ts";
 import { idText } from "../../../store/raft/id-text.ts";
 import { bootstrapConfig } from "../../../store/server/bootstrap/bootstrap-config.ts";
 import { etcdProgram } from "../../support/etcd.ts";

@@ -4,7 +4,7 @@ import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
 import { loadStoreConfig } from "../../../conf/store/load.ts";
 import { StoreClient } from "../../../store/client/client.ts";
-import type { BootstrapPlan } from "../../../store/membership/bootstrap-plan.ts";
+import type { BootstrapPlan } from "../../../store/membership/bootstrap.ts";
 import { memberPlan } from "../../../store/server/bootstrap/bootstrap-config.ts";
 import { fetchMembers } from "../../../store/server/peers/peer-calls.ts";
 import { eventually } from "../../support/process.ts";

@@ -1,7 +1,7 @@
 import { errorCode } from "../../../base/errors.ts";
 import { decodeConfChange } from "../../../store/raft/conf-change.ts";
 import type { Message } from "../../../store/raft/message.ts";
-import { RawNode } from "../../../store/raft/raft.ts";
+import { RawNode } from "../../../store/raft/raw-node.ts";
 import type {
   ConfState,
   Entry,

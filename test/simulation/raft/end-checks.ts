@@ -1,5 +1,5 @@
 import { runAtOnce } from "../../../base/async/steps.ts";
-import { BUCKETS } from "../../../store/backend/port.ts";
+import { BUCKETS } from "../../../store/backend/backend.ts";
 import { KeyValue } from "../../../store/proto/gen/kv.ts";
 import { RangeRequest } from "../../../store/proto/gen/rpc.ts";
 import { Violation } from "../../support/violation.ts";

@@ -1,6 +1,5 @@
 import { type Logger, pino } from "pino";
 import type { OpenedStateMachine, StateMachine } from "../../../store/apply/types.ts";
-import { MemBackend } from "../../../store/backend/mem-backend.ts";
 import { bootstrapEntries } from "../../../store/membership/bootstrap-entries.ts";
 import { type Member, unstartedMember } from "../../../store/membership/types.ts";
 import { StoreError } from "../../../store/proto/errors.ts";
@@ -9,6 +8,7 @@ import { DEFAULT_REPLICA_LIMITS, type ReplicaLimits } from "../../../store/repli
 import { openMemberReplica, openMemberState } from "../../../store/server/bootstrap/open-replica.ts";
 import { MemberServices } from "../../../store/server/member-services.ts";
 import { MemberPeers } from "../../../store/server/peers/member-peers.ts";
+import { MemBackend } from "../../support/mem-backend.ts";
 import type { Chance } from "./chance.ts";
 import { simCalls } from "./sim-call.ts";
 import { simLater } from "./sim-clock.ts";

@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import type { Applied, OpenedStateMachine, StateMachine } from "../../../store/apply/types.ts";
-import type { Backend } from "../../../store/backend/port.ts";
-import { RawNode } from "../../../store/raft/raft.ts";
+import type { Backend } from "../../../store/backend/backend.ts";
+import { RawNode } from "../../../store/raft/raw-node.ts";
 import type { Entry, RaftCore } from "../../../store/raft/types.ts";
 import type { CreateCore } from "../../../store/replica/open-replica.ts";
 import type { WatchHub, WatchOutput } from "../../../store/watch/types.ts";

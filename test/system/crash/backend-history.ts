@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { seededRandom } from "../../../base/random.ts";
-import { type Backend, BUCKETS, type Bucket } from "../../../store/backend/port.ts";
+import { type Backend, BUCKETS, type Bucket } from "../../../store/backend/backend.ts";
 import { below, pick } from "../../simulation/fuzz/seeds.ts";
 
 /** Writes as a store does: appends with small and large values, compactions, and small buckets that are overwritten. */

@@ -1,7 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import { decodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Message } from "../../../../store/raft/message.ts";
-import { RawNode } from "../../../../store/raft/raft.ts";
+import { RawNode } from "../../../../store/raft/raw-node.ts";
 import type {
   Entry,
   HardState,

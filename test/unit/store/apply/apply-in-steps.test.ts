@@ -4,7 +4,6 @@ import { runAtOnce } from "../../../../base/async/steps.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Applied } from "../../../../store/apply/types.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
 import {
   Compare_CompareResult,
@@ -15,6 +14,7 @@ import {
   TxnRequest,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 import { Received, specOf } from "../watch/watch-fixture.ts";
 import { bytes, type Request, responseOf, StateFixture } from "./state-fixture.ts";
 

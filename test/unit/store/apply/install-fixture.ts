@@ -3,7 +3,6 @@ import { runAtOnce } from "../../../../base/async/steps.ts";
 import type { Random } from "../../../../base/random.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";
-import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import { toConfChange } from "../../../../store/membership/member-codec.ts";
 import { unstartedMember } from "../../../../store/membership/types.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
@@ -15,6 +14,7 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import { encodeConfChange } from "../../../../store/raft/conf-change.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
+import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { bytes, hashOf, type Request } from "./state-fixture.ts";
 

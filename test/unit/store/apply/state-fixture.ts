@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { runAtOnce } from "../../../../base/async/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import type { ApplyOutcome, Configure, OpenedStateMachine } from "../../../../store/apply/types.ts";
-import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
 import {
   type CompactionRequest,
@@ -15,6 +14,7 @@ import {
   TxnResponse,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
+import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
 import { configurer } from "../membership/configurer.ts";
 import { fromRecord, type ModelKv } from "../mvcc/model.ts";
 

@@ -6,7 +6,6 @@ import { it } from "node:test";
 import { runAtOnce } from "../../../../base/async/steps.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { InternalRaftRequest } from "../../../../store/proto/gen/internal.ts";
 import {
   AlarmRequest_AlarmAction as ACTION,
@@ -19,6 +18,7 @@ import {
   TxnResponse,
 } from "../../../../store/proto/gen/rpc.ts";
 import type { Entry } from "../../../../store/raft/types.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 import { noConfigure } from "../membership/configurer.ts";
 import { fromRecord } from "../mvcc/model.ts";
 import { bytes, refusal, responseOf, StateFixture } from "./state-fixture.ts";

@@ -9,8 +9,8 @@ import { readJwtKeys } from "../../../../store/auth/jwt-keys.ts";
 import { JwtTokens } from "../../../../store/auth/jwt-tokens.ts";
 import { SimpleTokens } from "../../../../store/auth/simple-tokens.ts";
 import type { Tokens } from "../../../../store/auth/types.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 const options = { signal: new AbortController().signal };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { errorCode } from "../../../../base/errors.ts";
-import type { Backend, Bucket } from "../../../../store/backend/port.ts";
+import type { Backend, Bucket } from "../../../../store/backend/backend.ts";
 
 /** What the contract needs of an implementation: a place that survives, to open a backend over. */
 export interface BackendPlace {

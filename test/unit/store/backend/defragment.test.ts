@@ -3,8 +3,8 @@ import { chmod, copyFile, cp, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
+import { type Backend, BUCKETS } from "../../../../store/backend/backend.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
-import { type Backend, BUCKETS } from "../../../../store/backend/port.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { seededRandom } from "../../../../base/random.ts";
-import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
+import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import { backendContract, bytes, text } from "./contract.ts";
 

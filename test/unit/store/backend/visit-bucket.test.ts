@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { visitBucket } from "../../../../store/backend/visit-bucket.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 
 for (const [count, steps] of [
   [0, 0],

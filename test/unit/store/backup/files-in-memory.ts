@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../../base/random.ts";
-import type { BackendPair } from "../../../../store/backend/port.ts";
+import type { BackendPair } from "../../../../store/backend/backend.ts";
 import { openBolt } from "../../../../store/backup/bolt-reader.ts";
 import { type BoltBucket, boltPages, measureBolt } from "../../../../store/backup/bolt-writer.ts";
 import type { Content } from "../../../../store/backup/content.ts";

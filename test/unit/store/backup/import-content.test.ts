@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
 import { seededRandom } from "../../../../base/random.ts";
 import { openStateMachine } from "../../../../store/apply/state-machine.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
-import { type Backend, type BackendPair, BUCKETS } from "../../../../store/backend/port.ts";
+import { type Backend, type BackendPair, BUCKETS } from "../../../../store/backend/backend.ts";
 import { openBolt } from "../../../../store/backup/bolt-reader.ts";
 import { etcdBuckets } from "../../../../store/backup/etcd-buckets.ts";
 import { type ImportOptions, importContent } from "../../../../store/backup/import-content.ts";
 import { encodeLease, encodeLeaseKey } from "../../../../store/lease/lease-record.ts";
 import { encodeRevisionKey } from "../../../../store/mvcc/revision.ts";
 import { KeyValue } from "../../../../store/proto/gen/kv.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 import { type Buckets, boltFile, contentOf, damage, fileOf, pair } from "./files-in-memory.ts";
 
 const revisionKey = (revision: number) => encodeRevisionKey(revision, 0, false);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
-import { ReplicatedLessor } from "../../../../store/lease/replicated-lessor.ts";
+import { ReplicatedLessor } from "../../../../store/lease/lessor.ts";
 import { StoreError } from "../../../../store/proto/errors.ts";
 import { LeaseRevokeRequest } from "../../../../store/proto/gen/rpc.ts";
 import type { RaftStatus, SoftState } from "../../../../store/raft/types.ts";
 import { LeaseExpiry } from "../../../../store/server/lease/lease-expiry.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 import { SettlingClock } from "../../../support/settling-clock.ts";
 
 const PAUSE_MS = 1_000;

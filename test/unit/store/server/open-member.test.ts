@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { CodedError } from "../../../../base/errors.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import type { BootstrapPlan } from "../../../../store/membership/bootstrap-plan.ts";
+import type { BootstrapPlan } from "../../../../store/membership/bootstrap.ts";
 import { unstartedMember } from "../../../../store/membership/types.ts";
 import { PutRequest } from "../../../../store/proto/gen/rpc.ts";
 import { type OpenedMember, openMember } from "../../../../store/server/bootstrap/open-member.ts";

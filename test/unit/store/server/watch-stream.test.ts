@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { seededRandom } from "../../../../base/random.ts";
 import { AuthStore } from "../../../../store/auth/auth-store.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { Event } from "../../../../store/proto/gen/kv.ts";
 import { WatchRequest, WatchResponse } from "../../../../store/proto/gen/rpc.ts";
 import type { Replica } from "../../../../store/replica/replica.ts";
@@ -15,6 +14,7 @@ import { StepPump } from "../../../../store/server/watch/step-pump.ts";
 import { WatchStream } from "../../../../store/server/watch/watch-service.ts";
 import type { WatchHub, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 
 const BUFFER_BYTES_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 500;

@@ -9,8 +9,8 @@ import { seededRandom } from "../../../../base/random.ts";
 import { readSnapshotMeta } from "../../../../store/apply/snapshot-meta.ts";
 import { LmdbBackend } from "../../../../store/backend/lmdb-backend.ts";
 import { readLogId, writeLogId } from "../../../../store/backend/log-id.ts";
-import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
 import { recoverSnapshot } from "../../../../store/snap/recover-snapshot.ts";
+import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
 import { MemoryDisk } from "../../../support/memory-disk.ts";
 import {
   CONF,

@@ -1,9 +1,9 @@
 import { runAtOnce } from "../../../../base/async/steps.ts";
-import { MemBackend } from "../../../../store/backend/mem-backend.ts";
 import { MvccStore } from "../../../../store/mvcc/mvcc-store.ts";
 import { Event, Event_EventType, type KeyValue } from "../../../../store/proto/gen/kv.ts";
 import { MvccWatchHub } from "../../../../store/watch/mvcc-watch-hub.ts";
 import type { Watcher, WatchOutput, WatchSpec, WatchSubscriber } from "../../../../store/watch/types.ts";
+import { MemBackend } from "../../../support/mem-backend.ts";
 
 /** A put of a key and a value, or the deletion of a key or of a range. Texts are latin1. */
 export type Write =

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { RangePermissions } from "../../../../store/auth/key-rights.ts";
+import { RangePermissions } from "../../../../store/auth/range-permissions.ts";
 import { type KeyRange, keyRange } from "../../../../store/mvcc/key-range.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
 

@@ -1,4 +1,4 @@
-import type { Authorizer } from "../auth/permit.ts";
+import type { Authorizer } from "../auth/authorizer.ts";
 import type { PlainPut, RaftRequest } from "./types.ts";
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Random, seededRandom } from "../../../../base/random.ts";
-import { type Interval, IntervalTree } from "../../../../store/watch/range-tree.ts";
+import { type Interval, IntervalTree } from "../../../../store/watch/interval-tree.ts";
 
 suite("IntervalTree", () => {
   test("visit() finds the intervals that hold a key, as a list would", () => {

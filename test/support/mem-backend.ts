@@ -3,14 +3,20 @@ import { CodedError, errorCode } from "../../base/errors.ts";
 import { readWholeFile } from "../../base/fs/atomic-file.ts";
 import type { Disk } from "../../base/fs/disk.ts";
 import { invariant } from "../../base/invariant.ts";
-import { checkFormatVersion } from "./format.ts";
-import { bytesFromLatin1, latin1FromBytes } from "./latin1.ts";
-import { decodeMemFile, encodeMemFile, MemFile, type MemTree } from "./mem-file.ts";
-import { Overlay } from "./overlay.ts";
-import { type Backend, type BackendKey, type BackendPair, BUCKETS, type Bucket } from "./port.ts";
-import type { WriteLayer } from "./write-layer.ts";
+import {
+  type Backend,
+  type BackendKey,
+  type BackendPair,
+  BUCKETS,
+  type Bucket,
+} from "../../store/backend/backend.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../../store/backend/encoding.ts";
+import { checkFormatVersion } from "../../store/backend/format.ts";
+import { decodeMemFile, encodeMemFile, MemFile, type MemTree } from "../../store/backend/mem-file.ts";
+import { Overlay } from "../../store/backend/overlay.ts";
+import type { WriteLayer } from "../../store/backend/write-layer.ts";
 
-export { MemFile } from "./mem-file.ts";
+export { MemFile } from "../../store/backend/mem-file.ts";
 
 /** Estimated overhead per pair, for size(). */
 const PAIR_OVERHEAD_BYTES = 16;

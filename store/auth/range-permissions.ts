@@ -1,4 +1,4 @@
-import { compareLatin1 } from "../backend/latin1.ts";
+import { compareLatin1 } from "../backend/encoding.ts";
 import { type KeyRange, keyRange } from "../mvcc/key-range.ts";
 import { type Permission, Permission_Type } from "../proto/gen/auth.ts";
 import type { Access } from "./types.ts";

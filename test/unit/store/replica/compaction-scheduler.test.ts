@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CompactionScheduler } from "../../../../store/replica/compaction-steps.ts";
+import { CompactionScheduler } from "../../../../store/replica/compaction-scheduler.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
 import { put } from "./replica-fixture.ts";

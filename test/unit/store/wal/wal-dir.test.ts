@@ -15,7 +15,7 @@ import { test } from "node:test";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import { setUpWalDir } from "../../../../store/wal/place-log.ts";
+import { setUpWalDir } from "../../../../store/wal/wal-dir.ts";
 import { temporaryFolder } from "../../../support/process.ts";
 
 const logsIn = (folder: string) => readdirSync(folder).filter((name) => !name.includes(".owner"));

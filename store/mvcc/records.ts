@@ -1,4 +1,4 @@
-import type { Backend, BackendPair } from "../backend/port.ts";
+import type { Backend, BackendPair } from "../backend/backend.ts";
 import { nextRevisionKey } from "./revision.ts";
 
 /** Limits on one page: a few milliseconds of work. */

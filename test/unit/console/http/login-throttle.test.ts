@@ -6,7 +6,7 @@ import {
   LoginThrottle,
   REMEMBERED_MAX,
   WAIT_ANYWHERE,
-} from "../../../../console/server/http/login-brake.ts";
+} from "../../../../console/server/http/login-throttle.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
 const ANN = { address: "10.0.0.1", name: "ann" };

@@ -1,6 +1,6 @@
 import { invariant } from "../../base/invariant.ts";
 import type { KeyRange } from "../mvcc/key-range.ts";
-import { IntervalTree } from "./range-tree.ts";
+import { IntervalTree } from "./interval-tree.ts";
 
 /** The watchers of one key or one range. */
 export interface Target<W> {

@@ -2,12 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import fc from "fast-check";
 import { runAtOnce } from "../../../../base/async/steps.ts";
-import { MemBackend, MemFile } from "../../../../store/backend/mem-backend.ts";
-import {
-  EXPIRED_RETRY_MS,
-  LEASE_TTL_SECONDS_MAX,
-  ReplicatedLessor,
-} from "../../../../store/lease/replicated-lessor.ts";
+import { EXPIRED_RETRY_MS, LEASE_TTL_SECONDS_MAX, ReplicatedLessor } from "../../../../store/lease/lessor.ts";
+import { MemBackend, MemFile } from "../../../support/mem-backend.ts";
 
 function makeLessor(backend = new MemBackend()): ReplicatedLessor {
   return new ReplicatedLessor(backend, { minTtlSeconds: 2 });

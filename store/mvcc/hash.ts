@@ -1,9 +1,9 @@
 import { crc32c } from "@node-rs/crc32";
-import { latin1FromBytes } from "../backend/latin1.ts";
-import type { Backend } from "../backend/port.ts";
+import type { Backend } from "../backend/backend.ts";
+import { latin1FromBytes } from "../backend/encoding.ts";
 import { KeyValue } from "../proto/gen/kv.ts";
 import { ALL_KEYS, type KeyRange } from "./key-range.ts";
-import { readPage } from "./record-page.ts";
+import { readPage } from "./records.ts";
 import { decodeRevisionKey, encodeMainRevision } from "./revision.ts";
 import { STOP, type TreeIndex } from "./tree-index.ts";
 
