@@ -7,6 +7,12 @@ import { CompactionRequest } from "../../proto/gen/rpc.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Proposals } from "../rpc/proposals.ts";
 
+const HOUR_MS = 3_600_000;
+/** Revision samples per compaction period (etcd v3compactor/periodic.go). */
+const SAMPLES = 10;
+/** Check interval in revision mode (etcd v3compactor/revision.go). */
+const REVISION_INTERVAL_MS = 300_000;
+
 /** Runs auto-compaction on the leader until the signal aborts. A failure is retried at the next interval. */
 export async function runAutoCompaction(options: {
   readonly policy: AutoCompactionPolicy;
@@ -47,12 +53,6 @@ async function compact(
     if (!(error instanceof StoreError && error.code === "Compacted")) throw error;
   }
 }
-
-const HOUR_MS = 3_600_000;
-/** Revision samples per compaction period (etcd v3compactor/periodic.go). */
-const SAMPLES = 10;
-/** Check interval in revision mode (etcd v3compactor/revision.go). */
-const REVISION_INTERVAL_MS = 300_000;
 
 /**
  * Decides when to compact and at which revision, following etcd's rules. Reads no clock. The driver loops: `sample()`,

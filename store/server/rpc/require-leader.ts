@@ -5,6 +5,9 @@ import type { Replica } from "../../replica/replica.ts";
 import type { CallContext, Handler, ServiceTable, StreamHandler } from "./service.ts";
 import { StoppableCall } from "./stoppable-call.ts";
 
+/** Election timeouts without a leader before it counts as lost (etcd v3rpc/interceptor.go maxNoLeaderCnt). */
+const ELECTIONS = 3;
+
 /** Metadata by which a client asks for an error if the member has no leader (etcd rpctypes). */
 const METADATA_KEY = "hasleader";
 
@@ -54,9 +57,6 @@ function stopOnLeaderLoss(call: StreamHandler, { leaderLoss }: RequireLeaderOpti
     return guarded(stoppable, respond, stoppable).finally(() => stoppable.close());
   };
 }
-
-/** Election timeouts without a leader before it counts as lost (etcd v3rpc/interceptor.go maxNoLeaderCnt). */
-const ELECTIONS = 3;
 
 /** Notifies listeners when this member has had no leader for several election timeouts. */
 export class LeaderLoss implements AsyncDisposable {

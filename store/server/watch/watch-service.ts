@@ -22,6 +22,14 @@ import {
   type WatchNotice,
 } from "./watch-response.ts";
 
+/** The watch ID of a response for the whole stream (etcd clientv3 InvalidWatchID). */
+const NO_WATCH_ID = -1;
+/** The queue size charged for a response without events. */
+const NOTICE_BYTES = 64;
+/** If watchers × changes in a revision exceeds this, responses aren't marked as complete. */
+const COMPLETE_CHECKS_MAX = 1_024;
+const FROM_FIRST_KEY = Buffer.from([0]);
+
 export interface WatchServiceOptions {
   readonly replica: Replica;
   readonly hub: WatchHub;
@@ -60,14 +68,6 @@ export function watchService(options: WatchServiceOptions): ServiceTable {
 function cancelled(context: CallContext): Promise<never> {
   return untilAborted(Promise.withResolvers<never>().promise, context);
 }
-
-/** The watch ID of a response for the whole stream (etcd clientv3 InvalidWatchID). */
-const NO_WATCH_ID = -1;
-/** The queue size charged for a response without events. */
-const NOTICE_BYTES = 64;
-/** If watchers × changes in a revision exceeds this, responses aren't marked as complete. */
-const COMPLETE_CHECKS_MAX = 1_024;
-const FROM_FIRST_KEY = Buffer.from([0]);
 
 /** One Watch stream: its watchers and its outbound queue (etcd v3rpc/watch.go serverWatchStream). */
 export class WatchStream implements EntryHost, GuardedStream {

@@ -40,7 +40,7 @@ test("Turns.run() runs short work in one go and gives its result", async () => {
 
 test("Turns.run() gives one slice a turn of the event loop, first come first served", async () => {
   const log: string[] = [];
-  const turns = new TimeSlicer(tickingClock(20));
+  const slicer = new TimeSlicer(tickingClock(20));
   let isDone = false;
   const countTurns = () => {
     if (isDone) return;
@@ -49,8 +49,8 @@ test("Turns.run() gives one slice a turn of the event loop, first come first ser
   };
   setImmediate(countTurns);
   await Promise.all([
-    turns.run(steps(3, log, "a"), { signal: never }),
-    turns.run(steps(3, log, "b"), { signal: never }),
+    slicer.run(steps(3, log, "a"), { signal: never }),
+    slicer.run(steps(3, log, "b"), { signal: never }),
   ]);
   isDone = true;
   const slices = log
@@ -66,9 +66,9 @@ test("Turns.run() gives one slice a turn of the event loop, first come first ser
 
 test("Turns.run() closes the generator when it is aborted between slices, and when it throws", async () => {
   const log: string[] = [];
-  const turns = new TimeSlicer(tickingClock(20));
+  const slicer = new TimeSlicer(tickingClock(20));
   const controller = new AbortController();
-  const running = turns.run(steps(1_000, log, "a"), { signal: controller.signal });
+  const running = slicer.run(steps(1_000, log, "a"), { signal: controller.signal });
   controller.abort(new Error("enough"));
   await assert.rejects(running, { message: "enough" });
   assert.deepEqual(log, ["a0", "a closed"]);
@@ -76,16 +76,16 @@ test("Turns.run() closes the generator when it is aborted between slices, and wh
     yield;
     throw new Error("broken");
   }
-  await assert.rejects(turns.run(failing(), { signal: never }), { message: "broken" });
+  await assert.rejects(slicer.run(failing(), { signal: never }), { message: "broken" });
 });
 
 test("StepPump runs until a step says that nothing is left, and again when kicked", async () => {
   let left = 0;
   let ran = 0;
-  const turns = new TimeSlicer(tickingClock(20));
+  const slicer = new TimeSlicer(tickingClock(20));
   const onError = (error: unknown) => assert.fail(String(error));
   const pump = new StepPump({
-    turns,
+    slicer,
     onError,
     step: () => {
       ran += 1;
