@@ -293,9 +293,7 @@ function loneBracket(pattern: string): GlobError {
 }
 
 /** Yields the braces and commas that are neither escaped nor inside a character class. */
-export function* braceMarks(
-  pattern: string,
-): Generator<{ readonly char: "{" | "}" | ","; readonly at: number }> {
+function* braceMarks(pattern: string): Generator<{ readonly char: "{" | "}" | ","; readonly at: number }> {
   for (let at = 0; at < pattern.length; at++) {
     const char = pattern[at];
     if (char === "\\") at += 1;
@@ -305,7 +303,7 @@ export function* braceMarks(
 }
 
 /** The index of the `]` that closes the class at `open`, or -1. */
-export function classEnd(chars: string | readonly string[], open: number): number {
+function classEnd(chars: string | readonly string[], open: number): number {
   const isNegated = chars[open + 1] === "!" || chars[open + 1] === "^";
   // A leading "]" is literal.
   return chars.indexOf("]", open + (isNegated ? 3 : 2));

@@ -1,3 +1,4 @@
+// Recognizes the names that log rotation gives to files. A "mark" is the counter or date that rotation adds.
 /** The file extensions of compressors and archivers. */
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
 const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;

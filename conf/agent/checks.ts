@@ -1,3 +1,4 @@
+// Checks on the agent's config that the schema cannot express.
 import { isIP } from "node:net";
 import { redactName, redactValue } from "../../base/text/redact.ts";
 import { type FieldIssue, fieldName, isSecretField, shownValue } from "../schema/field-issues.ts";

@@ -7,14 +7,14 @@ import { transactionsSection } from "./transactions.ts";
 import { variablesField } from "./variables.ts";
 
 /** A file, folder or glob in the agent's config. */
-export const ownPath = z
+const ownPath = z
   .string()
   .min(1, "a path")
   .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which only a shell knows")
   .refine((value) => !value.includes("\0"), "a path without NUL, which no file name has");
 
 /** The certificates for `tls://` syslog entries. They are configured locally, never in the store. */
-export const syslogSection = z.strictObject({
+const syslogSection = z.strictObject({
   tls: z
     .strictObject({
       cert: ownPath
@@ -31,7 +31,7 @@ export const syslogSection = z.strictObject({
 });
 
 /** Configured locally and not in the store, so that writing a key cannot redirect a host's lines. */
-export const liveTailSection = z.strictObject({
+const liveTailSection = z.strictObject({
   enabled: z
     .boolean()
     .default(true)

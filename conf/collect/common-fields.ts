@@ -42,7 +42,7 @@ const topicField = z.string().superRefine((topic, context) => {
 /** The maximum number of patterns, redactions or static fields in one entry. */
 const RULES_MAX = 32;
 /** Keys of the JSON envelope, which static fields may not use. */
-export const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
+const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
 const FIELD_KEY = /^field:[^\0]{1,256}$/;
 const KEY_CHARACTERS_MAX = 1024;
 /** A longer line is split into parts, with a warning and a counter. */
@@ -291,7 +291,7 @@ export function overlaps(a: string, b: string): boolean {
 }
 
 /** Abbreviations are rejected as ambiguous: CST is used in America, China and Cuba. */
-export function isTimeZone(timeZone: string): boolean {
+function isTimeZone(timeZone: string): boolean {
   if (/^(?!utc|gmt)[a-z]{3}$/i.test(timeZone)) return false;
   try {
     new Intl.DateTimeFormat("en", { timeZone });

@@ -1,5 +1,3 @@
-/** An entry before validation. */
-
 import { type FieldIssue, type Parsed, parseFields, shownValue } from "../schema/field-issues.ts";
 import { fieldForAlias, isOneEditAway } from "../schema/suggestions.ts";
 import { UTF_8 } from "./encodings.ts";
@@ -43,6 +41,7 @@ function withPath<Fields>(parsed: Parsed<Fields>, pathOf: (fields: Fields) => st
   return { kind: "valid" as const, value: { ...UNUSED, ...parsed.value, path: pathOf(parsed.value) } };
 }
 
+/** An entry before validation. */
 type RawEntry = Readonly<Record<string, unknown>>;
 
 const SOURCE_FIELDS = { journal: Object.keys(journalField.shape), syslog: Object.keys(syslogField.shape) };
@@ -56,7 +55,7 @@ const LOOSE_ADDRESS = /^(?:([a-z]+):\/*)?(.*?)(?:(?:^|:)(\d+))?\/?$/i;
 const CERTIFICATE_FIELD = /^(?:tls|ssl|cert|key|ca)/i;
 
 /** Checks that an entry names exactly one input kind. Other errors depend on the kind, so this runs first. */
-export function inputKindIssue(written: RawEntry): FieldIssue | undefined {
+function inputKindIssue(written: RawEntry): FieldIssue | undefined {
   const [first, second] = ["path", ...MESSAGE_SOURCES].filter((name) => name in written);
   if (second !== undefined) {
     const sentence = `it has "${first}" and "${second}", expected one of "path", "journal" and "syslog"`;
@@ -72,7 +71,7 @@ export function inputKindIssue(written: RawEntry): FieldIssue | undefined {
 }
 
 /** Adds a suggested fix to a schema issue in a journal or syslog entry, where the intent is clear. */
-export function sourceIssue(issue: FieldIssue, written: RawEntry): FieldIssue {
+function sourceIssue(issue: FieldIssue, written: RawEntry): FieldIssue {
   const source = messageSourceOf(written);
   if (source === undefined) return issue;
   const [outer = "", inner, ...deeper] = issue.path.map(String);
@@ -120,7 +119,7 @@ interface Found {
 
 function misplacedField(name: string, { source, issue }: Found): string {
   if (SOURCE_FIELDS[source].includes(name)) return `field "${name}" belongs inside "${source}"`;
-  if (!isUnknown(issue) || issue.path.length > 1 || !(name in entrySchema.shape)) return issue.sentence;
+  if (!issue.isUnknownField || issue.path.length > 1 || !(name in entrySchema.shape)) return issue.sentence;
   const what = name === "from" ? "files and the journal" : "files";
   return `field "${name}" is only for ${what}, expected none beside "${source}"`;
 }
@@ -131,10 +130,6 @@ function misplacedInside(name: string, { source, issue }: Found): string {
     return `${unknown}: certificates stand under syslog.tls in the agent's own file, and "listen" begins with tls://`;
   const isOuter = name !== "path" && name in entrySchema.shape;
   return isOuter ? `${unknown}: "${name}" belongs beside "${source}"` : issue.sentence;
-}
-
-function isUnknown({ isUnknownField }: FieldIssue): boolean {
-  return isUnknownField === true;
 }
 
 function objectFor(source: MessageSource, value: unknown): string {

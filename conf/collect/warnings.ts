@@ -1,3 +1,4 @@
+// Warnings for entries that are valid, but probably not what the user intended.
 import type { AgentConfig } from "../agent/config.ts";
 import type { Entry, FileEntry } from "./entry.ts";
 
@@ -72,7 +73,7 @@ export function pathsAmongPatterns({
   ];
 }
 
-export function escapeBrackets(path: string): string {
+function escapeBrackets(path: string): string {
   return path.replace(/(?<!\\)\[/g, "\\[");
 }
 

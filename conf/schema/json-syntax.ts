@@ -132,7 +132,7 @@ function errorAt(text: string, offset: number, reason: string): JsonError {
   };
 }
 
-export interface SyntaxIssue {
+interface SyntaxIssue {
   /** 0-based, in characters. */
   readonly offset: number;
   readonly reason: string;
@@ -142,7 +142,7 @@ const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const TYPOGRAPHIC_QUOTES = /[“”„‟]/;
 
 /** Describes the text at `offset`, where no valid token begins. */
-export function syntaxIssueAt(text: string, offset: number, wanted: string): SyntaxIssue {
+function syntaxIssueAt(text: string, offset: number, wanted: string): SyntaxIssue {
   const char = String.fromCodePoint(text.codePointAt(offset) ?? 0);
   if (char === '"') return stringIssue(text, offset);
   const found = (what: string): SyntaxIssue => ({ offset, reason: `found ${what}, expected ${wanted}` });
@@ -174,7 +174,7 @@ function stringIssue(text: string, start: number): SyntaxIssue {
 }
 
 /** Mentions typographic quotes on the line, because they cause errors far from where they are. */
-export function withQuotesHint(reason: string, line: string): string {
+function withQuotesHint(reason: string, line: string): string {
   const quote = TYPOGRAPHIC_QUOTES.exec(line)?.[0];
   return quote === undefined
     ? reason

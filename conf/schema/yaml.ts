@@ -163,7 +163,7 @@ const STACK_MAX = NESTING_MAX + 2;
  * The library's `parseDocument()` with a nesting limit, which it lacks. Its parser is iterative and its composer is recursive, so the
  * limit is checked between the two, token by token.
  */
-export function parseYamlDocument(text: string, lines: LineCounter): Document.Parsed | YamlIssue {
+function parseYamlDocument(text: string, lines: LineCounter): Document.Parsed | YamlIssue {
   const parser = new Parser(lines.addNewLine);
   const tokens: CST.Token[] = [];
   lines.addNewLine(0);
@@ -192,7 +192,7 @@ interface Anchored {
  * Converts a document that may have thousands of aliases, for each of which the library would search the whole
  * document. Supports merge keys (`<<`). `valuesMax` counts expanded aliases, to stop a billion laughs attack.
  */
-export function expandedValue(
+function expandedValue(
   contents: ParsedNode | null,
   { valuesMax }: { readonly valuesMax: number },
 ): { readonly value: unknown } | YamlIssue {

@@ -1,9 +1,8 @@
+// Schemas for etcd's flag types. Each accepts text from a flag or variable, and numbers and booleans from YAML.
 import { z } from "zod";
 import { redactValue } from "../../base/text/redact.ts";
 import { numberHint, readBoolean, readNumber, type Unit } from "../schema/coerce.ts";
 import { parseGoDuration } from "../schema/go-parse.ts";
-
-/** Schemas for etcd's flag types. Each accepts text from a flag or variable, and numbers and booleans from YAML. */
 
 /** Also accepts `yes`, `no`, `on` and `off`, as etcd's config file does. */
 export const goBoolean = parsed(

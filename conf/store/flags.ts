@@ -3,13 +3,14 @@ import { readWord } from "../schema/coerce.ts";
 import { AUTH_FLAGS } from "./auth.ts";
 import { goBoolean, goDuration, goInteger, goText, listOf, urlList } from "./flag-types.ts";
 
+const MAX_UINT32 = 2 ** 32 - 1;
 const YEARS_MAX = 100;
 
 const text = (doc: string) => goText.default("").describe(doc);
 const flag = (doc: string) => goBoolean.default(false).describe(doc);
 
 /** etcd's TLS flags, which apply to https:// URLs. */
-export const TLS_FLAGS = {
+const TLS_FLAGS = {
   "cert-file": text("Certificate that clients see. Each file of TLS is read again when it changes."),
   "key-file": text("Its private key."),
   "trusted-ca-file": text("Authorities of clients. With it, every client needs a certificate."),
@@ -145,7 +146,7 @@ export function* discoverySectionValues(
 }
 
 /** The flags for HTTP on the client ports. */
-export const HTTP_FLAGS = {
+const HTTP_FLAGS = {
   "enable-grpc-gateway": goBoolean
     .default(true)
     .describe("Serve the API as JSON too: POST /v3/kv/put and the others."),
@@ -163,7 +164,7 @@ export const HTTP_FLAGS = {
     ),
 };
 
-export const CONSOLE_FLAGS = {
+const CONSOLE_FLAGS = {
   "listen-console-urls": urlList
     .default([])
     .describe(
@@ -180,7 +181,7 @@ export const CONSOLE_FLAGS = {
   "console-prefix": goText.default("/logagent").describe("Where the console finds the agents' keys."),
 };
 
-export const V2_FLAGS = {
+const V2_FLAGS = {
   "enable-v2": goBoolean
     .default(false)
     .describe(
@@ -188,7 +189,6 @@ export const V2_FLAGS = {
     ),
 };
 
-const MAX_UINT32 = 2 ** 32 - 1;
 /** etcd server/etcdserver/server.go. */
 export const DEFAULT_SNAPSHOT_COUNT = 10_000;
 

@@ -152,7 +152,7 @@ function clientTlsOf(flags: GrpcProxyFlags, address: ProxyAddress): TlsSettings 
   if (!address.isSecure && ca !== undefined)
     throw new UsageError("Cannot use --trusted-ca-file: expected --cert-file and --key-file, or --auto-tls");
   if (!address.isSecure) return undefined;
-  const settings = { ...NO_FILES, ...protocol, authorities: ca, revoked: crl, requiresCertificate: !!ca };
+  const settings = { ...NO_FILES, ...protocol, ca, crl, requiresCertificate: !!ca };
   if (given !== undefined) return { ...settings, own: given };
   const years = flags["self-signed-cert-validity"];
   if (years === 0) throw new UsageError('Cannot use --self-signed-cert-validity "0": expected 1 or more');

@@ -14,8 +14,8 @@ type TextFlag = {
 const FLAGS = {
   client: {
     pair: ["cert-file", "key-file"],
-    authorities: "trusted-ca-file",
-    revoked: "client-crl-file",
+    ca: "trusted-ca-file",
+    crl: "client-crl-file",
     requires: "client-cert-auth",
     names: "client-cert-allowed-cn",
     hosts: "client-cert-allowed-hostname",
@@ -24,8 +24,8 @@ const FLAGS = {
   },
   peer: {
     pair: ["peer-cert-file", "peer-key-file"],
-    authorities: "peer-trusted-ca-file",
-    revoked: "peer-crl-file",
+    ca: "peer-trusted-ca-file",
+    crl: "peer-crl-file",
     requires: "peer-client-cert-auth",
     names: "peer-cert-allowed-cn",
     hosts: "peer-cert-allowed-hostname",
@@ -39,7 +39,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
   const named = FLAGS[side];
   const secureUrls = named.urls.flatMap((flag) => flags[flag]).filter(isSecure);
   const given = pairOf(flags, named.pair);
-  const ca = pathOf(flags, named.authorities);
+  const ca = pathOf(flags, named.ca);
   // A member may dial peers over TLS before it serves TLS itself.
   const mayDial = side === "peer" && (given !== undefined || ca !== undefined || flags[named.auto]);
   if (secureUrls.length === 0 && !mayDial) return undefined;
@@ -53,7 +53,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
     own,
     dialing: (side === "peer" && pairOf(flags, ["peer-client-cert-file", "peer-client-key-file"])) || own,
     ca,
-    crl: pathOf(flags, named.revoked),
+    crl: pathOf(flags, named.crl),
     ...admission(side, flags),
     checksAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
     namesUser: side === "client" && flags["client-cert-auth"],
@@ -69,7 +69,7 @@ export function tlsSettings(side: Side, flags: StoreFlags, dataFolder: string): 
  * own check, so both are exempt.
  */
 export function urlsWithoutTls(flags: StoreFlags): readonly string[] {
-  return Object.values(FLAGS).flatMap(({ pair, authorities: ca, requires, auto, urls }) => {
+  return Object.values(FLAGS).flatMap(({ pair, ca, requires, auto, urls }) => {
     const isAsked = flags[pair[0]] !== "" || flags[ca] !== "" || flags[requires] || flags[auto];
     const plain = urls.flatMap((flag) =>
       flag === "listen-metrics-urls" || flag === "listen-console-urls" ? [] : flags[flag],
@@ -87,7 +87,7 @@ function admission(
   side: Side,
   flags: StoreFlags,
 ): Pick<TlsSettings, "requiresCertificate" | "allowedNames" | "allowedHosts"> {
-  const { requires, authorities: ca, names, hosts, revoked: crl } = FLAGS[side];
+  const { requires, ca, names, hosts, crl } = FLAGS[side];
   const requiresCertificate = flags[requires] || flags[ca] !== "";
   const rule = [names, hosts, crl].find((flag) => flags[flag] !== "");
   if (rule !== undefined && !requiresCertificate)

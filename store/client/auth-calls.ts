@@ -46,7 +46,7 @@ import type {
   RoleResult,
 } from "./types.ts";
 
-export const AUTH_METHODS = {
+const AUTH_METHODS = {
   enable: method("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest, AuthEnableResponse),
   disable: method("/etcdserverpb.Auth/AuthDisable", AuthDisableRequest, AuthDisableResponse),
   status: method("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest, AuthStatusResponse),

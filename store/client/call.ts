@@ -128,7 +128,7 @@ async function tryOnce<Result>(
     signal.throwIfAborted();
     const found = failureOf(error);
     // If authentication failed, the request itself was never sent.
-    const failure = { ...found, left: found.maybeSent && begun };
+    const failure = { ...found, maybeSent: found.maybeSent && begun };
     const isWrongMember = plan.connection === undefined && isLearnerAmongOthers(context, failure);
     if (!failure.transient && !isWrongMember) context.connections.succeeded(connection);
     const isRecoverable = isWrongMember || (token !== undefined && context.auth?.forget(token, failure));

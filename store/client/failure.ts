@@ -20,7 +20,7 @@ export interface Failure {
 
 /** A transient transport failure that has no gRPC status. */
 export class TransportError extends Error {
-  override readonly name = "TransportTrouble";
+  override readonly name = "TransportError";
   /** See {@link Failure.maybeSent}. */
   readonly maybeSent: boolean;
 

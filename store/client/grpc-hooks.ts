@@ -1,3 +1,4 @@
+// Hooks into grpc-js, so that the client controls DNS lookups and can cancel a dial.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";

@@ -3,8 +3,21 @@ import { compileGroups, patternProblem } from "../../../base/patterns/linear-pat
 import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
 
+const EXCLUDED_PATTERNS_MAX = 64;
+const DAY_MS = 86_400_000;
+const YEAR_SECONDS = 31_536_000;
+
+const CONTAINER_FORMATS = ["auto", "docker", "cri", "none"] as const;
+
+/** The format of a container log. `none` is a plain file. */
+export type ContainerFormat = (typeof CONTAINER_FORMATS)[number];
+
+/** Where container runtimes write logs, and where the kubelet links to them. */
+const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
+const WILDCARD = /[*?[{\\]/;
+
 /** A WHATWG Encoding Standard label. Files in other encodings are converted to UTF-8. */
-export const encodingField = z
+const encodingField = z
   .string()
   .refine(
     (label) => encodingNamed(label) !== undefined,
@@ -14,7 +27,7 @@ export const encodingField = z
   .default(UTF_8);
 
 /** How lines are joined into records, and when an incomplete record is flushed. */
-export const multilineField = z
+const multilineField = z
   .strictObject({
     preset: z
       .enum(["java", "python", "go", "node", "dotnet", "ruby", "php"])
@@ -48,19 +61,6 @@ export const multilineField = z
   });
 
 export type Multiline = z.output<typeof multilineField>;
-
-const EXCLUDED_PATTERNS_MAX = 64;
-const DAY_MS = 86_400_000;
-const YEAR_SECONDS = 31_536_000;
-
-const CONTAINER_FORMATS = ["auto", "docker", "cri", "none"] as const;
-
-/** The format of a container log. `none` is a plain file. */
-export type ContainerFormat = (typeof CONTAINER_FORMATS)[number];
-
-/** Where container runtimes write logs, and where the kubelet links to them. */
-const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
-const WILDCARD = /[*?[{\\]/;
 
 /** An absolute glob. It may also begin with a variable. */
 function globField(expected: string) {

@@ -25,7 +25,7 @@ const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTE
 /** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
 export const journalField = z.strictObject({
   units: filterField(unitField).describe("As for journalctl --unit."),
-  priority: z.enum(PRIORITIES).optional().describe("This priority and the graver ones."),
+  priority: z.enum(PRIORITIES).optional().describe("This priority and the more severe ones."),
   identifiers: filterField(nameField).describe("As for journalctl --identifier."),
   directory: z
     .string()
